@@ -70,7 +70,7 @@ impl Cells {
         self.others.keys().chain([&self.own]).map(String::as_str)
     }
 
-    /// What names no table is for this cell, whose API says what is wrong with it.
+    /// A request that names no table goes to this cell, whose API rejects it.
     fn cell_of(&self, table: Option<&str>) -> &str {
         table.and_then(|table| cell_of_table(table, self.names())).unwrap_or(&self.own)
     }

@@ -1,4 +1,4 @@
-//! The leader style: partitions, each a replica group that agrees on a log.
+//! The leader mode: each partition is a Raft group.
 //!
 //! ```text
 //! store, item_store ─► tables ─► route ─► raft ─► state_machine ─► engine
@@ -9,7 +9,7 @@
 //! background, global, backup: work that a leader starts by itself
 //! ```
 //!
-//! [`member`] makes these parts and gives each what it needs.
+//! [`member`] constructs these parts and connects them.
 
 mod admission;
 pub(crate) mod background;

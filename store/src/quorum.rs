@@ -1,4 +1,4 @@
-//! The quorum style: every node takes writes, replicas agree later.
+//! The quorum mode: every node takes writes, and replicas converge later, as in Dynamo.
 //!
 //! ```text
 //! store (Backend) ─► coordinator, reader, pager, tables ─► replica (rows, hints) ─► engine
@@ -6,10 +6,10 @@
 //!                        └─► peers ─► wire ─► peer ─► service ┘
 //! in the background: handoff, anti_entropy, tombstones
 //! membership changes: reconciler ─► transfer, topology ─► roster, balance (pure)
-//! cluster: who owns what (view), can be reached (membership), and how (peers)      version, catalogue, merkle: pure
+//! cluster: placement (view), failure detector (membership), links (peers)      version, catalogue, merkle: pure
 //! ```
 //!
-//! Each of these is a type with a state of its own; [`member`] makes them and gives each what it needs.
+//! The modules above the replica add methods to one [`node::QuorumNode`], which [`member`] constructs.
 
 #[doc(hidden)]
 pub mod catalogue;

@@ -115,7 +115,7 @@ impl<'cell> Batch<'cell> {
         Ok(merged)
     }
 
-    /// What stands in the response for a share that failed.
+    /// The response that represents a failed share.
     fn unprocessed(&self, share: &Value, failed: &Response<Bytes>) -> Value {
         match self.kind {
             Kind::Get => json!({ "UnprocessedKeys": share["RequestItems"] }),

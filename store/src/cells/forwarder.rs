@@ -66,7 +66,7 @@ impl Bulkhead {
     }
 }
 
-/// The way to one other cell.
+/// Forwards requests to one other cell.
 pub(super) struct Forwarder {
     cell: String,
     nodes: Vec<Node>,

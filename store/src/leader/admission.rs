@@ -1,8 +1,8 @@
 //! What requests cost, and the same capacity for every table (`--set capacity=N`).
 //!
-//! Each table has N read units and N write units a second, and so has each of its indexes. A partition has the share of its
-//! range, which runs into a token bucket on the node that serves it, up to the burst window's worth. A request is admitted while
-//! anything is left, and pays afterwards, also more than there is. A rejected one never reaches the log.
+//! Each table and each index has N read units and N write units a second. A partition gets its range's fraction of them, in
+//! a token bucket on the node that serves it; the bucket holds at most the burst window's worth. A request is admitted while
+//! the balance is positive, and is charged afterwards, which may overdraw it. A rejected request never reaches the log.
 //!
 //! [`super::capacity`] enforces each table's own throughput instead.
 
@@ -39,14 +39,16 @@ pub(crate) struct Admission {
     bugs: Bugs,
 }
 
-/// What a request will have to pay for.
+/// What a request is charged for.
 pub(crate) enum Bill {
-    /// What it reads.
     Read(TableId, Option<IndexId>),
-    /// What it writes; and the item that it brings, if that comes whole.
+    /// With the item, if it is a put.
     Write(TableId, Option<Item>),
-    /// All that a part of a transaction reads or writes, at twice the price.
-    Transaction { reads: bool, items: Vec<(TableId, usize)> },
+    /// One partition's part of a transaction, at twice the price.
+    Transaction {
+        reads: bool,
+        items: Vec<(TableId, usize)>,
+    },
 }
 
 impl Admission {
@@ -60,19 +62,19 @@ impl Admission {
         Self { clock, map, capacity: capacity.into(), burst, buckets: Mutex::default(), bugs }
     }
 
-    /// What is left, or how much is owed.
+    /// Adds units to a bucket, and returns its balance.
     fn change(&self, account: Account, by: f64) -> f64 {
         let rate = self.capacity * share(&self.map.borrow(), account.1);
         let now = self.clock.now();
         let mut buckets = self.buckets.lock();
-        // The first second is there from the beginning.
+        // A new bucket holds one second's units.
         let (units, since) = buckets.entry(account).or_insert((rate, now));
         *units = (*units + (now - *since).as_secs_f64() * rate).min(self.burst.as_secs_f64() * rate) + by;
         *since = now;
         *units
     }
 
-    /// Whose capacity a request lacks, if any.
+    /// The first resource of a request that has no capacity left.
     pub(crate) fn lacks(&self, group: GroupId, tables: &Entries, bill: &Bill) -> Option<Throttled> {
         let is_empty = |resource: &Resource| self.change((*resource, group), 0.0) <= 0.0;
         let resource = bill.resources(tables).into_iter().find(is_empty)?;
@@ -82,7 +84,7 @@ impl Admission {
         Some(throttled(tables.get(&resource.table)?, resource))
     }
 
-    /// Has a request pay what it took, at some price.
+    /// Charges a request for the units that it consumed, times `price`.
     pub(crate) fn charge(&self, group: GroupId, tables: &Entries, bill: Bill, outcome: &Outcome, price: f64) {
         for (resource, units) in bill.costs(tables, outcome) {
             self.change((resource, group), -units * price);
@@ -127,7 +129,7 @@ pub(crate) fn write_costs(
     costs
 }
 
-/// The item that a mutation brings whole.
+/// The item of a put.
 pub(crate) fn put(mutation: &Mutation) -> Option<&Item> {
     match &mutation.action {
         Action::Put(item) => Some(item),
@@ -136,7 +138,7 @@ pub(crate) fn put(mutation: &Mutation) -> Option<&Item> {
 }
 
 impl Bill {
-    /// What an operation will have to pay for, if it is a client's.
+    /// None for an operation that is not a client's.
     pub(crate) fn of(operation: &Operation) -> Option<Self> {
         match operation {
             Operation::Get { table, .. } => Some(Self::Read(*table, None)),
@@ -157,7 +159,7 @@ impl Bill {
         }
     }
 
-    /// What must have capacity left. A write needs its table, and then each of the global indexes.
+    /// The resources that must have capacity left. A write needs its table, and then each global index.
     pub(crate) fn resources(&self, tables: &Entries) -> Vec<Resource> {
         let read = |table, index| Resource { table, index, reads: true };
         let write = |table: TableId| {

@@ -1,4 +1,4 @@
-//! The parts of a node that exist only with regions or an archive, and how requests on tables meet them.
+//! The parts of a node that exist only with regions or an archive, and their effect on table operations.
 
 use std::sync::Arc;
 

@@ -1,10 +1,9 @@
 //! The leader mode's operations on items: any node takes a request and finds the partition's leader.
 //!
-//! A hash key's place in the [map](super::protocol::map) decides its partition; partition `p` is replica group
-//! `p + 1`, and group 0 is the [catalogue](super::state_machine::catalogue). Strong reads and writes go to the
-//! group's leader ([`super::route`]); a read that is not strong is answered by any replica,
-//! whatever it has. A table's number is looked up in this node's copy of the catalogue, and asked of
-//! the catalogue's leader when it is not there or when a partition does not know it ([`super::tables`]).
+//! The [map](super::protocol::map) assigns each hash key to a partition. Partition `p` is replica group `p + 1`, and group 0
+//! is the [catalogue](super::state_machine::catalogue). Writes and strong reads go to the group's leader ([`super::route`]);
+//! any replica serves an eventually consistent read. A table's id comes from this node's copy of the catalogue, or from the
+//! catalogue's leader if the copy lacks it or a partition rejects it ([`super::tables`]).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -40,12 +39,12 @@ pub(super) struct LeaderItems {
     pub(super) coordinator: Arc<Coordinator>,
     pub(super) capacity: Arc<Capacity>,
     pub(super) extensions: Arc<Extensions>,
-    /// Planted bug `page-skips-one`: how many pages went on after another one.
+    /// Planted bug `page-skips-one`: counts the pages that have a start key.
     pub(super) pages: AtomicU64,
 }
 
 impl LeaderItems {
-    /// Planted bug `page-skips-one`: leaves an item out of every fourth page that goes on after a key.
+    /// Planted bug `page-skips-one`: drops an item from every fourth page that has a start key.
     fn skip_one(&self, has_start_key: bool, mut page: Page) -> Page {
         if self.router.bugs.has(Bug::PageSkipsOne)
             && has_start_key
@@ -112,8 +111,8 @@ impl LeaderItems {
         Box::pin(table.page(keys, shape.forward, read)).await
     }
 
-    /// Does `operation` on a table's number, as known here; when its group does not know the number,
-    /// once more as the catalogue's leader knows it. A group that does not know a table did nothing.
+    /// Routes `operation` with the locally known table id. If the group does not know that id, nothing happened, so it is
+    /// retried once with the id from the catalogue's leader.
     pub(super) async fn on_table(
         &self,
         name: &str,
@@ -136,7 +135,7 @@ impl LeaderItems {
         }
     }
 
-    /// Does `operation` in the partition that serves a hash, also if that is split meanwhile.
+    /// Routes `operation` to the partition that serves a hash, and follows splits.
     async fn on_hash(
         &self,
         name: &str,
@@ -192,7 +191,7 @@ impl LeaderItems {
         Ok((Page { items, more, partition: served.partition }, served.range))
     }
 
-    /// One page of all partitions in which keys of the range can be.
+    /// One page of a key range, across partitions.
     async fn pages(
         &self,
         name: &str,
@@ -228,7 +227,7 @@ struct Served {
     range: (u64, u64),
 }
 
-/// What a page shows, its direction and its limits.
+/// A page's source, direction and limits.
 #[derive(Clone, Copy, Default)]
 struct PageShape {
     index: Option<IndexId>,

@@ -1,4 +1,4 @@
-//! One node's part in a cluster of the leader style: its replicas, and what finds the others' leaders.
+//! Starts, reports on and stops one node of the leader mode.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -37,10 +37,10 @@ use crate::deployment::Deployment;
 use crate::member::{Foundation, Member, MemberError, Plan};
 use crate::world::World;
 
-/// How long a node that stops waits for another one to lead in its place.
+/// How long a stopping node waits for a leadership transfer.
 const HAND_OVER: Duration = Duration::from_millis(300);
 
-/// How often a node looks whether its groups are well.
+/// How often a node checks its groups for failure.
 const HEALTH: Duration = Duration::from_millis(200);
 
 /// A running member of a leader store.
@@ -144,7 +144,7 @@ impl Member for LeaderMember {
         self.store.items.extensions.features()
     }
 
-    /// Where each replica stands, the catalogue's apart.
+    /// The status of each replica, with the catalogue's listed apart.
     fn status(&self) -> Map<String, Value> {
         let mut replicas = self.replicas().into_iter().map(|group| self.replica(&group));
         let fields = [
@@ -174,7 +174,7 @@ impl Member for LeaderMember {
         }
     }
 
-    /// Gives leadership away before it stops.
+    /// Transfers leadership first.
     async fn stop(self) {
         join_all(self.replicas().iter().map(|group| self.hand_over(group))).await;
         self.foundation.shutdown.cancel();

@@ -1,4 +1,4 @@
-//! How a leader store works, and each of its replica groups: how reads are made strong, and the times of consensus.
+//! The settings of the leader mode and of its Raft groups.
 
 use std::time::Duration;
 
@@ -8,31 +8,31 @@ use super::protocol::types::NodeId;
 use super::protocol::wire::GroupId;
 use crate::bugs::{Bug, Bugs};
 
-/// Settings of the leader style that fit together.
+/// Validated settings of the leader mode.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
     /// How many partitions there are.
     pub partitions: u32,
-    /// How strong reads are made strong.
+    /// How a leader proves that a read is linearizable.
     pub reads: Reads,
-    /// The times of consensus.
+    /// Raft's timeouts.
     pub timing: Timing,
     /// Entries between snapshots.
     pub snapshot_entries: u64,
-    /// How long a client's token makes all requests with it one transaction.
+    /// How long requests with the same `ClientRequestToken` are idempotent.
     pub token_window: Duration,
-    /// The read units, and as many write units, that each table and each global index has a second; none: no limit.
+    /// The read units, and as many write units, a second for each table and global index. None is no limit.
     pub capacity: Option<u32>,
 }
 
 impl Options {
-    /// How often partitions are told how much time has passed: five times in the shortest time that matters.
+    /// How often partitions log the elapsed time: five times per token window, the shortest period that depends on it.
     pub(crate) fn ages(&self) -> Duration {
         (self.token_window / 5).clamp(Duration::from_secs(1), Duration::from_secs(60))
     }
 }
 
-/// How strong reads are made strong.
+/// How a leader proves that a read is linearizable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reads {
     /// By read index.
@@ -41,12 +41,12 @@ pub enum Reads {
     Lease,
 }
 
-/// The times of consensus, all by the node's monotonic clock.
+/// Raft's timeouts, on the node's monotonic clock.
 #[derive(Clone, Copy, Debug)]
 pub struct Timing {
-    /// How long a follower stays loyal to a leader that it no longer hears.
+    /// How long a follower refuses other candidates after it last heard from its leader.
     pub election: Duration,
-    /// How often a leader that has nothing to say is heard.
+    /// The interval between an idle leader's heartbeats.
     pub heartbeat: Duration,
 }
 
@@ -63,14 +63,13 @@ impl Timing {
         self.election * 5 / 4
     }
 
-    /// After loyalty ended a follower waits between 3/5 and 1 of an election timeout before it
+    /// Once its leader has been silent for an election timeout, a follower waits between 3/5 and 1 of another before it
     /// stands for election.
     pub(crate) fn config(&self, group: GroupId, me: NodeId, options: &GroupOptions) -> Config {
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-        // A node that lost what it had acknowledged breaks the protocol. Elsewhere that is a reason
-        // to stop; with these bugs it is the point, and the others must live with it.
+        // A node that loses acknowledged entries violates Raft, which normally stops the group. These bugs do so on purpose.
         let forgets = options.bugs.has(Bug::NoFsync) || options.bugs.has(Bug::NoReplay);
-        // Replicas that all save their tables at the same entry would all be slow at once.
+        // Staggered, or all replicas would be slow from a snapshot at once.
         let sooner = options.snapshot_entries / 32 * (me.saturating_sub(1) % 8);
         Config {
             cluster_name: format!("group {group}"),
@@ -92,12 +91,12 @@ impl Timing {
     }
 }
 
-/// How a group is run.
+/// The settings of one Raft group.
 #[derive(Clone, Copy, Debug)]
 pub struct GroupOptions {
-    /// How strong reads are made strong.
+    /// How a leader proves that a read is linearizable.
     pub reads: Reads,
-    /// The times of consensus.
+    /// Raft's timeouts.
     pub timing: Timing,
     /// A snapshot is taken after this many entries at most; half as many stay in the log behind it.
     pub snapshot_entries: u64,

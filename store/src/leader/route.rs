@@ -1,10 +1,8 @@
-//! Finding the leader of a group, and giving it an operation at most once.
+//! Routes an operation to the leader of a group; a command at most once.
 //!
-//! An operation goes to the node that this node believes to lead the group. A refusal names, perhaps,
-//! another; where nobody leads, the search goes on until [`PATIENCE`] has passed. A read may be asked
-//! any number of times. A command is given away again only after an answer that says that it was
-//! certainly not appended, or when it certainly was not sent: after everything else its outcome is
-//! unknown, and stays so.
+//! An operation goes to the node that this node believes to lead the group. A refusal may name another. Without a leader,
+//! the search continues for [`PATIENCE`]. A read may be retried freely. A command is retried only if it was certainly not
+//! sent, or not appended; after any other failure its outcome is indeterminate.
 //!
 //! The router caches the partition map. A stale map leads to a node without the group, or to a sealed partition; neither does
 //! anything, and the router then asks its peers for a newer map.
@@ -42,15 +40,15 @@ use crate::world::{Clock, Mono};
 
 /// How long an operation may take, the search for a leader included. Clients wait a little longer.
 const PATIENCE: Duration = Duration::from_millis(1500);
-/// How long to wait before a node is asked again that could not say who leads.
+/// The pause before a retry when no leader is known.
 const PAUSE: Duration = Duration::from_millis(25);
 /// How long a peer may take to send its map, or to read from its own replica.
 const LOOKUP: Duration = Duration::from_millis(400);
 
-/// Things by the partition that they are of, with their places among all.
+/// Values grouped by partition, with their positions in the original list.
 pub(crate) type Split<T> = BTreeMap<GroupId, (Vec<usize>, Vec<T>)>;
 
-/// The way to the leader of each group, and this node's own member of it.
+/// Routes operations to group leaders, and holds this node's replicas.
 pub struct Router {
     pub(crate) me: NodeId,
     pub(crate) clock: Arc<dyn Clock>,
@@ -120,7 +118,7 @@ impl Router {
         }
     }
 
-    /// See the field.
+    /// The newest version of the map that this node's replicas follow.
     pub(crate) fn hosted(&self) -> u64 {
         self.hosted.load(Ordering::Acquire)
     }
@@ -167,7 +165,7 @@ impl Router {
         self.map.borrow().locate(hash).0
     }
 
-    /// Puts things together that are of one partition, by their places in the hash space.
+    /// Groups values by the partition of their hash.
     pub(crate) fn split<T>(&self, things: Vec<(u64, T)>) -> Split<T> {
         let (mut split, map) = (Split::new(), self.map());
         for (place, (hash, thing)) in things.into_iter().enumerate() {
@@ -178,7 +176,7 @@ impl Router {
         split
     }
 
-    /// Has an operation done by the leader of a group, wherever that is. A group that has left the map counts as sealed.
+    /// Runs an operation on a group's leader. A group that has left the map counts as sealed.
     pub(crate) async fn route(&self, group: GroupId, operation: Operation) -> Result<Outcome, BackendError> {
         let clock = &self.clock;
         let deadline = self.deadline();
@@ -278,7 +276,7 @@ impl Router {
         Box::pin(self.route(group, read.clone())).await
     }
 
-    /// Gives an operation to one node.
+    /// Sends an operation to one node, which may be this one.
     async fn ask(
         &self,
         node: NodeId,
@@ -304,7 +302,7 @@ impl Router {
         }
     }
 
-    /// Does an operation on this node's member of a group, as its leader, if there is capacity for it.
+    /// Runs an operation on this node's replica as the leader, if there is capacity for it.
     pub(crate) async fn serve(
         &self,
         group: GroupId,
@@ -422,7 +420,7 @@ pub(crate) fn unavailable(why: &str) -> BackendError {
     BackendError::Unavailable(why.to_owned())
 }
 
-/// The error for a read that this node's own state refused.
+/// The error for a failed read of this node's own state.
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
 pub(crate) fn unreadable(error: io::Error) -> BackendError {
     BackendError::Unavailable(error.to_string())

@@ -1,9 +1,8 @@
 //! openraft's runtime: tokio's tasks and channels, with the node's own clock and randomness.
 //!
-//! openraft asks for the time through `Instant::now()`, which has no `self`; so that several nodes
-//! can live in one process, each with its own drift, the node's clock and generator travel in a
-//! task-local that every spawned task inherits. Time is the node's monotonic clock, scaled by its
-//! drift; the wall clock is never looked at.
+//! openraft reads the time through `Instant::now()`, which has no `self`. Several nodes may share a process, each with its
+//! own drift, so the node's clock and random generator are in a task-local that every spawned task inherits. Time is the
+//! node's monotonic clock, scaled by its drift; the wall clock is never used.
 //!
 //! Code outside [`NodeContext::scope`] must not call into openraft.
 
@@ -27,7 +26,7 @@ tokio::task_local! {
     pub(crate) static CONTEXT: Arc<NodeContext>;
 }
 
-/// What every task of a node's consensus carries: the node's clock and its generator.
+/// The clock and the random generator of a node's Raft tasks.
 pub struct NodeContext {
     clock: Arc<dyn Clock>,
     tasks: Arc<dyn Spawn>,
@@ -35,14 +34,12 @@ pub struct NodeContext {
 }
 
 impl NodeContext {
-    /// A context for the tasks of one node.
     #[must_use]
     pub fn new(world: &World) -> Arc<Self> {
         let rng = Mutex::new(world.rng.stream("consensus"));
         Arc::new(Self { clock: world.clock.clone(), tasks: world.spawn.clone(), rng })
     }
 
-    /// The node's clock.
     #[must_use]
     pub fn clock(&self) -> Arc<dyn Clock> {
         self.clock.clone()
@@ -53,12 +50,12 @@ impl NodeContext {
         CONTEXT.scope(self, future)
     }
 
-    /// Runs such a future beside the caller.
+    /// Spawns a future in this context.
     pub fn spawn(self: Arc<Self>, future: impl Future<Output = ()> + Send + 'static) {
         self.tasks.clone().task(Box::pin(self.scope(future)));
     }
 
-    /// That of the task which asks.
+    /// The context of the calling task.
     pub(crate) fn current() -> Arc<Self> {
         CONTEXT.with(Arc::clone)
     }
@@ -70,7 +67,7 @@ impl openraft::Instant for Mono {
     }
 }
 
-/// The node's generator, as openraft wants it.
+/// The node's random generator, for openraft.
 #[derive(Debug)]
 pub struct NodeRng;
 
@@ -113,7 +110,7 @@ impl<F: Future> Future for NodeTimeout<F> {
     }
 }
 
-/// tokio with a node's clock. See the module's text.
+/// Tokio with a node's clock.
 #[derive(Debug)]
 pub struct NodeRuntime(TokioRuntime);
 

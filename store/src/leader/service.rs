@@ -1,4 +1,4 @@
-//! What a node of the leader style answers its peers.
+//! Serves the peer requests of the leader mode.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +24,6 @@ use crate::api::BackendError;
 use crate::compat;
 use crate::peer::Service;
 
-/// Answers for this node.
 pub(crate) struct PeerService {
     pub(crate) router: Arc<Router>,
     pub(crate) capacity: Arc<Capacity>,

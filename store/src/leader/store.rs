@@ -29,7 +29,7 @@ use crate::item::{PrimaryKey, TableSchema};
 use crate::mutation::Mutation;
 use crate::record::{ShardPart, ShardRead};
 
-/// One node of the leader style, as its clients see it.
+/// The API backend of one leader-mode node.
 pub struct LeaderStore {
     pub(super) router: Arc<Router>,
     /// The replicas that the node started with.

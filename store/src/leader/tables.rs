@@ -1,8 +1,7 @@
-//! Which tables there are, as this node knows it and as the catalogue's leader does; and how one comes and goes.
+//! Looks up, creates, alters and deletes tables, through this node's copy of the catalogue or through its leader.
 //!
-//! Creating and deleting take steps between the catalogue and the partitions. Each step may be repeated by anyone. The
-//! node that leads the catalogue looks now and then for tables whose creator or deleter went away half-way, and
-//! finishes what they began.
+//! Creation and deletion take several steps between the catalogue and the partitions. Any node may repeat a step. The
+//! catalogue's leader periodically completes the operations that their initiators abandoned.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,11 +16,10 @@ use super::state_machine::catalogue::by_name;
 use crate::api::BackendError;
 use crate::item::definition::TableDefinition;
 
-/// How often unfinished tables are looked for, and so how long one may stay unfinished before
-/// somebody else than its creator takes over.
+/// How often unfinished tables are checked, and so how long their initiator has before the leader takes over.
 const REPAIR: Duration = Duration::from_secs(3);
 
-/// How long to wait until news of the catalogue have come to this node.
+/// How long to wait for a change to reach this node's copy of the catalogue.
 const PROPAGATION: Duration = Duration::from_millis(500);
 
 /// A change of a table, or its rejection.
@@ -45,7 +43,7 @@ impl Tables {
 
     /// The table as this node's copy of the catalogue has it, if it serves there.
     pub(crate) fn known(&self, name: &str) -> Option<Table> {
-        // A state that soon passes is not taken from a copy that may be behind.
+        // A transient state is not taken from a copy that may be stale.
         by_name(&self.copy(), name).filter(|entry| entry.serves() && entry.is_settled()).cloned()
     }
 
@@ -67,7 +65,7 @@ impl Tables {
         Ok(by_name(&*self.all().await?, name).cloned())
     }
 
-    /// The table of a name, from here if it is known here to serve.
+    /// A table from this node's copy if it is [`known`](Self::known) there, else from the catalogue's leader.
     pub(crate) async fn entry(&self, name: &str) -> Result<Table, BackendError> {
         match self.known(name) {
             Some(entry) => Ok(entry),
@@ -75,7 +73,7 @@ impl Tables {
         }
     }
 
-    /// The number of a table that serves, as it is known here, or as it `is_looked_up`.
+    /// The id of a table that serves. If `is_looked_up`, this node's copy is not used.
     pub(crate) async fn number(&self, name: &str, is_looked_up: bool) -> Result<TableId, BackendError> {
         let entry = if is_looked_up { self.looked_up(name).await? } else { self.entry(name).await? };
         if entry.serves() { Ok(entry.id) } else { Err(BackendError::TableNotFound(name.to_owned())) }
@@ -88,13 +86,13 @@ impl Tables {
         let command = Command::CreateTable { schema: table.into_stored(), created_ns };
         let entry = table_of(self.router.propose(CATALOGUE, command).await?, &name)?;
         match self.open_everywhere(&entry).await {
-            // Somebody else finished it, and it was deleted since: that it was created is true all the same.
+            // Another node completed the creation, and the table was deleted since. The creation still succeeded.
             Err(BackendError::TableNotFound(_)) => Ok(entry),
             opened => opened,
         }
     }
 
-    /// Marks a table as one that goes; [`Tables::drop_everywhere`] is what follows.
+    /// Marks a table as being deleted. [`Tables::drop_everywhere`] must follow.
     pub(crate) async fn delete(&self, name: &str) -> Result<Table, BackendError> {
         let command = Command::DeleteTable { name: name.to_owned() };
         table_of(self.router.propose(CATALOGUE, command).await?, name)
@@ -161,7 +159,7 @@ impl Tables {
                 outcome => break table_of(outcome, name)?,
             }
         };
-        // It is so from now on. Whom this does not reach now hears of it later.
+        // The change is committed. A partition that misses this gets it from the repair.
         if let Err(error) = self.open_everywhere(&altered).await {
             tracing::debug!(table = name, %error, "not every partition knows yet what the table has become");
         }
@@ -169,8 +167,7 @@ impl Tables {
         Ok(altered)
     }
 
-    /// Waits a little until this node's copy of the catalogue has this version of a table, so that who changed it here sees
-    /// that here.
+    /// Waits briefly until this node's copy has this version of a table, so that a client reads its own change here.
     async fn await_local_copy(&self, altered: &Table) {
         let deadline = self.router.clock.now() + PROPAGATION;
         let is_old = || self.copy().get(&altered.id).is_some_and(|entry| entry.version < altered.version);
@@ -183,7 +180,7 @@ impl Tables {
     pub(crate) async fn drop_everywhere(&self, entry: &Table) -> Result<(), BackendError> {
         in_all(&self.router, Operation::Propose(Command::DropTable { table: entry.id })).await?;
         match self.catalogue_step(Command::ForgetTable { table: entry.id }).await {
-            // Somebody else took the last step.
+            // Another node took the last step.
             Ok(_) | Err(BackendError::TableNotFound(_)) => Ok(()),
             Err(error) => Err(error),
         }
@@ -193,7 +190,7 @@ impl Tables {
         table_of(self.router.propose(CATALOGUE, command).await?, "it was deleted meanwhile")
     }
 
-    /// Finishes what others left half-done, for as long as it is polled.
+    /// Completes abandoned creations, changes and deletions, for as long as it is polled.
     pub(crate) async fn repair(&self) {
         let mut seen: Vec<(TableId, TableState)> = Vec::new();
         loop {
@@ -207,7 +204,7 @@ impl Tables {
             let mut still = Vec::new();
             for entry in unfinished {
                 let mark = (entry.id, entry.state);
-                // Who is at work gets the time between two looks.
+                // The initiator has one interval to finish.
                 let outcome = match entry.state {
                     _ if !seen.contains(&mark) => Ok(()),
                     TableState::Deleting => self.drop_everywhere(entry).await,

@@ -1,10 +1,8 @@
-//! Which tables there are, as one node believes it.
+//! One node's copy of the table catalogue.
 //!
-//! Every node has the whole catalogue; entries travel whole, when a table is created or deleted, with
-//! gossip, and when a node starts. Merging is a join, so all nodes end with the same catalogue in
-//! whatever order they hear: of two tables of one name the one that was created later is there, and a
-//! deleted table stays deleted. Nobody prevents two nodes that are cut off from creating the same name:
-//! the earlier table, with its rows, goes when they meet. That is what this style promises and no more.
+//! Nodes exchange whole entries when a table is created or deleted, by gossip, and at a start. Merging is a join, so all
+//! nodes converge in any order of delivery: of two tables with one name the later one wins, and a deleted table stays
+//! deleted. Two partitioned nodes can create the same name; the earlier table and its rows are dropped when they reconnect.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,13 +21,12 @@ const RESERVED: TableId = 16;
 /// What the catalogue knows about a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableEntry {
-    /// Its number.
     pub id: TableId,
-    /// Its name and keys. Shared: every request asks for it.
+    /// Shared, since every request reads it.
     pub schema: Arc<TableSchema>,
     /// When it was created, in nanoseconds since 1970 by its creator's wall clock.
     pub created_ns: i64,
-    /// Whether it was deleted. Its entry stays, so that others hear of it.
+    /// The entry of a deleted table stays, as a tombstone.
     pub deleted: bool,
 }
 
@@ -49,9 +46,9 @@ impl TableEntry {
 /// What a merge did.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Merged {
-    /// The entry, if it is news.
+    /// The entry, if it changed the catalogue.
     pub changed: Option<TableEntry>,
-    /// A table whose rows have to go.
+    /// A table whose rows must be deleted.
     pub dropped: Option<TableId>,
 }
 
@@ -59,12 +56,12 @@ pub struct Merged {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Catalogue {
     by_name: BTreeMap<String, TableEntry>,
-    /// The tables that were there and lost their names to others, as far as was heard.
+    /// The tables that are known to have lost their names to later ones.
     replaced: BTreeSet<TableId>,
 }
 
 impl Catalogue {
-    /// Takes over what somebody else, or this node, says of a table.
+    /// Merges an entry from this or another node.
     pub fn merge(&mut self, entry: TableEntry) -> Merged {
         let known = self.by_name.get(&entry.schema.name);
         let (wins, loser) = match known {
@@ -96,7 +93,7 @@ impl Catalogue {
         self.by_name.get(name)
     }
 
-    /// Whether rows of this table are to be kept: those of a table that nobody has spoken of yet are.
+    /// Whether this table's rows are to be kept. Those of a table that is still unknown are.
     #[must_use]
     pub fn keeps(&self, id: TableId) -> bool {
         !self.replaced.contains(&id) && self.by_name.values().all(|entry| entry.id != id || !entry.deleted)
@@ -111,7 +108,7 @@ impl Catalogue {
         self.entries().filter(|entry| !entry.deleted)
     }
 
-    /// A number for the whole catalogue, to be compared with that of another node.
+    /// A hash of the whole catalogue, to compare with another node's.
     #[must_use]
     pub fn digest(&self) -> u64 {
         let mut hasher = Hasher::default();

@@ -1,4 +1,4 @@
-//! The cluster as this node sees it: who owns a key, who stands in for an owner, who can be reached, and the way there.
+//! This node's view of the cluster: each key's owners (replicas) and stand-ins (fallback nodes), and who is reachable.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -12,7 +12,7 @@ use super::placement::roster::name_of;
 use super::placement::view::{Placement, View};
 use super::ring::{Ring, partition_name};
 
-/// The ring, what this node believes of those on it, and links to them.
+/// The ring, the failure detector, and the links to the peers.
 pub(crate) struct Cluster {
     me: String,
     /// The founders' ring, which fixes the partitions' ranges. Their owners are in the [`View`].
@@ -105,8 +105,7 @@ impl Cluster {
         place.groups.iter().all(|group| group.iter().filter(counts).count() >= quorum.min(group.len()))
     }
 
-    /// The nodes to be asked for a key, and those to be asked when one of them does not answer: owners that are up,
-    /// and stand-ins in the places of the others.
+    /// The nodes to read from, and the spares for those that do not respond. A stand-in replaces each owner that is down.
     pub(crate) fn readers(&self, place: &Placement) -> (Vec<String>, Vec<String>) {
         let up = place.owners.iter().chain(&place.stand_ins).filter(|node| self.is_up(node));
         let mut readers: Vec<String> = up.cloned().collect();

@@ -1,10 +1,8 @@
-//! What a node keeps for others until it can hand it over.
+//! The keys and the in-memory index of hints, for Dynamo's hinted handoff.
 //!
-//! A hint is a key's state, kept under the name of the node that should have it, in rows of its own
-//! beside the tables (Dynamo's hinted handoff). It is durable before it counts, goes when its owner has
-//! the state, and is given up after a while: an owner that stays away longer is brought up to date by
-//! anti-entropy. This module names the rows and keeps the list of them; [`super::replica`] stores them
-//! and [`super::repair::handoff`] delivers.
+//! A hint is a key's state that this node stores for another, in a separate engine table. It is durable before it counts
+//! towards a quorum, and is deleted once its owner has the state. It expires after a while; anti-entropy repairs an owner
+//! that is away for longer. [`super::replica`] stores hints, and [`super::repair::handoff`] delivers them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,20 +12,18 @@ use serde::{Deserialize, Serialize};
 use super::catalogue::TableId;
 use crate::world::Mono;
 
-/// The engine's table that hints are rows of.
+/// The engine table of all hints.
 pub(crate) const HINTS: TableId = 1;
 
-/// A key of a table: its storage key.
+/// An item's storage key.
 pub type Key = Vec<u8>;
 
-/// Whose hint for what.
+/// Identifies a hint.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct HintKey {
     /// The owner that should have it.
     pub node: String,
-    /// The table.
     pub table: TableId,
-    /// The item's storage key.
     pub key: Key,
 }
 
@@ -43,7 +39,7 @@ impl HintKey {
     }
 }
 
-/// Which hints there are, and since when.
+/// The stored hints, with the time at which each was first seen.
 #[derive(Debug, Default)]
 pub(crate) struct HintList {
     by_node: BTreeMap<String, BTreeMap<(TableId, Key), Mono>>,
@@ -51,7 +47,7 @@ pub(crate) struct HintList {
 }
 
 impl HintList {
-    /// Notes a hint; one that is there keeps its age.
+    /// Adds a hint. An existing one keeps its age.
     pub(crate) fn insert(&mut self, hint: &HintKey, now: Mono) {
         let key = (hint.table, hint.key.clone());
         self.by_node.entry(hint.node.clone()).or_default().entry(key.clone()).or_insert(now);
@@ -85,7 +81,7 @@ impl HintList {
         keys.map(|(table, key)| HintKey { node: node.to_owned(), table: *table, key: key.clone() }).collect()
     }
 
-    /// The hints for a key, whosever they are.
+    /// The hints for a key, for any node.
     pub(crate) fn of_key(&self, table: TableId, key: &[u8]) -> Vec<HintKey> {
         let nodes = self.by_key.get(&(table, key.to_vec())).into_iter().flatten();
         nodes.map(|node| HintKey { node: node.clone(), table, key: key.to_vec() }).collect()

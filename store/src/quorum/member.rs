@@ -1,5 +1,4 @@
-//! One node's part in a cluster of the quorum style: puts its parts together, and keeps those going that work in the
-//! background.
+//! Starts, reports on and stops one node of the quorum mode.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -35,10 +34,10 @@ use crate::world::World;
 #[allow(deprecated)]
 pub use crate::compat::deprecated::{QuorumError, QuorumPlan};
 
-/// What stands among the members of a layout, so that no other style takes the data for its own.
+/// Stored among a layout's members, so that the leader mode rejects this data.
 const MARK: &str = "style=quorum";
 
-/// How often a node looks whether its data are well.
+/// How often a node checks its storage for failure.
 const HEALTH: Duration = Duration::from_millis(200);
 
 /// A running member of a quorum store.
@@ -55,7 +54,7 @@ impl QuorumMember {
         &self.node.replica
     }
 
-    /// What this node believes of the others.
+    /// This node's failure detector.
     #[must_use]
     pub fn membership(&self) -> &Membership {
         &self.node.cluster.membership
@@ -67,7 +66,6 @@ impl QuorumMember {
         self.store.lent.lend(&self.node.cluster.owners_of(key.partition_hash()))
     }
 
-    /// Starts the work in the background.
     fn start_background(&self, reconciler: Reconciler) {
         let Self { node, foundation, .. } = self;
         let [applying, probing, gossiping, collecting, handing, comparing] =
@@ -143,9 +141,9 @@ impl Member for QuorumMember {
         self.store.clone()
     }
 
-    /// Who is believed to be up, the partitions and keys that this node has, and how much waits here for others.
+    /// The members' liveness, this node's partitions and keys, and its pending hints.
     fn status(&self) -> Map<String, Value> {
-        // To be believed in is not enough: at a start nobody has been spoken to yet.
+        // At a start, the failure detector presumes nodes to be up that were never reached.
         let is_up = |(node, is_up): (String, bool)| {
             let reached = self.node.cluster.peers.is_reached(&node);
             (name_of(&node).to_owned(), is_up && reached)
@@ -202,7 +200,7 @@ fn watch(
         let (links, until) = (links.clone(), until.clone());
         spawn.task(Box::pin(async move {
             let request = Request::Gossip(message);
-            // A message that is lost is what the detector is about.
+            // Lost messages are what the detector detects.
             let _ = until.run_until_cancelled(links.ask(&node, &request, within)).await;
         }));
     });

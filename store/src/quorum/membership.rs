@@ -1,14 +1,12 @@
-//! Who can be reached: a failure detector by gossip (SWIM, Das et al. 2002, as the library `foca` has it).
+//! A gossip failure detector: SWIM (Das et al. 2002), from the `foca` library.
 //!
-//! Every probe period a node probes one other, directly and, when no answer comes in half of that,
-//! through two others; one that does not answer is *suspected*, which it may deny for a while, and then
-//! counts as down. News travel with all messages. A node that counts as down and hears of it comes back
-//! under its next name. Members come from the roster and count as up until the contrary is known.
+//! In each probe period a node probes one peer: directly, and after half the period through two others. A peer that does not
+//! respond is *suspected*, and is declared down unless it refutes that in time. Updates are piggybacked on all messages. A
+//! node that learns that it was declared down rejoins under a new identity. Members come from the roster, and start as up.
 //!
-//! With `gossip` the interval of gossip, the probe period is twice that, so a node that stops among n is
-//! down for everybody that can reach another one after at most `2·gossip·n + suspect-ms` and the time
-//! that gossip takes: 1.5 s and a few intervals for five nodes with the defaults. A node that is back is
-//! up after a few intervals. The answer is a belief: whoever acts on it must be right when it is wrong.
+//! The probe period is twice the gossip interval. So among n nodes, every connected node sees a stopped one as down within
+//! `2·gossip·n + suspect-ms` plus the time to spread that: 1.5 s and a few intervals for five nodes with the defaults. A
+//! node that returns is up within a few intervals. The detector can be wrong, so safety must not depend on it.
 //!
 //! `foca` does no I/O: it is given messages and expired timers, and says what to send and when to wake.
 //! The rest of the store knows [`Membership`] only.
@@ -29,13 +27,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::world::{Seldom, World};
 
-/// A node in one of its lives.
+/// One incarnation of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Name {
     node: String,
-    /// Greater than in any former life of the node.
+    /// Greater than at any earlier start of the node.
     life: u64,
-    /// How often it came back in this life.
+    /// How often it has rejoined since this start.
     returns: u32,
 }
 
@@ -57,19 +55,19 @@ impl Identity for Name {
 
 type Detector = Foca<Name, PostcardCodec, ChaCha8Rng, NoCustomBroadcast>;
 
-/// Brings a message to another node, or not; never waits.
+/// Sends a message to a node, best effort and without blocking.
 pub type Send = Arc<dyn Fn(String, Bytes) + std::marker::Send + Sync>;
 
 /// How fast failures are noticed.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
-    /// How often news are told.
+    /// The gossip interval.
     pub gossip: Duration,
-    /// How long a node may deny that it is down.
+    /// How long a suspected node has to refute the suspicion.
     pub suspect: Duration,
 }
 
-/// What a node believes of the others. Clones share it.
+/// A node's failure detector. Clones share it.
 #[derive(Clone)]
 pub struct Membership {
     inner: Arc<Inner>,
@@ -142,22 +140,21 @@ impl Membership {
         self.inner.up.read().clone()
     }
 
-    /// Knocks at nodes that are believed to be down, for as long as it is polled. The detector does so
-    /// too, but only while it believes somebody to be up: nodes that all lost each other would stay
-    /// alone for ever.
+    /// Announces this node to those that are down, for as long as it is polled. `foca` does so only while some member is up,
+    /// so nodes that have all lost each other would never reconnect.
     pub(crate) async fn knock(&self) {
         loop {
             self.inner.world.clock.sleep(self.inner.knock_every).await;
             let down = self.view().into_iter().filter(|(_, is_up)| !is_up);
             for (node, _) in down {
-                // Under whatever name it goes now, it hears an announcement to its node.
+                // It receives an announcement under any of its identities.
                 let name = Name { node, life: 0, returns: 0 };
                 self.act(|detector, runtime| detector.announce(name, runtime));
             }
         }
     }
 
-    /// Lets the detector do something, and then does what it says.
+    /// Calls the detector, and then performs the I/O that it asks for.
     fn act(
         &self,
         act: impl FnOnce(&mut Detector, &mut AccumulatingRuntime<Name>) -> Result<(), foca::Error>,

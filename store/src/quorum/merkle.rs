@@ -1,19 +1,16 @@
-//! Finding what differs between two replicas of a ring partition without sending it.
+//! Merkle trees, to find the keys in which two replicas of a ring partition differ.
 //!
-//! A tree over the keys of one partition of one table: a key falls into one of 1024 leaves by its hash;
-//! a leaf is the sum (exclusive or) of hashes of its keys with their states' digests, an inner node that
-//! of its 32 leaves with their places, the root that of the inner nodes. So one change costs O(1), and
-//! two replicas that differ in few keys find them with a root, 32 and some times 32 numbers.
+//! A tree covers one partition of one table. A key's hash selects one of 1024 leaves. A leaf is the XOR of the hashes of its
+//! keys and their states' digests; an inner node is the XOR of its 32 leaves, hashed with their positions; the root is that
+//! of the inner nodes. So a change costs O(1), and one differing key is located by comparing 1 + 32 + 32 hashes.
 //!
-//! Two trees with the same numbers cover the same states but for one chance in 2^64. What it must never
-//! do: depend on the order of changes.
+//! Equal trees cover equal states, except with probability 2^-64. A tree must never depend on the order of changes.
 
 use super::version::Hasher;
 
 /// How many children a node has: leaves of an inner node, inner nodes of the root.
 pub const FAN_OUT: usize = 32;
 
-/// How many leaves there are.
 pub const LEAVES: usize = FAN_OUT * FAN_OUT;
 
 /// The tree of one partition of one table.
@@ -38,7 +35,7 @@ pub fn leaf_of(key: &[u8]) -> usize {
     hasher.finish() as usize % LEAVES
 }
 
-/// A number that stands for two, at no regular distance from that of their neighbours.
+/// Hashes bytes together with a number.
 fn mixed(bytes: &[u8], number: u64) -> u64 {
     let mut hasher = Hasher::default();
     hasher.bytes(&number.to_le_bytes());
@@ -47,7 +44,7 @@ fn mixed(bytes: &[u8], number: u64) -> u64 {
 }
 
 impl Tree {
-    /// Takes over that a key's state changed: its digest before and after, `None` for absent. O(1).
+    /// Records that a key's digest changed; `None` is an absent key. O(1).
     pub fn change(&mut self, key: &[u8], before: Option<u64>, after: Option<u64>) {
         let leaf = leaf_of(key);
         let stands_for = |digest: Option<u64>| digest.map_or(0, |digest| mixed(key, digest));
@@ -60,13 +57,13 @@ impl Tree {
         self.root ^= placed(branch, inner_was) ^ placed(branch, self.inner[branch]);
     }
 
-    /// The number for all of it; 0 for an empty tree.
+    /// The root hash; 0 for an empty tree.
     #[must_use]
     pub fn root(&self) -> u64 {
         self.root
     }
 
-    /// The numbers below the root.
+    /// The hashes of the inner nodes.
     #[must_use]
     pub fn inner(&self) -> &[u64] {
         &self.inner
@@ -92,7 +89,7 @@ impl Tree {
     }
 }
 
-/// What an inner number contributes at its place; nothing for an empty one.
+/// A child's contribution to its parent's hash; 0 for an empty child.
 fn placed(place: usize, number: u64) -> u64 {
     if number == 0 { 0 } else { mixed(&(place as u64).to_le_bytes(), number) }
 }

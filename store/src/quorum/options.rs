@@ -1,18 +1,17 @@
-//! How a quorum store works: what its settings say, and what a request may ask for instead.
+//! The settings of the quorum mode, and a request's overrides of them.
 //!
-//! The settings' names, defaults and limits are the node's matter, which also sees to it that they fit together.
+//! The node defines their names, defaults and limits, and validates them.
 
 use std::time::Duration;
 
 use crate::api::backend::{Ask, BackendError, Consistency};
 
-/// Settings of the quorum style that fit together: `1 <= r <= n`, `1 <= w <= n`, `n` not above the number
-/// of nodes.
+/// Validated settings of the quorum mode: `1 <= r <= n`, `1 <= w <= n`, and `n` is at most the number of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
     /// How many nodes have each key.
     pub n: u32,
-    /// How many of them a read waits for, if it asks for no more.
+    /// How many of them a read waits for by default.
     pub r: u32,
     /// How many nodes must have a write before it is acknowledged.
     pub w: u32,
@@ -22,7 +21,7 @@ pub struct Options {
     pub resolve: Resolve,
     /// Whether a stand-in keeps a hint and hands the write over later.
     pub hints: bool,
-    /// Whether a read that finds replicas differing brings them up to date.
+    /// Whether a read repairs the stale replicas that it finds.
     pub read_repair: bool,
     /// Whether replicas compare themselves in the background.
     pub anti_entropy: bool,
@@ -34,7 +33,7 @@ pub struct Options {
     pub request_timeout: Duration,
     /// How often a node compares its rows with another's.
     pub anti_entropy_every: Duration,
-    /// How often a node asks another one whether it is alive.
+    /// The failure detector's gossip interval.
     pub gossip_every: Duration,
     /// How long a node that does not answer is suspected before it counts as down.
     pub suspect_for: Duration,
@@ -43,10 +42,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// How many nodes a read waits for, and how many must have a write, where a client asks so.
-    ///
-    /// # Errors
-    /// There are not so many copies.
+    /// A request's R and W. Fails if one is not between 1 and N.
     pub(crate) fn quorum(&self, ask: &Ask) -> Result<(usize, usize), BackendError> {
         let (n, r, w) = (self.n, ask.r.unwrap_or(self.r), ask.w.unwrap_or(self.w));
         for (name, value) in [("r", r), ("w", w)] {
@@ -66,22 +62,18 @@ impl Options {
     }
 
     /// How many nodes a read waits for.
-    ///
-    /// # Errors
-    /// As [`Options::quorum`].
     pub(crate) fn readers(&self, consistency: Consistency, ask: &Ask) -> Result<usize, BackendError> {
         let (r, _) = self.quorum(ask)?;
         Ok(if consistency == Consistency::Strong { r.max(self.strong()) } else { r })
     }
 
-    /// How long a coordinator waits for an owner before somebody stands in for it: a part of its time.
+    /// How long a coordinator waits for an owner before it also uses a stand-in.
     pub(crate) fn impatience(&self) -> Duration {
         self.request_timeout / 3
     }
 
-    /// It takes at most so long until a node that is gone counts as down at every node that can reach another:
-    /// a round of probes (one node every two intervals of gossip), the time for which it is suspected, and five
-    /// intervals for the news to spread.
+    /// The longest time until every connected node sees a stopped one as down: a round of probes (one node every two gossip
+    /// intervals), the suspicion time, and five intervals to spread the result.
     #[must_use]
     pub fn detection_bound(&self, nodes: usize) -> Duration {
         let nodes = u32::try_from(nodes).unwrap_or(u32::MAX);
@@ -92,7 +84,7 @@ impl Options {
 /// What becomes of concurrent writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resolve {
-    /// They stand side by side until a client reconciles them.
+    /// All are kept as siblings until a client reconciles them.
     Siblings,
     /// The one with the greatest timestamp stays.
     Lww,
@@ -101,7 +93,7 @@ pub enum Resolve {
 /// What a coordinator does when an owner of a key cannot be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Quorum {
-    /// The next node on the ring stands in for it.
+    /// The next node on the ring is its fallback.
     Sloppy,
     /// Only owners count.
     Strict,

@@ -1,4 +1,4 @@
-//! Asking other nodes: one question, one answer, at most once.
+//! Requests to peers. Each is sent at most once.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,21 +10,21 @@ use super::placement::roster::{Roster, name_of};
 use super::wire::{Answer, Request, encode};
 use crate::peer::{CallError, Connector, Link, Links};
 
-/// How long a node may take in the background, as to put a batch on its disk.
+/// The timeout of background requests, which may write a batch to disk.
 const IN_BACKGROUND: Duration = Duration::from_secs(5);
 
-/// Why there is no answer that could be used.
+/// Why a request has no usable response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AskError {
     /// The other node certainly did nothing.
     #[error("{0}")]
     Refused(String),
-    /// It may have done what it was asked to.
+    /// The request's outcome is indeterminate.
     #[error("{0}")]
     Lost(String),
 }
 
-/// The ways to all other nodes.
+/// The links to all other nodes.
 #[derive(Debug)]
 pub(crate) struct Peers {
     connector: Connector,
@@ -57,12 +57,12 @@ impl Peers {
         self.links.read().contains_key(node)
     }
 
-    /// Whether a node was there when it was dialled last.
+    /// Whether the last attempt to connect to a node succeeded.
     pub(crate) fn is_reached(&self, node: &str) -> bool {
         self.links.read().get(node).is_none_or(|links| links.main.is_reached())
     }
 
-    /// Asks a node, on the lane for what clients wait for.
+    /// Sends a request on the main lane, for work that a client waits for.
     pub(crate) async fn ask(
         &self,
         node: &str,
@@ -72,7 +72,7 @@ impl Peers {
         self.ask_encoded(node, encoded(request)?, within).await
     }
 
-    /// The same with a request that is written already.
+    /// The same for an encoded request.
     pub(crate) async fn ask_encoded(
         &self,
         node: &str,
@@ -83,7 +83,7 @@ impl Peers {
         answer_of(link.call(request, within).await)
     }
 
-    /// Asks a node in the background: what may be long must not delay what clients wait for.
+    /// Sends a request on the bulk lane, so that it cannot delay clients.
     pub(crate) async fn ask_in_background(&self, node: &str, request: &Request) -> Result<Answer, AskError> {
         let link = self.link(node, |links| &links.bulk)?;
         answer_of(link.call(encoded(request)?, IN_BACKGROUND).await)
@@ -95,7 +95,6 @@ impl Peers {
     }
 }
 
-/// Writes a request.
 pub(crate) fn encoded(request: &Request) -> Result<Bytes, AskError> {
     encode(request).map_err(|error| AskError::Refused(error.to_string()))
 }
@@ -113,7 +112,7 @@ fn answer_of(called: Result<Bytes, CallError>) -> Result<Answer, AskError> {
     }
 }
 
-/// The error for an answer that does not belong to its question.
+/// The error for a response of the wrong type.
 pub(crate) fn odd(answer: &Answer) -> AskError {
     AskError::Lost(format!("an answer that does not belong to the question: {answer:?}"))
 }

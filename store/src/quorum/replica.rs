@@ -1,16 +1,16 @@
-//! One node's rows: what it has of every key, durable, and changed by merging only.
+//! One node's durable rows, which change only by merging.
 //!
-//! A change is made in memory and queued in the write-ahead log in one step under one lock; it *counts*
-//! when the log's group commit has it on disk. Until then no question is answered with it, but with the last
-//! state of the key that is durable, so that what was once seen is not undone by a crash. A write's
-//! coordinator may send it to other nodes earlier, since no name is given twice: each life of a node mints
-//! under epochs that no life before could have used. They come from a reserve that was written down before
-//! (where it is used up, [`Updated::early`] says so and the write waits). A task puts what is durable into
-//! the tables in batches; behind a checkpoint the log goes.
+//! A change is applied in memory and queued in the write-ahead log atomically, under one lock. It *counts* once the group
+//! commit has it on disk. Until then reads return the key's last durable state, so a crash never undoes what was observed. A
+//! coordinator may replicate a write earlier, because no dot is minted twice: after each start a node uses epochs that it
+//! cannot have used before. They come from a reserve that is already on disk; if that is exhausted, [`Updated::early`] is
+//! false and the write waits. A task applies durable entries to the tables in batches, and the log is purged after a
+//! checkpoint.
 //!
-//! The lock makes reading a row, deciding and minting one step, so it is the lock of every key. What
-//! this module must never do: overwrite a state by one that does not include it, or say that something
-//! is kept before it is durable.
+//! The one lock makes reading a row, deciding and minting atomic for every key. Invariants: a state is replaced only by one
+//! that includes it, and nothing is acknowledged before it is durable.
+//!
+//! Unless a method says otherwise, it fails only if the tables cannot be read or a log entry cannot be encoded.
 
 mod index;
 mod log;
@@ -38,7 +38,7 @@ use crate::engine::{Engine, GroupId, GroupRows, GroupWal};
 use crate::item::Item;
 use crate::world::World;
 
-/// The engine's group that everything of this style is in.
+/// The engine group that holds all data of this mode.
 const GROUP: GroupId = 1;
 
 /// Founders count epochs from 1 and never get this far. Other nodes start at a random one above it.
@@ -52,18 +52,18 @@ pub struct Row {
     state: State,
 }
 
-/// What a decision makes of a key.
+/// Whether a write adds a version to a key.
 #[derive(Debug)]
 pub enum Decision<T> {
     /// It stays as it is.
     Keep(T),
     /// A new version.
     Put {
-        /// What the writer had seen; `None`: all that there is.
+        /// The versions that it supersedes; `None` for all.
         context: Option<Context>,
         /// The item, or a deletion.
         value: Option<Item>,
-        /// What the writer is told.
+        /// The reply to the writer.
         told: T,
     },
 }
@@ -71,15 +71,15 @@ pub enum Decision<T> {
 /// What [`Replica::update`] did.
 #[derive(Debug)]
 pub struct Updated<T> {
-    /// What the writer is told.
+    /// The reply to the writer.
     pub told: T,
     /// The key's state now.
     pub state: State,
     /// The new version, if there is one.
     pub minted: Option<Version>,
-    /// When the state counts.
+    /// Resolves when the state is on disk.
     pub durable: Durable,
-    /// Whether other nodes may be told of it before: the new version's name is never used again.
+    /// Whether it may be replicated before it is durable: its dot can never be minted again.
     pub early: bool,
 }
 
@@ -98,15 +98,15 @@ struct Inner {
     log: GroupWal,
     live: Mutex<Live>,
     tables: RwLock<Catalogue>,
-    /// The first epoch of this life: those of earlier lives are never used again.
+    /// The first epoch since this start. Earlier ones are never used again.
     born: u64,
-    /// Epochs below this are reserved for this life, on disk.
+    /// Epochs below this are reserved on disk.
     reserved: AtomicU64,
     /// The first entry of the log that is not durable yet.
     durable: AtomicU64,
-    /// The same, for who waits.
+    /// The same, for waiters.
     flushed: watch::Sender<u64>,
-    /// There is something durable to be put into the tables.
+    /// Signals that durable entries await application to the tables.
     ready: Notify,
     failure: Mutex<Option<String>>,
 }
@@ -120,7 +120,7 @@ struct Live {
     next_epoch: u64,
     /// Set while an earlier node of this name may have used the same epochs.
     epoch_seed: Option<u64>,
-    /// The end of the reserve, on disk soon.
+    /// The end of the reserved epochs, which may not be on disk yet.
     reserve: u64,
     /// What the tables do not have yet.
     recent: BTreeMap<(TableId, Key), Recent>,
@@ -131,28 +131,23 @@ struct Live {
 }
 
 impl Replica {
-    /// The node's name.
     #[must_use]
     pub fn node(&self) -> &str {
         &self.inner.me
     }
 
-    /// What merging means here.
     #[must_use]
     pub fn rules(&self) -> Rules {
         self.inner.rules
     }
 
-    /// Why nothing more can be stored, if that is so.
+    /// The storage error that stopped this replica, if any.
     #[must_use]
     pub fn failure(&self) -> Option<String> {
         self.inner.failure.lock().clone()
     }
 
-    /// What is durable here of a key: its row, merged with hints for it.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
+    /// A key's durable state: its row, merged with the hints for it.
     pub fn look(&self, table: TableId, key: &[u8]) -> io::Result<State> {
         let mut state = self.row(table, key)?;
         let hints = self.inner.live.lock().index.hints.of_key(table, key);
@@ -163,10 +158,7 @@ impl Replica {
         Ok(state)
     }
 
-    /// What is durable of a key's row, hints apart.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
+    /// The durable state of a key's row, without hints.
     pub fn row(&self, table: TableId, key: &[u8]) -> io::Result<State> {
         let durable = self.inner.durable.load(Ordering::Acquire);
         let found = {
@@ -183,18 +175,12 @@ impl Replica {
         Ok(state.unwrap_or_default())
     }
 
-    /// Merges what somebody else has of a key into its row.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
+    /// Merges another node's state of a key into its row.
     pub fn merge(&self, table: TableId, key: &[u8], theirs: &State) -> io::Result<(State, Durable)> {
         self.inner.merge_into(table, key, theirs, true)
     }
 
-    /// Merges what a read found that others have of a key into its row.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
+    /// Merges a read repair into a key's row.
     pub fn repair(&self, table: TableId, key: &[u8], theirs: &State) -> io::Result<Durable> {
         if self.inner.rules.bugs.has(Bug::ReadRepairOverwrites) {
             return self.inner.overwrite(table, key, theirs);
@@ -203,9 +189,6 @@ impl Replica {
     }
 
     /// Merges a state into the hint for `node`.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
     pub fn hint(&self, node: &str, table: TableId, key: &[u8], state: &State) -> io::Result<Durable> {
         let hint = HintKey { node: node.to_owned(), table, key: key.to_vec() };
         if !self.inner.tables.read().keeps(table) || self.inner.rules.bugs.has(Bug::HintDropped) {
@@ -215,12 +198,9 @@ impl Replica {
         Ok(durable)
     }
 
-    /// Lets `decide` say what becomes of a key, and makes it so: one step, in which nobody else changes
-    /// the key here. `seen` is merged first: what the coordinator has learned from others. A new
-    /// version also becomes a hint for the nodes in `hint_for`, in the same entry of the log.
-    ///
-    /// # Errors
-    /// The tables cannot be read; nothing has changed then.
+    /// Atomically merges `seen`, the state read from other replicas, into a key and applies the result of `decide`. A new
+    /// version also becomes a hint for the nodes in `hint_for`, in the same log entry. After a failed read of the tables
+    /// nothing has changed.
     pub fn update<T>(
         &self,
         table: TableId,
@@ -269,10 +249,7 @@ impl Replica {
         Ok(Updated { told, state, minted: Some(minted), durable, early })
     }
 
-    /// Removes hints that were delivered, unless they have changed since, and hints that are too old.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
+    /// Removes delivered or expired hints, unless their digests have changed since.
     pub fn drop_hints(&self, delivered: &[(HintKey, u64)]) -> io::Result<()> {
         let mut live = self.inner.live.lock();
         let mut changes = Vec::new();
@@ -290,9 +267,6 @@ impl Replica {
     }
 
     /// The durable hints for a node, up to `limit`, with their states.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
     pub fn hints_for(&self, node: &str, limit: usize) -> io::Result<Vec<(HintKey, State)>> {
         let hints = self.inner.live.lock().index.hints.of_node(node, limit);
         let with_state = hints.into_iter().map(|hint| {
@@ -310,9 +284,6 @@ impl Replica {
     }
 
     /// A number that this node never uses twice, and that is greater than all before.
-    ///
-    /// # Errors
-    /// It cannot be written down.
     pub fn draw_epoch(&self) -> io::Result<(u64, Durable)> {
         let mut live = self.inner.live.lock();
         let epoch = live.next_epoch;
@@ -326,10 +297,7 @@ impl Replica {
         self.inner.live.lock().epoch_seed = seed;
     }
 
-    /// Takes over what is said of a table; `None` when it was known.
-    ///
-    /// # Errors
-    /// The entry cannot be written down.
+    /// Merges a catalogue entry, and drops the rows of a table that it deletes or replaces.
     pub fn merge_table(&self, entry: TableEntry) -> io::Result<(Merged, Durable)> {
         let mut live = self.inner.live.lock();
         let merged = self.inner.tables.write().merge(entry);
@@ -345,14 +313,13 @@ impl Replica {
         Ok((merged, durable))
     }
 
-    /// Looks at the catalogue.
     pub fn tables<T>(&self, look: impl FnOnce(&Catalogue) -> T) -> T {
         look(&self.inner.tables.read())
     }
 }
 
 impl Inner {
-    /// What the tables have of a key.
+    /// A key's row in the tables.
     fn stored(&self, table: TableId, key: &[u8]) -> io::Result<Option<Row>> {
         let bytes = self.engine.read(GROUP).get(table, key)?;
         bytes.map(|bytes| log::decode(&bytes)).transpose()
@@ -406,7 +373,7 @@ fn is_same(one: &State, other: &State) -> bool {
     one.clock == other.clock && dots(one) == dots(other)
 }
 
-/// Whether a state says no more of a buried key than that it was buried.
+/// Whether a state adds nothing to the remembered state of a buried key.
 fn adds_nothing(rules: Rules, state: &State, buried: &State) -> bool {
     !buried.is_empty()
         && match rules.resolve {

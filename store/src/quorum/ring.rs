@@ -1,10 +1,9 @@
-//! Who holds what: a ring of equal partitions, each the token of one node.
+//! The consistent-hashing ring: equal partitions, each the token of one node.
 //!
-//! The hash space is cut into Q equal partitions for good, and a node owns Q/n of them (Dynamo's third
-//! strategy, section 6.2 of the 2007 paper): a node that joins takes whole partitions from the others
-//! and a node that leaves gives its own away, so nothing else moves. A partition's *preference list* is
-//! the walk round the ring from its token, each node where it is met first: the first N are its owners,
-//! the others stand in for them in that order.
+//! The hash space has Q fixed, equal partitions, and each of n nodes has Q/n tokens (strategy 3 in section 6.2 of the Dynamo
+//! paper). A join or a leave moves only that node's tokens. A partition's *preference list* has the distinct nodes in ring
+//! order from its token: the first N are its owners, and the others its stand-ins. With tokens a, b, c, a, b, c and N = 2,
+//! partition 1 has the owners b and c and the stand-in a.
 //!
 //! Pure and deterministic: every node that knows the same members deals the same ring.
 
@@ -13,7 +12,6 @@ use std::collections::BTreeMap;
 /// The number of a ring partition, from 0.
 pub type PartitionId = u32;
 
-/// The ring.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ring {
     /// Whose token each partition is.
@@ -21,9 +19,8 @@ pub struct Ring {
 }
 
 impl Ring {
-    /// Deals `partitions` partitions to `nodes`, in the order of their names. There must be at least
-    /// one node; a ring of fewer partitions than nodes leaves some without any, so one each is dealt at
-    /// least.
+    /// Deals partitions to `nodes` round-robin, in the order of their names. There must be a node. The ring gets at least
+    /// one partition for each.
     #[must_use]
     pub fn deal(nodes: &[String], partitions: u32) -> Self {
         let mut names: Vec<&String> = nodes.iter().collect();
@@ -33,7 +30,6 @@ impl Ring {
         Self { tokens: names.into_iter().cycle().take(count).cloned().collect() }
     }
 
-    /// How many partitions there are.
     #[must_use]
     pub fn partitions(&self) -> u32 {
         u32::try_from(self.tokens.len()).unwrap_or(u32::MAX)
@@ -65,8 +61,7 @@ impl Ring {
         (u64::try_from(cut(partition)).unwrap_or(u64::MAX), end)
     }
 
-    /// The nodes in the order in which they answer for a partition: owners, then stand-ins. All
-    /// different.
+    /// A partition's preference list: its owners, then its stand-ins, without repeats.
     pub fn preference(&self, partition: PartitionId) -> impl Iterator<Item = &str> {
         let start = partition as usize % self.tokens.len();
         let walk = move || self.tokens[start..].iter().chain(&self.tokens[..start]).map(String::as_str);
@@ -82,8 +77,8 @@ impl Ring {
         &self.tokens[partition as usize % self.tokens.len()]
     }
 
-    /// Gives a new node its share: one partition after the other of whoever has most, as far apart on
-    /// the ring as that allows. A node that is there already changes nothing. O(Q²).
+    /// Gives a new node its share of tokens, each from the node that has most, as far apart as possible. An existing node
+    /// changes nothing. O(Q²).
     pub fn join(&mut self, node: &str) {
         if self.tokens.iter().any(|token| token == node) {
             return;

@@ -1,6 +1,6 @@
-//! What a node of the quorum style answers its peers.
+//! Serves the peer requests of the quorum mode.
 //!
-//! What is said to be kept is on disk; what is shown was before.
+//! A write is acknowledged only when it is on disk, and a read returns only durable states.
 
 use std::io;
 use std::sync::Arc;
@@ -113,14 +113,14 @@ impl QuorumNode {
         hint_for: Option<&str>,
     ) -> io::Result<()> {
         let durable = match hint_for {
-            // Its own row is what a node needs no hint for.
+            // A hint for this node goes to its own row.
             Some(node) if node != self.cluster.me() => self.replica.hint(node, table, key, state)?,
             _ => self.replica.merge(table, key, state)?.1,
         };
         durable.wait().await
     }
 
-    /// The inner numbers of the trees that are not as the sender's roots say.
+    /// The inner hashes of the trees whose roots differ from the sender's.
     fn differing(&self, roots: &[(TableId, PartitionId, u64)]) -> Vec<(TableId, PartitionId, Vec<u64>)> {
         let own = self.replica.roots();
         let differ = roots
@@ -130,7 +130,7 @@ impl QuorumNode {
         differ.map(|(table, partition, _)| (*table, *partition, inner(*table, *partition))).collect()
     }
 
-    /// Merges states, and returns what is here then where the sender has something else.
+    /// Merges states durably, and returns the results that differ from what was sent.
     async fn exchange_rows(&self, table: TableId, rows: Vec<Keyed>) -> io::Result<Vec<Keyed>> {
         let mut durable = Vec::new();
         let mut sent: Vec<(Key, u64)> = Vec::new();

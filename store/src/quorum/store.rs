@@ -1,8 +1,8 @@
-//! The quorum style as a backend of the API: any node takes a request.
+//! The quorum mode as a backend of the API: any node takes a request.
 //!
-//! Tables are known locally and told to everybody ([`super::tables`]); reads are coordinated here
-//! ([`super::requests::reader`]), writes by an owner of their key ([`super::requests::coordinator`]), pages partition by partition
-//! ([`super::requests::pager`]).
+//! Every node has the catalogue ([`super::tables`]). It coordinates reads itself ([`super::requests::reader`]), and pages
+//! partition by partition ([`super::requests::pager`]). An owner of the key coordinates a write
+//! ([`super::requests::coordinator`]).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::item::definition::TableDefinition;
 use crate::item::{Extras, PrimaryKey, TableSchema};
 use crate::mutation::Mutation;
 
-/// One node of the quorum style, as its clients see it.
+/// The API backend of one quorum-mode node.
 pub struct QuorumStore {
     pub(crate) node: Arc<QuorumNode>,
     pub(crate) lent: LentOwners,
@@ -38,7 +38,7 @@ fn describe(entry: &TableEntry, status: TableStatus) -> TableDescription {
     }
 }
 
-/// Refuses by name what only the leader style has: without an order of changes there is nothing for it to follow.
+/// Rejects the features that only the leader mode has. They need a total order of changes.
 fn refuse_extras(extras: &Extras) -> Result<(), BackendError> {
     let asked = [
         ("GlobalSecondaryIndexes", !extras.global.is_empty()),

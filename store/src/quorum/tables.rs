@@ -1,7 +1,7 @@
-//! Which tables there are, kept here and told to everybody.
+//! Creates and deletes tables, and gossips the catalogue.
 //!
-//! What this node knows is on its disk ([`super::replica`]); news go to all nodes at once, and all that is known to
-//! one of them now and then, so that it comes to whoever was away.
+//! Each node stores the catalogue ([`super::replica`]). A change is sent to all nodes at once. Periodic exchanges with a
+//! random peer bring it to those that were away.
 
 use std::io;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::wire::{Answer, Request};
 use crate::api::BackendError;
 use crate::item::TableSchema;
 
-/// How often a node tells another one which tables there are.
+/// How often a node exchanges catalogues with a random peer.
 const EVERY: Duration = Duration::from_millis(500);
 
 impl QuorumNode {
@@ -48,7 +48,7 @@ impl QuorumNode {
         Ok(entry)
     }
 
-    /// Writes an entry down here and tells all others that are up.
+    /// Stores an entry, and sends it to all nodes that are up.
     async fn announce_table(&self, entry: &TableEntry) -> Result<(), BackendError> {
         let unknown = |error: io::Error| BackendError::Unknown(error.to_string());
         let (_, durable) = self.replica.merge_table(entry.clone()).map_err(unknown)?;
@@ -64,7 +64,7 @@ impl QuorumNode {
             .await;
     }
 
-    /// Tells a node all that is known of tables, and hears what it knows.
+    /// Sends a peer this node's catalogue, and merges the peer's.
     async fn exchange_tables(&self, node: &str) {
         let entries = self.replica.tables(|tables| tables.entries().cloned().collect());
         let answer =
@@ -77,7 +77,7 @@ impl QuorumNode {
         }
     }
 
-    /// Takes over what another node knows, and returns what is known here then.
+    /// Merges a peer's catalogue durably, and returns the result.
     pub(crate) async fn merge_tables(&self, theirs: Vec<TableEntry>) -> io::Result<Vec<TableEntry>> {
         let merged: io::Result<Vec<_>> =
             theirs.into_iter().map(|entry| Ok(self.replica.merge_table(entry)?.1)).collect();
@@ -87,7 +87,7 @@ impl QuorumNode {
         Ok(self.replica.tables(|tables| tables.entries().cloned().collect()))
     }
 
-    /// Tells others of tables, all at first and then one after the other, for as long as it is polled.
+    /// Exchanges catalogues with all peers once, and then with random ones, for as long as it is polled.
     pub(crate) async fn gossip_tables(&self) {
         self.exchange_tables_with_all().await;
         let mut rng = self.world.rng.stream("tables");

@@ -1,4 +1,4 @@
-//! What a key holds on one replica, and how two replicas' views of it become one.
+//! A key's replicated state, and how two replicas' states merge.
 //!
 //! A key's replicated value is a [`State`]: a dotted version vector set (Preguiça et al., *Dotted
 //! Version Vectors*, 2010, and *Concise server-wide causality management*, 2014; in use as Riak's
@@ -7,16 +7,17 @@
 //! that the other side has seen and no longer holds was superseded there, so it goes; one that the other
 //! side has not seen stays: that is all of [`Rules::sync`].
 //!
-//! Two things make it right. Actors are per node *and per key* and carry an epoch that is never used
-//! twice, so that a node that forgot a key cannot mint one of its old dots again. And it is always whole
-//! states that travel: a clock never covers an event that the versions beside it did not take into
-//! account.
+//! Two rules make this correct. Actors are per node *and per key*, with an epoch that is never reused, so a node that forgot
+//! a key cannot mint an old dot again. And only whole states are sent, so a clock never covers an event that its versions do
+//! not reflect.
 //!
-//! With [`Resolve::Lww`] a state keeps the one version with the greatest timestamp, whatever superseded
-//! what: only then is the merge of three states the same in every order, however wrong the clocks are.
+//! For example, a state with version a:1 and clock {a:1} merges with one that has version b:1. If the latter's clock is
+//! {a:1, b:1}, b:1 superseded a:1 and remains alone. If it is {b:1}, the writes were concurrent and both remain as siblings.
 //!
-//! Everything here is pure. What it must never do: drop a version that nobody superseded, or keep one
-//! that somebody did.
+//! With [`Resolve::Lww`] a state keeps only the version with the greatest timestamp, regardless of causality. Only then is
+//! the merge associative when clocks are wrong.
+//!
+//! Everything here is pure. Invariant: with siblings, a version is dropped if and only if another has superseded it.
 
 mod clock;
 
@@ -44,13 +45,13 @@ pub struct Version {
 }
 
 impl Version {
-    /// What decides between versions where only one can be kept or shown.
+    /// The order of versions when only one can be kept or shown.
     fn rank(&self) -> (i64, &str, &Dot) {
         (self.timestamp.ns, &self.timestamp.node, &self.dot)
     }
 }
 
-/// All that is known about one key: what was seen, and what of it still counts.
+/// A key's state: the events seen, and the versions that are still current.
 ///
 /// The default state, without events, is that of a key that was never there.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -70,12 +71,11 @@ pub struct Rules {
     pub bugs: Bugs,
 }
 
-/// A write that is about to become a version.
+/// The input from which a version is minted.
 #[derive(Clone, Debug)]
 pub struct Write<'a> {
-    /// Who mints.
     pub actor: &'a Actor,
-    /// What the writer had seen; `None`: all that the state has.
+    /// The versions that it supersedes; `None` for all in the state.
     pub context: Option<&'a Context>,
     /// The item, or `None` for a deletion.
     pub value: Option<Item>,
@@ -96,8 +96,8 @@ impl State {
         !self.versions.is_empty() && self.versions.iter().all(|version| version.value.is_none())
     }
 
-    /// The version that a client sees that does not ask for all: values before tombstones, then the
-    /// greatest time, node and dot.
+    /// The version for a client that does not ask for siblings: values before tombstones, then the greatest time, node and
+    /// dot.
     #[must_use]
     pub fn shown(&self) -> Option<&Version> {
         self.versions.iter().max_by_key(|version| (version.value.is_some(), version.rank()))
@@ -110,8 +110,8 @@ impl State {
         dots.join("|")
     }
 
-    /// Two states with the same digest are the same but for one chance in 2^64. A dot says what its
-    /// value is, so values are not looked at. O(actors + versions).
+    /// Equal digests mean equal states, except with probability 2^-64. A dot determines its value, so values are not hashed.
+    /// O(actors + versions).
     #[must_use]
     pub fn digest(&self) -> u64 {
         let mut hasher = Hasher::default();
@@ -131,7 +131,7 @@ impl State {
 }
 
 impl Rules {
-    /// What two replicas of a key know together. Commutative, associative and idempotent.
+    /// Merges two states. Commutative, associative and idempotent.
     #[must_use]
     pub fn sync(self, left: &State, right: &State) -> State {
         let mut clock = left.clock.clone();
@@ -156,7 +156,7 @@ impl Rules {
         state
     }
 
-    /// Only the greatest by time, if there is one.
+    /// Keeps only the winning version.
     fn keep_latest(self, state: &mut State) {
         if let Some(latest) = state.versions.iter().max_by(|one, other| self.compare(one, other)).cloned() {
             state.versions = vec![latest];
@@ -176,7 +176,7 @@ impl Rules {
         let timestamp = self.timestamp(state, &write);
         match (self.resolve, write.context) {
             (Resolve::Siblings, Some(context)) => {
-                // A plain vector says of the writer no more than how many of its writes were seen.
+                // A plain version vector records only how many of an actor's writes were seen.
                 let plain = self.bugs.has(Bug::PlainVersionVectors);
                 let passed = |dot: &Dot| context.clock.covers(dot) || (plain && dot.actor == *write.actor);
                 state.versions.retain(|version| !passed(&version.dot));
@@ -197,7 +197,7 @@ impl Rules {
         version
     }
 
-    /// The wall clock's time, unless that is not after what is written over.
+    /// The wall-clock time, or just after the latest version that the state or the context has, if that is later.
     fn timestamp(self, state: &State, write: &Write<'_>) -> Timestamp {
         if self.bugs.has(Bug::TrustsItsClock) {
             return Timestamp { ns: write.wall_ns, node: write.actor.node.clone() };

@@ -1,4 +1,4 @@
-//! What nodes of the quorum style ask one another, in postcard over [`crate::peer`].
+//! The peer requests of the quorum mode, in postcard over [`crate::peer`].
 //!
 //! Variants are only ever appended; [`crate::peer::PROTOCOL`] changes when a body changes its meaning.
 //! Everything here may arrive twice, late, or long after its sender gave up: states merge, so only
@@ -15,7 +15,7 @@ use crate::api::backend::{Ask, BackendError, Written};
 use crate::item::key::KeyRange;
 use crate::mutation::Mutation;
 
-/// A key and what somebody has of it.
+/// A key and one replica's state of it.
 pub type Keyed = (Key, State);
 
 /// A key that may be buried: its table and the digest of the state that is meant.
@@ -26,93 +26,33 @@ pub type Grave = (TableId, Key, u64);
 pub enum Request {
     /// A message of the failure detector.
     Gossip(Bytes),
-    /// Merge this into a row, or into the hint for a node.
-    Keep {
-        /// The table.
-        table: TableId,
-        /// The item's storage key.
-        key: Key,
-        /// What to merge.
-        state: State,
-        /// The owner that this node stands in for.
-        hint_for: Option<String>,
-    },
-    /// What is there of a key?
-    Fetch {
-        /// The table.
-        table: TableId,
-        /// The item's storage key.
-        key: Key,
-    },
-    /// Coordinate a client's write.
-    Coordinate {
-        /// How long the asking node still waits, in milliseconds.
-        within_ms: u32,
-        /// The table, which the coordinator may not have heard of.
-        entry: TableEntry,
-        /// The write.
-        mutation: Box<Mutation>,
-        /// What the client asks for besides.
-        ask: Ask,
-    },
-    /// All that the sender knows of tables.
+    /// Merge a state into a row, or into the hint for the owner `hint_for`.
+    Keep { table: TableId, key: Key, state: State, hint_for: Option<String> },
+    /// Read a key's state.
+    Fetch { table: TableId, key: Key },
+    /// Coordinate a client's write within `within_ms`. It carries its table's entry, which the receiver may lack.
+    Coordinate { within_ms: u32, entry: TableEntry, mutation: Box<Mutation>, ask: Ask },
+    /// Merge the sender's catalogue.
     Tables(Vec<TableEntry>),
     /// A page of rows.
-    Page {
-        /// The table.
-        table: TableId,
-        /// The storage keys.
-        range: KeyRange,
-        /// Ascending.
-        forward: bool,
-        /// The most rows.
-        rows: usize,
-        /// The most bytes.
-        bytes: usize,
-    },
+    Page { table: TableId, range: KeyRange, forward: bool, rows: usize, bytes: usize },
     /// The roots of the sender's trees of the partitions that both own.
     Roots(Vec<(TableId, PartitionId, u64)>),
     /// The leaves below some inner nodes.
-    Leaves {
-        /// The table.
-        table: TableId,
-        /// The partition.
-        partition: PartitionId,
-        /// The inner nodes.
-        branches: Vec<usize>,
-    },
+    Leaves { table: TableId, partition: PartitionId, branches: Vec<usize> },
     /// The keys in some leaves.
-    Digests {
-        /// The table.
-        table: TableId,
-        /// The partition.
-        partition: PartitionId,
-        /// The leaves.
-        leaves: Vec<usize>,
-    },
-    /// Merge these, and say what is there then.
-    Exchange {
-        /// The table.
-        table: TableId,
-        /// The sender's states; an empty one only asks.
-        rows: Vec<Keyed>,
-    },
-    /// May these be buried, as far as the receiver is concerned?
+    Digests { table: TableId, partition: PartitionId, leaves: Vec<usize> },
+    /// Merge these states, and return the results that differ. An empty state only reads.
+    Exchange { table: TableId, rows: Vec<Keyed> },
+    /// Confirm that these tombstones may be collected.
     Confirm(Vec<Grave>),
-    /// Everybody confirmed: bury these.
+    /// All nodes have confirmed: collect these tombstones.
     Bury(Vec<Grave>),
-    /// Merge into a row what a read found that others have.
-    Repair {
-        /// The table.
-        table: TableId,
-        /// The item's storage key.
-        key: Key,
-        /// What all that answered the read have together.
-        state: State,
-    },
+    /// Read repair: merge the result of a quorum read into a row.
+    Repair { table: TableId, key: Key, state: State },
 }
 
-/// An answer between nodes.
+/// The response to a [`Request`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Answer {
     /// Done; what was to be kept is on disk.
@@ -135,14 +75,11 @@ pub enum Answer {
     Confirmed(Vec<bool>),
     /// The request was not served and changed nothing, and why.
     Refused(String),
-    /// The request may have been served in part, and why it is not known.
+    /// The request's outcome is indeterminate, and why.
     Failed(String),
 }
 
-/// Writes a request or an answer.
-///
-/// # Errors
-/// Never for the types of this module; an error says what could not be written.
+/// Encodes a request or a response. It never fails for the types of this module.
 pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, postcard::Error> {
     postcard::to_stdvec(value).map(Bytes::from)
 }

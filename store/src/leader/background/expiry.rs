@@ -1,11 +1,10 @@
-//! What goes by itself: items whose time is over, and records and clients' tokens that are old enough.
+//! Deletes items whose TTL has expired, and ages change records and idempotency tokens.
 //!
-//! The leader of a partition looks through the tables that have an attribute for it, and asks the partition's log to remove
-//! each item whose time was over by this node's wall clock. The log decides by the item as it is when its turn comes: who was
-//! faster and gave an item more time keeps it.
+//! A partition's leader scans the tables that have a TTL attribute, and proposes to delete each item that has expired by its
+//! wall clock. The deletion is conditional, so an item whose TTL is extended first survives.
 //!
-//! Records and tokens grow old by the time that leaders saw pass ([`crate::leader::state_machine::changelog`]). A leader counts from when it first found itself
-//! one, and anew in each term: no moment is counted twice.
+//! Records and tokens age by the time that leaders have observed ([`crate::leader::state_machine::changelog`]). A leader
+//! counts from when it first sees itself lead in a term, so no interval is counted twice.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,22 +22,22 @@ use crate::leader::route::{Router, unreadable};
 use crate::mutation::{Action, Mutation};
 use crate::world::Mono;
 
-/// How often a leader looks for items whose time is over.
+/// How often a leader scans for expired items.
 const POLL: Duration = Duration::from_secs(1);
-/// How long it rests between two pages of a table.
+/// The pause between two pages of a scan.
 const REST: Duration = Duration::from_millis(20);
-/// Of items whose time was over longer ago than this, five years, it is believed to be a mistake.
+/// A TTL more than five years in the past is taken for a mistake, and ignored.
 const LONG_AGO: u64 = 5 * 365 * 24 * 3600;
 
-/// Removes what is too old from the partitions that this node leads.
+/// Expires data in the partitions that this node leads.
 pub(crate) struct Expiry {
     pub(crate) router: Arc<Router>,
-    /// How often it tells the log how much time has passed.
+    /// How often the elapsed time is logged.
     pub(crate) ages: Duration,
 }
 
 impl Expiry {
-    /// Looks after one partition whenever this node leads it, for as long as it is polled.
+    /// Expires one partition's data whenever this node leads it, for as long as it is polled.
     pub(crate) async fn watch(&self, member: &RaftGroup) {
         let group = member.id();
         let mut since: Option<(u64, Mono)> = None;
@@ -72,7 +71,7 @@ impl Expiry {
         }
     }
 
-    /// Tells the log how much time has passed. If that does not arrive, records stay longer.
+    /// Logs the elapsed time. If that fails, records are only kept longer.
     async fn age(&self, group: GroupId, by: Duration) {
         let by_ms = u64::try_from(by.as_millis()).unwrap_or(0);
         if let Err(error) = self.router.propose(group, Command::Age { by_ms }).await {
@@ -80,7 +79,6 @@ impl Expiry {
         }
     }
 
-    /// Removes the items of a table whose time is over.
     async fn expire_items(
         &self,
         member: &RaftGroup,
@@ -111,7 +109,7 @@ impl Expiry {
     ) -> Result<(), BackendError> {
         let Ok(key) = entry.schema.key_of_item(item) else { return Ok(()) };
         let condition = if self.router.bugs.has(Bug::ExpiresRenewed) {
-            // As if there were a queue of what was found.
+            // As if expired items waited in a queue.
             self.router.clock.sleep(POLL).await;
             None
         } else {
@@ -124,7 +122,7 @@ impl Expiry {
     }
 }
 
-/// Whether an item's time is over at a second since 1970.
+/// The condition that an item has expired at `now`, in seconds since 1970.
 fn is_over(attribute: &str, now: u64) -> Condition {
     let number = |seconds: u64| Operand::Value(AttributeValue::N(Number::from(seconds)));
     let end = Operand::Path(Path::attribute(attribute));

@@ -1,14 +1,13 @@
-//! How global indexes follow their tables.
+//! Keeps global indexes up to date, asynchronously.
 //!
-//! The leader of a partition sends what its items give to an index, to the partitions that hold the entries. First come the
-//! items that were there before the index, page by page as they are found; then the changes that the partition remembers
-//! ([`crate::leader::state_machine::changelog`]), in order, from the place on at which the index came. An item that changed while the pages were
-//! read is sent as it was found and then goes through its changes again, the last of which leaves the right entry and no
-//! other one. Nothing is sent before all that came before it has arrived.
+//! A partition's leader sends its items' index entries to the partitions that hold them. It first backfills the existing
+//! items, page by page. Then it sends the change log ([`crate::leader::state_machine::changelog`]) in order, from the place
+//! at which the index was created. An item that changes during the backfill is sent as it was read and then again for each
+//! change, so the last change leaves exactly the right entry. Each batch is acknowledged before the next is sent.
 //!
-//! How far an index is, the leader notes in its partition's log now and then: whoever leads next begins there. So things are
-//! sent twice, or late by one who no longer leads, and that does no harm: entries take from each partition only what is newer
-//! than what they took ([`crate::leader::state_machine::index_entries`]). When nothing changes any more, each index is the projection of its table.
+//! The leader logs its progress periodically, and its successor resumes there. So updates may arrive twice, or late from a
+//! deposed leader. That is harmless: an index keeps a high-water mark for each source partition, and ignores older updates
+//! ([`crate::leader::state_machine::index_entries`]). Once writes stop, each index is the projection of its table.
 //!
 //! Marks do not order what different partitions send. So the children of a split wait until their parent has sent everything.
 
@@ -41,15 +40,15 @@ use crate::leader::tables::Tables;
 use crate::record::Record;
 use crate::world::Mono;
 
-/// How long a leader that hears of no changes waits until it looks whether there are any.
+/// How often an idle leader checks for changes without being notified.
 const IDLE: Duration = Duration::from_millis(500);
-/// How long it waits after something could not be sent.
+/// The pause after a failed send.
 const PAUSE: Duration = Duration::from_millis(50);
-/// How often it notes how far an index is. The changes since are sent again after it.
+/// How often progress is logged. A new leader resends the changes since.
 const NOTES: Duration = Duration::from_secs(1);
-/// How often somebody looks whether new indexes have all that they need.
+/// How often new indexes are checked for the end of their backfill.
 const POLL: Duration = Duration::from_millis(200);
-/// How late a message comes with the planted bug `index-overtaken`.
+/// Planted bug `index-overtaken`: the delay of a repeated message.
 const LATE: Duration = Duration::from_secs(1);
 
 /// Feeds the global indexes from the partitions that this node leads.
@@ -62,16 +61,16 @@ pub(crate) struct Feeder {
 /// How far behind its table an index is, as one partition sees it.
 #[derive(Clone, Copy, Debug, Default)]
 struct Lag {
-    /// When the oldest change was made that is not in the index yet, in milliseconds by the wall clock.
+    /// The wall-clock time of the oldest change that the index lacks, in milliseconds.
     oldest: Option<u64>,
-    /// How old the last change was when it had arrived, in milliseconds.
+    /// The propagation delay of the last change, in milliseconds.
     last: u64,
 }
 
-/// Where the feeding of an index stands.
+/// The leader's progress with one index.
 struct Cursor {
     feed: Feed,
-    /// The key of the last item that was sent of those that were there before.
+    /// The last key that the backfill has sent.
     filled: Option<Vec<u8>>,
     noted: (Feed, Mono),
     /// Whether the partition's parent may still have something to send.
@@ -115,7 +114,7 @@ impl Feeder {
         }
     }
 
-    /// Takes a step for each index; says whether there is more to do at once.
+    /// Takes a step for each index, and returns whether there is more to send at once.
     async fn feed_all(
         &self,
         group: GroupId,
@@ -151,7 +150,7 @@ impl Feeder {
         self.router.member(group).map(|member| member.state().clone()).ok_or_else(gone)
     }
 
-    /// Where a leader begins with an index that is new, or that it takes over.
+    /// The cursor for an index that is new, or that this leader takes over.
     fn begin(&self, group: GroupId, mut feed: Feed, takes_over: bool) -> Cursor {
         if takes_over && self.router.bugs.has(Bug::IndexForgetsOnFailover) {
             let last = self.router.member(group).and_then(|member| member.status().last_log);
@@ -166,8 +165,7 @@ impl Feeder {
         }
     }
 
-    /// Lets indexes be read that have all that they need, for as long as it is polled. The node that leads the catalogue
-    /// does it.
+    /// Marks backfilled indexes as readable while this node leads the catalogue, for as long as it is polled.
     pub(crate) async fn open_filled(&self) {
         loop {
             self.router.clock.sleep(POLL).await;
@@ -197,7 +195,7 @@ impl Feeder {
         }
     }
 
-    /// Whether all partitions have sent what they had before an index, as far as this node knows.
+    /// Whether all partitions have finished an index's backfill, as far as this node knows.
     async fn is_filled(&self, entry: &Table, index: &Index) -> bool {
         for group in self.router.partitions() {
             let Ok(Outcome::Tables(tables)) = self.router.read_any(group, &Operation::Tables).await else {
@@ -211,7 +209,7 @@ impl Feeder {
         true
     }
 
-    /// How far behind the indexes are, as the partitions see it that this node leads.
+    /// The lag of each index in the partitions that this node leads.
     pub(crate) fn status(&self) -> Value {
         let now = self.router.wall_ms();
         let lags = self.lags.lock().clone();
@@ -283,7 +281,7 @@ impl IndexFeed<'_> {
         self.note(Feed { through: FINISHED, is_filled: true }).await
     }
 
-    /// Sends a page of the items that are there.
+    /// Backfills one page of items.
     async fn fill(&mut self) -> Result<bool, BackendError> {
         let page = self.feeder.state(self.group)?.items_behind(self.entry.id, self.cursor.filled.clone());
         let (items, has_more) = page.map_err(unreadable)?;
@@ -300,7 +298,7 @@ impl IndexFeed<'_> {
         Ok(true)
     }
 
-    /// Sends the next changes that the partition remembers.
+    /// Sends the next records of the change log.
     async fn send_changes(&mut self) -> Result<bool, BackendError> {
         if let Some((_, stray)) = self.cursor.stray.take_if(|(at, _)| *at <= self.router.clock.now()) {
             self.send(stray).await?;
@@ -340,7 +338,7 @@ impl IndexFeed<'_> {
         Ok(true)
     }
 
-    /// What one change of an item changes in an index.
+    /// The index entries that one record changes.
     fn changes(&self, at: u64, record: &Record) -> Changes {
         let changes = self.entry.schema.entry_changes(self.index, record.old.as_ref(), record.new.as_ref());
         let stays = |change: &EntryChange| {
@@ -367,7 +365,7 @@ impl IndexFeed<'_> {
             let command = Command::UpdateIndex(Box::new(update));
             match self.router.propose(group, command).await? {
                 Outcome::Applied(Reply::Done) => Ok(()),
-                // The partition will hear of the index, or this one will hear that it is gone.
+                // The target will learn of the index, or this partition of its deletion.
                 Outcome::Applied(Reply::NoSuchTable) => {
                     Err(unavailable(&format!("a partition does not know index {}", self.index.name)))
                 }
@@ -377,7 +375,7 @@ impl IndexFeed<'_> {
         try_join_all(sent).await.map(drop)
     }
 
-    /// Notes in the partition's log how far an index is.
+    /// Logs this feed's progress in its partition.
     async fn note(&mut self, feed: Feed) -> Result<(), BackendError> {
         partitions::note(self.router, self.group, self.entry.id, self.index.id, feed).await?;
         self.cursor.feed = feed;

@@ -1,4 +1,4 @@
-//! What replica groups agree on: the commands in their logs and the replies of applying them.
+//! The commands in the Raft logs, and the replies to them.
 //!
 //! Commands are on disk and on the wire (postcard). A variant is never removed or reordered; new
 //! ones are appended. A table is named by a [`TableId`] that is never used twice, so that a write
@@ -21,107 +21,39 @@ pub type TableId = u64;
 /// One change of a replica group's state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Command {
-    /// Partitions: changes one item.
-    Write {
-        /// The table.
-        table: TableId,
-        /// The change and its condition.
-        mutation: Box<Mutation>,
-        /// When it was asked for, in milliseconds since the Unix epoch by the wall clock of the node that took it; only
-        /// shown.
-        at_ms: u64,
-    },
-    /// Partitions: a table exists from here on, or is something else from here on. What is known already changes nothing.
-    OpenTable {
-        /// The table.
-        table: TableId,
-        /// The version of its schema.
-        version: u64,
-        /// What it is.
-        schema: TableSchema,
-    },
-    /// Partitions: a table and its items are gone.
-    DropTable {
-        /// The table.
-        table: TableId,
-    },
-    /// Catalogue: reserves a name and gives the table its number.
-    CreateTable {
-        /// The table's name and keys.
-        schema: TableSchema,
-        /// When, in nanoseconds since the Unix epoch by the proposer's wall clock; only shown.
-        created_ns: i64,
-    },
-    /// Catalogue: every partition has the table as it is in this version.
-    ActivateTable {
-        /// The table.
-        table: TableId,
-        /// The version of its schema. Of an older one than the last this says nothing.
-        version: u64,
-    },
-    /// Catalogue: the table is being deleted: it takes no more requests.
-    DeleteTable {
-        /// The table's name.
-        name: String,
-    },
+    /// Partitions: changes one item. `at_ms` is the Unix time of the request, by the receiving node's wall clock.
+    Write { table: TableId, mutation: Box<Mutation>, at_ms: u64 },
+    /// Partitions: creates a table, or updates its schema. A version that is not newer has no effect.
+    OpenTable { table: TableId, version: u64, schema: TableSchema },
+    /// Partitions: deletes a table and its items.
+    DropTable { table: TableId },
+    /// Catalogue: reserves a name and assigns an id. `created_ns` is the proposer's Unix time, and is only displayed.
+    CreateTable { schema: TableSchema, created_ns: i64 },
+    /// Catalogue: every partition has this version of the table. A version that is not the latest has no effect.
+    ActivateTable { table: TableId, version: u64 },
+    /// Catalogue: marks a table as being deleted, so that it serves no more requests.
+    DeleteTable { name: String },
     /// Catalogue: every partition has dropped the table: its name is free.
-    ForgetTable {
-        /// The table.
-        table: TableId,
-    },
-    /// Catalogue: a table becomes something else, unless it did since.
-    AlterTable {
-        /// The table.
-        table: TableId,
-        /// The version that it has.
-        version: u64,
-        /// What it is from now on.
-        schema: TableSchema,
-    },
-    /// Partitions: removes an item whose time is over, if the condition in the mutation still says so.
-    Expire {
-        /// The table.
-        table: TableId,
-        /// The deletion and its condition.
-        mutation: Box<Mutation>,
-        /// As in [`Command::Write`].
-        at_ms: u64,
-    },
+    ForgetTable { table: TableId },
+    /// Catalogue: replaces a table's schema, if the table still has this version.
+    AlterTable { table: TableId, version: u64, schema: TableSchema },
+    /// Partitions: deletes an expired item, if the mutation's condition still holds. `at_ms` is as in [`Command::Write`].
+    Expire { table: TableId, mutation: Box<Mutation>, at_ms: u64 },
     /// Partitions: entries of a global index that this partition holds.
     UpdateIndex(Box<IndexUpdate>),
-    /// Partitions: how far an index has this partition's changes.
-    NoteFeed {
-        /// The table.
-        table: TableId,
-        /// Its index.
-        index: IndexId,
-        /// How far. It never goes back.
-        feed: Feed,
-    },
-    /// Partitions: so much time has passed since the last such command, or more.
-    Age {
-        /// In milliseconds.
-        by_ms: u64,
-    },
-    /// Partitions: takes part in an attempt to carry out a transaction.
+    /// Partitions: records how far a cursor has read this partition's changes. It never moves back.
+    NoteFeed { table: TableId, index: IndexId, feed: Feed },
+    /// Partitions: at least this much time has passed since the last such command.
+    Age { by_ms: u64 },
+    /// Partitions: phase 1 of a transaction attempt.
     Prepare(Box<Part>),
-    /// Partitions: the home of an attempt decides about it, unless it has.
-    Decide {
-        /// The attempt.
-        attempt: AttemptId,
-        /// Whether it takes place.
-        commits: bool,
-    },
-    /// Partitions: an attempt was decided about: its items are changed, or let go.
-    Settle {
-        /// The attempt.
-        attempt: AttemptId,
-        /// Whether it took place.
-        commits: bool,
-    },
-    /// Partitions: all who took part in these attempts know that they took place.
+    /// Partitions: the attempt's home commits or aborts it, unless it is decided already.
+    Decide { attempt: AttemptId, commits: bool },
+    /// Partitions: a guest applies or discards a decided attempt's changes, and releases its locks.
+    Settle { attempt: AttemptId, commits: bool },
+    /// Partitions: every participant has settled these committed attempts.
     Forget(Vec<AttemptId>),
-    /// Partitions: a client's token stands for this request.
+    /// Partitions: binds an idempotency token to a request.
     Claim(Token),
 }
 
@@ -149,12 +81,11 @@ impl fmt::Display for Command {
     }
 }
 
-/// What applying a command answered.
+/// The result of applying a command.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Reply {
-    /// Done, and there is nothing to say.
     Done,
-    /// [`Command::Write`]: it took place, or its condition or the item refused it.
+    /// [`Command::Write`]: it was applied, or rejected by its condition or the item.
     Written(Result<MutationReply, MutationRefused>),
     /// [`Command::Write`]: this partition has no such table (any more).
     NoSuchTable,
@@ -168,22 +99,20 @@ pub enum Reply {
     Altered,
     /// [`Command::Prepare`].
     Prepared(Prepared),
-    /// [`Command::Decide`]: whether it took place.
+    /// [`Command::Decide`]: whether the attempt committed.
     Decided(bool),
-    /// [`Command::Claim`]: whether it does.
+    /// [`Command::Claim`]: whether the token is bound to this request.
     Claimed(bool),
 }
 
 /// What the catalogue knows about a table.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TableEntry {
-    /// Its number.
     pub id: TableId,
-    /// What it is. Shared: every request asks for it.
+    /// Shared, since every request reads it.
     pub schema: Arc<TableSchema>,
-    /// The version of that: the position in the catalogue's log at which it became so.
+    /// The position in the catalogue's log at which the schema was set.
     pub version: u64,
-    /// Where it is in its life.
     pub state: TableState,
     /// When it was created, in nanoseconds since the Unix epoch. Only the catalogue knows.
     pub created_ns: i64,
@@ -191,11 +120,11 @@ pub struct TableEntry {
     pub items: u64,
     /// The size of these items, as DynamoDB counts it.
     pub bytes: u64,
-    /// How many items of a partition transactions hold.
+    /// How many of them transactions have locked.
     pub held: u64,
-    /// Where the last change stands that removed an item from a partition.
+    /// The place of the last deletion in a partition.
     pub last_deletion: u64,
-    /// What a partition has of it beside its items. Shared: every request asks for the table.
+    /// A partition's index and stream state. Shared, since every request clones the entry.
     pub derived: Arc<Derived>,
 }
 
@@ -217,7 +146,7 @@ impl TableEntry {
         }
     }
 
-    /// What a partition has of it beside its items, to be changed.
+    /// The index and stream state, copied first if it is shared.
     pub(crate) fn derived(&mut self) -> &mut Derived {
         Arc::make_mut(&mut self.derived)
     }
@@ -229,7 +158,7 @@ impl TableEntry {
     }
 }
 
-/// A table's life.
+/// A table's lifecycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableState {
     /// Not every partition has it yet.

@@ -1,6 +1,4 @@
-//! What a partition has of a table beside its items: where its indexes and streams stand.
-//!
-//! All of it follows from the group's log, and is kept with the position in it.
+//! A table's index and stream state in one partition. It is derived from the log, and stored with the applied position.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +8,12 @@ use crate::item::EntryChange;
 use crate::item::extras::StreamId;
 use crate::item::index::IndexId;
 
-/// Where the indexes and streams of a table stand in one partition.
+/// The state of a table's indexes and streams in one partition.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Derived {
     /// What this partition holds of each index.
     pub tallies: BTreeMap<IndexId, Tally>,
-    /// How far each global index has what this partition's items give it.
+    /// How far each cursor has read this partition's changes.
     pub feeds: BTreeMap<IndexId, Feed>,
     /// Where each stream begins and ends here.
     pub shards: BTreeMap<StreamId, Shard>,
@@ -23,7 +21,7 @@ pub struct Derived {
     pub trimmed: u64,
 }
 
-/// How much there is of something.
+/// The size of a table or an index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tally {
     /// Its number of entries.
@@ -32,12 +30,12 @@ pub struct Tally {
     pub bytes: u64,
 }
 
-/// How far a global index has what the items of a partition give it.
+/// A cursor's progress in a partition's change log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Feed {
     /// It has all changes up to this place.
     pub through: u64,
-    /// Whether it has the items that were there before it.
+    /// Whether its backfill is complete.
     pub is_filled: bool,
 }
 
@@ -47,13 +45,13 @@ pub(crate) const FINISHED: u64 = u64::MAX;
 /// Where a stream begins and ends in a partition's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shard {
-    /// The place from which on it takes records.
+    /// The first place that it covers.
     pub first: u64,
     /// The place at which it ended.
     pub last: Option<u64>,
 }
 
-/// Entries of a global index, on their way from the partition of the items to that of the entries.
+/// Changes of a global index, sent from the items' partition to the entries' partition.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct IndexUpdate {
     /// The table.
@@ -62,7 +60,7 @@ pub struct IndexUpdate {
     pub index: IndexId,
     /// The partition of the items.
     pub source: u32,
-    /// What changes, in order, each with the place of its cause in `source`; 0 for what was there before the index.
-    /// Empty when `source` is sealed and has sent everything.
+    /// The changes in order, each with the place of its cause in `source`, or 0 in a backfill. Empty when `source` is sealed
+    /// and has sent everything.
     pub changes: Vec<(u64, EntryChange)>,
 }

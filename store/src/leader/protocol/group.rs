@@ -1,4 +1,4 @@
-//! What a member of a replica group says of itself, and why it did not do what it was asked to.
+//! The status and the errors of a replica.
 
 use serde::Serialize;
 
@@ -26,7 +26,7 @@ pub struct NotLeader {
     pub hint: Option<NodeId>,
 }
 
-/// What a member is in its group.
+/// A replica's Raft role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
@@ -34,15 +34,15 @@ pub enum Role {
     Leader,
     /// Follows a leader, or waits for one.
     Follower,
-    /// Wants to be leader.
+    /// Stands for election.
     Candidate,
     /// Receives the log without a vote.
     Learner,
-    /// Takes part no more: it was shut down, or its storage failed.
+    /// It was shut down, or its storage failed.
     Stopped,
 }
 
-/// Where a member of a group stands. Positions are indexes into the log.
+/// A replica's status. Positions are log indexes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct GroupStatus {
     /// The member's role.

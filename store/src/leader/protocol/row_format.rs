@@ -1,7 +1,6 @@
-//! Where the rows of a partition stand in the engine, and how they are encoded.
+//! The layout and encoding of a partition's rows in the engine.
 //!
-//! The engine's tables have numbers. A table's items are under its own; what is kept beside them is under numbers that no
-//! table ever has.
+//! A table's items are in the engine table with its id. Auxiliary rows use ids that no table can have.
 
 use std::io;
 
@@ -18,11 +17,11 @@ const HOLDS: EngineTable = 0xfffe << 48;
 const VERSIONS: EngineTable = 0xfffc << 48;
 const CONFLICTS: EngineTable = 0xfffb << 48;
 
-/// The parts of attempts that have not ended here, by attempt.
+/// The prepared parts of undecided attempts, by attempt.
 pub(crate) const PARTS: EngineTable = 0xfffd << 48;
-/// The attempts that took place and of which some partition may not have heard, by attempt.
+/// The committed attempts that some guest may not have settled, by attempt.
 pub(crate) const COMMITTED: EngineTable = PARTS + 1;
-/// What clients' tokens stand for, by token.
+/// The state of each idempotency token, by token.
 pub(crate) const TOKENS: EngineTable = PARTS + 2;
 /// The same tokens by the age at which they are forgotten.
 pub(crate) const TOKENS_BY_END: EngineTable = PARTS + 3;
@@ -30,12 +29,11 @@ pub(crate) const TOKENS_BY_END: EngineTable = PARTS + 3;
 /// How many changes one entry of the log may make, in bits: more than a transaction has.
 const CHANGES_BITS: u32 = 7;
 
-/// An item as it stands in its table, or an entry as it stands in an index: where the change stands that made it so
-/// ([`place`]), and what it is.
+/// A stored item or index entry, with the [`place`] of the change that wrote it.
 pub(crate) type Row = (u64, Item);
 
-/// Where a change stands in a partition: by the entry of the log that made it, and then by its number among the changes of
-/// that entry. Later changes stand behind earlier ones.
+/// A change's position in a partition's history: its log index, then its number within that entry. The third change of entry
+/// 5 has place 5 × 128 + 2.
 pub(crate) fn place(entry: u64, number: usize) -> u64 {
     (entry << CHANGES_BITS) + number as u64
 }
@@ -45,7 +43,7 @@ pub(crate) fn entry_at(place: u64) -> u64 {
     place >> CHANGES_BITS
 }
 
-/// Where the change stands that made a row as it is.
+/// The place of the change that wrote a row.
 pub(crate) fn place_of(row: &[u8]) -> io::Result<u64> {
     let place = postcard::take_from_bytes(row);
     place.map(|(place, _)| place).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
@@ -62,22 +60,22 @@ pub(crate) fn item(rows: &impl GroupRows, table: EngineTable, key: &[u8]) -> io:
     Ok(row.map(|(_, item)| item))
 }
 
-/// Whether a transaction holds the item under a key.
+/// Whether a transaction has locked the item under a key.
 pub(crate) fn is_held(rows: &impl GroupRows, entry: &TableEntry, key: &[u8]) -> io::Result<bool> {
     Ok(entry.held > 0 && rows.get(holds_of(entry.id), key)?.is_some())
 }
 
-/// Where the entries of an index stand.
+/// The engine table of an index's entries.
 pub(crate) fn entries_of(index: IndexId) -> EngineTable {
     index
 }
 
-/// Where the records of a table's changes stand.
+/// The engine table of a table's change log.
 pub(crate) fn records_of(table: TableId) -> EngineTable {
     RECORDS | table
 }
 
-/// Where it stands which attempt holds an item of a table.
+/// The engine table of a table's locks: the attempt that holds each item.
 pub(crate) fn holds_of(table: TableId) -> EngineTable {
     HOLDS | table
 }

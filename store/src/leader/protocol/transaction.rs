@@ -1,15 +1,15 @@
-//! What partitions say to each other of transactions, and keep of them.
+//! The messages and records of two-phase commit.
 //!
-//! A transaction is carried out in *attempts*. One of the partitions whose items it changes is an attempt's *home*: what is
-//! in that partition's log decides whether the attempt took place. [`crate::leader::transactions::coordinator`] has the protocol, and
-//! [`crate::leader::state_machine::participant`] what partitions do in it.
+//! A transaction runs in *attempts*. One participant is the attempt's *home* (the primary), and its log decides whether the
+//! attempt commits. The others are its *guests*. [`crate::leader::transactions::coordinator`] has the protocol, and
+//! [`crate::leader::state_machine::participant`] the participants' side.
 
 use serde::{Deserialize, Serialize};
 
 use crate::engine::{GroupId, TableId};
 use crate::mutation::{Mutation, MutationRefused, MutationReply};
 
-/// The number of an attempt. No two have the same.
+/// An attempt's unique id.
 pub type AttemptId = u128;
 
 /// A partition's part in an attempt.
@@ -17,19 +17,19 @@ pub type AttemptId = u128;
 pub struct Part {
     /// The attempt.
     pub attempt: AttemptId,
-    /// The partition that decides about it; none: the one that is asked.
+    /// The partition that decides it; none if that is the receiver.
     pub home: Option<GroupId>,
-    /// The other partitions that take part; only the home is told.
+    /// The other participants. Only the home gets them.
     pub guests: Vec<GroupId>,
-    /// The client's token, if it sent one; only the home is told.
+    /// The client's idempotency token. Only the home gets it.
     pub token: Option<Token>,
-    /// What is to be done here. No two steps are about the same item.
+    /// This partition's steps, each on a different item.
     pub steps: Vec<Step>,
-    /// When the transaction was asked for, as in [`Command::Write`](super::command::Command::Write).
+    /// The time of the request, as in [`Command::Write`](super::command::Command::Write).
     pub at_ms: u64,
-    /// Whether to answer with what each item was and would be.
+    /// Whether to return each item's old and new image.
     pub with_images: bool,
-    /// Nothing is to be held: it is known that the attempt will not take place, and only asked what there is against it here.
+    /// The attempt will abort, so this only collects cancellation reasons, and locks nothing.
     pub is_question: bool,
 }
 
@@ -42,7 +42,7 @@ pub struct Step {
     pub mutation: Mutation,
 }
 
-/// A client's token, and the request that it stands for.
+/// An idempotency token, and the request that it is bound to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
     /// As the client sent it.
@@ -53,19 +53,19 @@ pub struct Token {
     pub keep_ms: u64,
 }
 
-/// What a partition says to its part in an attempt.
+/// A participant's vote.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Prepared {
-    /// Every step is possible. The items are held until the attempt ends.
+    /// Every step can be applied. The items are locked until the attempt ends.
     Held(Vec<MutationReply>),
-    /// The same, and no other partition takes part: it took place.
+    /// Every step was applied: there is no other participant.
     Done(Vec<MutationReply>),
-    /// Nothing is held: what there is against each step, where there is something.
+    /// Nothing is locked. Gives the reason for each step that was rejected.
     Refused(Vec<Option<MutationRefused>>),
-    /// Nothing is held: an earlier attempt for the same token took place. These partitions may not have heard of it yet.
+    /// Nothing is locked: an earlier attempt with this token committed. These guests may not have settled it yet.
     Repeated(AttemptId, Vec<GroupId>),
-    /// Nothing is held: an earlier attempt for the same token has not ended.
+    /// Nothing is locked: an earlier attempt with this token has not ended.
     InProgress,
-    /// Nothing is held: the token stands for another request.
+    /// Nothing is locked: the token is bound to another request.
     Mismatch,
 }

@@ -1,7 +1,6 @@
-//! The types that openraft is instantiated with, and short names for what follows from them.
+//! openraft's type configuration, and aliases for the types that follow from it.
 //!
-//! Everything in `leader/` that speaks openraft speaks it through these names, so that a change of
-//! the library touches few lines. Nothing outside `leader/` names openraft at all.
+//! The leader mode uses openraft through these names, so that a change of the library touches few lines.
 
 use super::command::{Command, Reply};
 use crate::leader::runtime::NodeRuntime;

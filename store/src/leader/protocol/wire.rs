@@ -1,4 +1,4 @@
-//! What nodes of the leader style ask one another, in postcard over [`crate::peer`].
+//! The peer requests of the leader mode, in postcard over [`crate::peer`].
 //!
 //! Like commands, variants are only ever appended; [`crate::peer::PROTOCOL`] changes when a body
 //! changes its meaning.
@@ -46,42 +46,16 @@ pub enum Request {
     PreVote(GroupId, VoteRequest<TypeConfig>),
     /// Consensus: leadership moves.
     Transfer(GroupId, TransferLeaderRequest<TypeConfig>),
-    /// A piece of a snapshot, in order.
-    SnapshotPiece {
-        /// The group.
-        group: GroupId,
-        /// Tells this sending of a snapshot from others.
-        transfer: u64,
-        /// The piece's position, from 0.
-        piece: u32,
-        /// The bytes.
-        bytes: Bytes,
-    },
-    /// All pieces were sent: install it.
-    SnapshotEnd {
-        /// The group.
-        group: GroupId,
-        /// As in the pieces.
-        transfer: u64,
-        /// How many pieces there were.
-        pieces: u32,
-        /// The sending leader's vote.
-        vote: Vote,
-        /// What the snapshot covers.
-        meta: Box<SnapshotMeta>,
-    },
-    /// A client's operation, for the leader of a group. Nodes serve it, but send `Message::Forward` themselves.
-    Forward {
-        /// The group.
-        group: GroupId,
-        /// How long the asking node still waits, in milliseconds.
-        within_ms: u32,
-        /// The operation.
-        operation: Operation,
-    },
+    /// A piece of a snapshot. `transfer` identifies one sending, whose pieces are numbered from 0 and sent in order.
+    SnapshotPiece { group: GroupId, transfer: u64, piece: u32, bytes: Bytes },
+    /// All `pieces` of a transfer were sent: install the snapshot, under the sending leader's `vote`.
+    SnapshotEnd { group: GroupId, transfer: u64, pieces: u32, vote: Vote, meta: Box<SnapshotMeta> },
+    /// A client's operation for a group's leader, and how long the sender still waits. Nodes serve it, but send
+    /// `Message::Forward` themselves.
+    Forward { group: GroupId, within_ms: u32, operation: Operation },
 }
 
-/// An answer between nodes.
+/// The response to a [`Request`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Answer {
     /// To [`Request::Append`].
@@ -100,65 +74,54 @@ pub enum Answer {
     Refused(String),
 }
 
-/// Which items to look at, for a transaction that reads.
+/// The items that one pass of a read-only transaction reads.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Look {
-    /// Their tables and keys.
     pub keys: Vec<(TableId, PrimaryKey)>,
-    /// Whether they are shown, or only whether they changed.
+    /// Whether the items are returned, or only their versions.
     pub shows_items: bool,
 }
 
-/// What was seen of an item.
+/// One item of a [`Look`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Seen {
-    /// The item, if it is there and was to be shown.
+    /// The item, if it exists and was requested.
     pub item: Option<Item>,
-    /// Where the change stands that made it so; of an item that is not there, the last change that removed any of its table.
+    /// The place of the item's last change; for an absent item, that of its table's last deletion.
     pub place: u64,
-    /// Whether a transaction holds it.
+    /// Whether a transaction has locked it.
     pub is_held: bool,
 }
 
 /// A read of a range of storage keys.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RangeRead {
-    /// The table.
     pub table: TableId,
     /// An index of it, to read its entries instead.
     pub index: Option<IndexId>,
-    /// Of a local index: the items themselves, and not what it shows of them.
+    /// For a local index: return the whole items, not their projections.
     pub whole: bool,
-    /// Where the range begins.
     pub low: Bound<Vec<u8>>,
-    /// Where it ends.
     pub high: Bound<Vec<u8>>,
     /// In ascending order, else descending.
     pub forward: bool,
-    /// The most items.
     pub max_items: usize,
     /// The most bytes; one item is always read.
     pub max_bytes: usize,
 }
 
-/// Why an operation was not done.
+/// Why an operation failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Refusal {
-    /// This node does not lead the group, or not for certain. Nothing was appended.
-    NotLeader {
-        /// Who may.
-        hint: Option<NodeId>,
-    },
+    /// This node does not lead the group, or cannot prove it. Nothing was appended. `hint` may be the leader.
+    NotLeader { hint: Option<NodeId> },
     /// Nothing was appended, and asking elsewhere would not help.
     Unavailable(String),
     /// It may have been appended.
     Unknown(String),
 }
 
-/// Writes a request or an answer.
-///
-/// # Errors
-/// Never for the types of this module; an error says what could not be written.
+/// Encodes a request or a response. It never fails for the types of this module.
 pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, postcard::Error> {
     postcard::to_stdvec(value).map(Bytes::from)
 }

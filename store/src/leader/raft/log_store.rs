@@ -1,14 +1,13 @@
-//! A replica group's log as openraft asks for it, over the node's write-ahead log.
+//! openraft's log storage, on the node's write-ahead log.
 //!
-//! Entries, votes and log ids are postcard inside the log's own records. An append returns when the
-//! entries can be read and reports through its callback when the group commit has made them durable;
-//! a vote and a truncation are waited for; what is committed goes along with the next flush, so that a
-//! restart applies again what it had applied before. All writes of a group go through one queue, in
-//! order, which is what openraft demands most.
+//! Entries, votes and log ids are postcard inside the log's own records. An append returns once its entries are readable,
+//! and calls back when the group commit has made them durable. Votes and truncations wait for the disk. The commit position
+//! is written with the next flush, so that a restart reapplies what it had applied. All writes of a group go through one
+//! queue in order, as openraft requires.
 //!
-//! What is appended is mostly applied a moment later. Until then it is kept as it was given, so that it need not be decoded.
+//! Most entries are applied soon after they are appended, so they are cached until then to avoid decoding them.
 //!
-//! What it must never do: report an append before the sync, or leave a hole.
+//! Invariants: an append is never reported before its sync, and the log has no holes.
 
 use std::collections::VecDeque;
 use std::fmt::Debug;
@@ -32,7 +31,7 @@ use crate::leader::protocol::types::{Entry, LogId, TypeConfig};
 /// How many bytes of entries one replication request takes along (one entry at least).
 const REPLICATION_BYTES: usize = 1 << 20;
 
-/// How many entries are kept as they were given, and how many bytes one of them may take in the log.
+/// The number of cached entries, and the largest encoded size of one.
 const FRESH: usize = 256;
 const FRESH_BYTES: usize = 4 << 10;
 
@@ -62,7 +61,7 @@ impl LogStore<TypeConfig> {
     }
 }
 
-/// A type configuration whose log can be written down.
+/// A type configuration whose log is serialisable.
 pub trait StoredConfig:
     RaftTypeConfig<
         Entry: Serialize + DeserializeOwned,
@@ -99,7 +98,7 @@ impl<C: RaftTypeConfig> LogStore<C> {
         fresh.push_back(entry);
     }
 
-    /// The entries of `range`, if all of them were kept; each is given once.
+    /// Removes the entries of `range` from the cache, if it has all of them.
     fn take(&self, range: &Range<u64>) -> Option<Vec<C::Entry>> {
         let mut fresh = self.fresh.lock();
         let applied = fresh.partition_point(|entry| entry.index() < range.start);
@@ -155,7 +154,7 @@ impl<C: StoredConfig> RaftLogReader<C> for LogStore<C> {
         self.read(indexes(&range), usize::MAX)
     }
 
-    /// Asked for what is about to be applied, and by nobody else.
+    /// openraft calls this only for entries that it is about to apply.
     async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
@@ -195,7 +194,7 @@ impl<C: StoredConfig> RaftLogStorage<C> for LogStore<C> {
         durably(|done| self.log.save_vote(vote, done)).await
     }
 
-    /// An empty note stands for nothing committed.
+    /// An empty record means that nothing is committed.
     async fn save_committed(&mut self, committed: Option<LogIdOf<C>>) -> io::Result<()> {
         self.log.save_committed(committed.as_ref().map(encode).transpose()?.unwrap_or_default());
         Ok(())

@@ -1,9 +1,8 @@
 //! openraft's network, over the node's links to its peers.
 //!
-//! One link per peer carries all groups; snapshots travel on the bulk lane, in pieces, so that a
-//! heartbeat never waits behind one. An error says what happened as openraft wants to hear it:
-//! `Unreachable` when the peer cannot be dialled (back off), `Network` when an answer did not come
-//! (ask again). Pre-vote is a real question to the peer; where no answer comes there is no grant.
+//! One link per peer carries all groups. Snapshots use the bulk lane, in pieces, so that a heartbeat never waits behind one.
+//! openraft gets `Unreachable` if the peer cannot be dialled (back off), and `Network` if no response came (retry). A
+//! pre-vote is really sent to the peer; without a response it is not granted.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -89,12 +88,13 @@ pub struct PeerClient {
     transfers: Arc<AtomicU64>,
 }
 
-/// The answers to a stream of appends.
+/// The responses to a stream of appends.
 type Answers<'a> =
     Result<BoxStream<'a, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>, RPCError<TypeConfig>>;
 
 impl PeerClient {
-    /// Also a request without entries waits for the follower's disk, behind those before it. Heartbeats openraft gives up sooner.
+    /// Even a request without entries waits for the follower's disk, behind earlier ones. openraft abandons heartbeats
+    /// sooner.
     async fn append(
         &self,
         rpc: AppendEntriesRequest<TypeConfig>,
@@ -122,7 +122,7 @@ impl PeerClient {
     }
 }
 
-/// The error for an answer that does not fit its request; a refusal is one.
+/// The error for a refusal, or a response of the wrong type.
 fn unfit(answer: Answer) -> RPCError<TypeConfig> {
     let reason = match answer {
         Answer::Refused(reason) => reason,

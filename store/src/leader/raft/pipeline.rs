@@ -1,14 +1,14 @@
-//! Pipelined replication: a leader sends entries to a follower without waiting for the answer to those before them.
+//! Pipelined replication: a leader sends entries to a follower without waiting for the responses to earlier ones.
 //!
-//! A message costs far more than an entry in it, so two things wait a moment ([`LINGER`]), as in Nagle's algorithm (RFC 896):
-//! entries while an earlier request is unanswered, and a request without entries, which only tells what is committed and is
-//! left out if entries follow. Where answers come at once that is one request at a time; on a long link, or before a slow
-//! disk, up to [`WINDOW`] are under way. Answers are given in the order of their requests. A request that overtakes another
-//! one is refused by the follower as any whose predecessor it lacks, and sent again.
+//! A message costs far more than an entry in it, so two kinds of request wait for [`LINGER`], as in Nagle's algorithm (RFC
+//! 896): one with entries while an earlier request is open, and one without entries, which only carries the commit position
+//! and is dropped if entries follow. With fast responses one request is in flight; on a long link or with a slow disk, up to
+//! [`WINDOW`]. Responses are returned in request order. The follower rejects a request that overtakes its predecessor, and
+//! it is resent.
 //!
-//! What it must never do: let an answer vouch for a request that was made after it. openraft takes an answer for that to *all*
-//! requests which end with the same entry, and dates the leader's lease, and its strong reads, by the latest of them. So the
-//! answer to a request that was followed by one without entries is not passed on: the next one says all that it said.
+//! Invariant: a response never acknowledges a later request. openraft takes a response to acknowledge *all* requests that
+//! end with the same entry, and dates the leader's lease and its strong reads by the latest of them. So the response to a
+//! request that was followed by one without entries is withheld; the next response implies it.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -37,14 +37,14 @@ type Answered<'a> = BoxFuture<'a, Result<AppendEntriesResponse<TypeConfig>, RPCE
 /// Sends one request.
 pub(crate) type Sender<'a> = Box<dyn FnMut(Request) -> Answered<'a> + Send + 'a>;
 
-/// The answers to a stream of requests. It ends with the first that is no full success.
+/// The responses to a stream of requests. It ends with the first that is not a full success.
 pub(crate) struct Pipeline<'a> {
     /// None when they have ended.
     requests: Option<BoxStream<'a, Request>>,
     send: Sender<'a>,
     clock: &'a dyn Clock,
     answers: FuturesOrdered<Answered<'a>>,
-    /// What each of `answers` is about.
+    /// The request behind each of `answers`.
     sent: VecDeque<Sent>,
     /// Ends when the next request need not wait for the answers any longer.
     pause: Option<BoxFuture<'static, ()>>,

@@ -1,4 +1,4 @@
-//! The planted bugs of a replica group: see [`crate::bugs`]. A healthy node has none of this.
+//! The planted bugs of a replica group: see [`crate::bugs`]. A healthy node never runs this code.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -31,13 +31,13 @@ use crate::world::{Clock, Mono, WallNanos};
 /// look like a fault, and shorter than clients wait.
 const PATIENCE: Duration = Duration::from_millis(800);
 
-/// How often such a leader looks whether they are.
+/// How often such a leader checks for that silence.
 const POLL: Duration = Duration::from_millis(50);
 
-/// Of so many conditional writes, `decided-early` decides one too early.
+/// `decided-early` affects one conditional write in this many.
 const EARLY: u64 = 50;
 
-/// What a replica group with a planted bug does instead of the right thing.
+/// The faulty proposals and reads of a replica group with a planted bug.
 pub(crate) struct Planted {
     bug: Bug,
     options: GroupOptions,
@@ -46,7 +46,7 @@ pub(crate) struct Planted {
     network: GroupNetwork,
     context: Arc<NodeContext>,
     clock: Arc<dyn Clock>,
-    /// `split-brain` and `ack-before-quorum`: what this node made of its items since it was cut off.
+    /// `split-brain` and `ack-before-quorum`: the items that this node has written since it was cut off.
     alone: Mutex<BTreeMap<(TableId, PrimaryKey), Option<Item>>>,
     /// `lease-on-wall-clock`: when, by the wall clock, a quorum last acknowledged this leader.
     acknowledged: Mutex<Option<WallNanos>>,
@@ -54,7 +54,6 @@ pub(crate) struct Planted {
     conditional: AtomicU64,
 }
 
-/// What the bugs ask of a leader.
 struct LeaderState {
     quorum_acked: Option<Mono>,
     caught_up: bool,
@@ -69,7 +68,7 @@ struct Write<'a> {
 }
 
 impl Planted {
-    /// The bug of a group, when it is one of those that sit here.
+    /// None unless one of this module's bugs is enabled.
     pub(crate) fn new(
         options: GroupOptions,
         raft: &Raft<TypeConfig, Machine>,
@@ -97,7 +96,7 @@ impl Planted {
         Some(planted)
     }
 
-    /// Proposes a command, the wrong way.
+    /// Proposes a command, with the bug's effect.
     pub(crate) async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {
         let Command::Write { table, ref mutation, at_ms } = command else {
             return propose(&self.raft, &self.context, command).await;
@@ -119,7 +118,7 @@ impl Planted {
         propose(&self.raft, &self.context, command).await
     }
 
-    /// `add-not-atomic`: an update is worked out from the item as it is now, and what comes of it is put in its place.
+    /// `add-not-atomic`: evaluates an update on the current item outside the log, and proposes the result as a put.
     async fn read_and_put(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
         let (reply, change) = self.decide(write, self.stored(write)?.as_ref());
         let Change::Put(item) = change else { return Ok(reply) };
@@ -129,7 +128,7 @@ impl Planted {
         }
     }
 
-    /// `update-in-halves`: of what an update sets, the one half comes after the other.
+    /// `update-in-halves`: logs the two halves of an update's SET actions separately.
     async fn update_in_halves(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
         let mut first = write.mutation.clone();
         let mut second = write.mutation.clone();
@@ -154,7 +153,7 @@ impl Planted {
             && self.conditional.fetch_add(1, Ordering::Relaxed) % EARLY == EARLY - 1
     }
 
-    /// `decided-early`: condition and answer are those of the item as it is now; what is proposed has none.
+    /// `decided-early`: checks the condition and computes the reply outside the log, and proposes an unconditional write.
     async fn decide_early(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
         let (reply, _) = self.decide(write, self.stored(write)?.as_ref());
         if !matches!(reply, Reply::Written(Ok(_))) {

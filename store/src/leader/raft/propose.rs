@@ -1,4 +1,4 @@
-//! How a command gets into a group's log: once, and with what is known of it said.
+//! Proposes a command at most once, and classifies the error as definite or indeterminate.
 
 use std::sync::Arc;
 
@@ -11,12 +11,10 @@ use crate::leader::protocol::types::TypeConfig;
 use crate::leader::runtime::NodeContext;
 use crate::leader::state_machine::machine::Machine;
 
-/// Who leads instead.
 pub(crate) fn not_leader(forward: &ForwardToLeader<TypeConfig>) -> NotLeader {
     NotLeader { hint: forward.leader_id }
 }
 
-/// Proposes a command once.
 pub(crate) async fn propose(
     raft: &Raft<TypeConfig, Machine>,
     context: &Arc<NodeContext>,

@@ -1,8 +1,8 @@
 //! A replica group on openraft.
 //!
-//! **Writes.** openraft rejects a proposal with `ForwardToLeader` only before it assigns it a place in
-//! the log; what happens to an entry later is told as `LogEntryDiscarded`, or not at all. So the
-//! first is [`ProposeError::NotLeader`], and everything else is `Unknown`.
+//! **Writes.** openraft rejects a proposal with `ForwardToLeader` only before it assigns it a log index. A later loss is
+//! reported as `LogEntryDiscarded`, or not at all. So the first is [`ProposeError::NotLeader`], and every other error is
+//! `Unknown`.
 //!
 //! **Reads by index** (`reads=index`): a round of heartbeats that begins after the read arrived must
 //! be acknowledged by a quorum; reads that arrive while a round is under way share the next one.
@@ -14,8 +14,8 @@
 //! than that timeout by more than two clocks drift apart at ±5 %. The check is made again after the
 //! value was read ([`RaftGroup::confirm`]), so that a pause in between shows.
 //!
-//! **After a restart** a node forgot when it last heard from a leader. Until an election timeout has
-//! passed it neither grants votes nor asks for them.
+//! **After a restart** a node does not know when it last heard from a leader. So it neither grants nor requests votes until
+//! an election timeout has passed.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -165,9 +165,6 @@ impl RaftGroup {
     }
 
     /// Founds the group with these members, unless it exists. One member alone must do it, once.
-    ///
-    /// # Errors
-    /// The group has stopped.
     pub async fn found(&self, members: impl IntoIterator<Item = NodeId>) -> io::Result<()> {
         let members: BTreeMap<NodeId, EmptyNode> = members.into_iter().map(|id| (id, EmptyNode {})).collect();
         let found = async {
@@ -188,7 +185,6 @@ impl RaftGroup {
         elections::log(self.id, self.raft.server_metrics(), name_of).await;
     }
 
-    /// The group's number.
     #[must_use]
     pub fn id(&self) -> GroupId {
         self.id
@@ -206,16 +202,11 @@ impl RaftGroup {
         self.raft.metrics().borrow_watched().running_state.as_ref().err().map(ToString::to_string)
     }
 
-    /// This member's state.
     #[must_use]
     pub fn state(&self) -> &Arc<GroupState> {
         &self.state
     }
 
-    /// Reads one item from this member's state.
-    ///
-    /// # Errors
-    /// The state cannot be read.
     pub fn item(&self, table: TableId, key: &PrimaryKey) -> io::Result<Result<Option<Item>, NoSuchTable>> {
         if let Some(item) = self.planted.as_ref().and_then(|planted| planted.item_alone(table, key)) {
             return Ok(Ok(item));
@@ -231,9 +222,6 @@ impl RaftGroup {
     }
 
     /// Serves entries or a heartbeat of a leader.
-    ///
-    /// # Errors
-    /// See [`NotServed`].
     pub async fn append(
         &self,
         rpc: AppendEntriesRequest<TypeConfig>,
@@ -242,18 +230,12 @@ impl RaftGroup {
     }
 
     /// Serves a candidate's request for a vote.
-    ///
-    /// # Errors
-    /// See [`NotServed`].
     pub async fn vote(&self, rpc: VoteRequest<TypeConfig>) -> Result<VoteResponse<TypeConfig>, NotServed> {
         self.may_vote(&rpc)?;
         Ok(self.context.clone().scope(self.raft.vote(rpc)).await?)
     }
 
-    /// Serves the question whether a vote would be granted.
-    ///
-    /// # Errors
-    /// See [`NotServed`].
+    /// Serves a pre-vote.
     pub async fn pre_vote(
         &self,
         rpc: VoteRequest<TypeConfig>,
@@ -262,10 +244,7 @@ impl RaftGroup {
         Ok(self.context.clone().scope(self.raft.pre_vote(rpc)).await?)
     }
 
-    /// Serves a leader that hands over.
-    ///
-    /// # Errors
-    /// See [`NotServed`].
+    /// Serves a leadership transfer.
     pub async fn transferred(
         &self,
         rpc: TransferLeaderRequest<TypeConfig>,
@@ -274,9 +253,6 @@ impl RaftGroup {
     }
 
     /// Installs a leader's snapshot.
-    ///
-    /// # Errors
-    /// See [`NotServed`].
     pub async fn install(
         &self,
         vote: Vote,
@@ -304,7 +280,7 @@ impl RaftGroup {
         }
     }
 
-    /// Planted bug `image-read-apart`: what an unconditional write is going to say that it replaced.
+    /// Planted bug `image-read-apart`: reads the old image of an unconditional write before it is logged.
     fn image_read_apart(&self, command: &Command) -> Option<Option<Item>> {
         let Command::Write { table, mutation, .. } = command else { return None };
         let is_on = self.options.bugs.has(Bug::ImageReadApart) && mutation.condition.is_none();
@@ -320,10 +296,8 @@ impl RaftGroup {
 
     /// Puts a command into the log and waits until it is committed and applied here.
     ///
-    /// The command is proposed at most once. Dropping the future leaves its outcome unknown.
-    ///
-    /// # Errors
-    /// See [`ProposeError`]: only one of them lets the command be proposed again.
+    /// The command is proposed at most once. Dropping the future leaves its outcome unknown. Only [`NotLeader`] allows a
+    /// retry.
     pub async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {
         let image = self.image_read_apart(&command);
         let reply = match &self.planted {
@@ -351,9 +325,6 @@ impl RaftGroup {
 
     /// Waits until this node's state has every command that was acknowledged before the call, and
     /// this node was the leader meanwhile. After it, read, then ask [`confirm`](Self::confirm).
-    ///
-    /// # Errors
-    /// This node does not lead, or cannot prove it.
     pub async fn read_barrier(&self) -> Result<(), NotLeader> {
         if self.planted.as_ref().is_some_and(|planted| planted.reads_anyway()) {
             return Ok(());
@@ -374,7 +345,7 @@ impl RaftGroup {
         self.context.clone().scope(barrier).await
     }
 
-    /// Whether what was read since [`read_barrier`](Self::read_barrier) may be given as an answer.
+    /// Whether what was read since [`read_barrier`](Self::read_barrier) may be returned.
     pub async fn confirm(&self) -> bool {
         if self.options.reads == Reads::Index {
             return true;
@@ -386,7 +357,7 @@ impl RaftGroup {
         self.context.clone().scope(self.raft.get_read_linearizer(lease)).await.is_ok()
     }
 
-    /// Hands leadership to another member, if this node has it. It is a request, not a promise.
+    /// Asks another member to take over, if this node leads. The transfer may fail.
     pub async fn transfer(&self, to: NodeId) {
         if let Err(error) = self.context.clone().scope(self.raft.trigger().transfer_leader(to)).await {
             tracing::debug!(group = self.id, %error, "leadership was not handed over");
@@ -451,7 +422,6 @@ impl RaftGroup {
         }
     }
 
-    /// Where this member stands.
     #[must_use]
     pub fn status(&self) -> GroupStatus {
         let metrics = self.raft.metrics();

@@ -80,7 +80,7 @@ impl Router {
         self.clock.now() + PATIENCE
     }
 
-    /// Waits a moment for a newer map, after a request that the known one led astray.
+    /// Waits briefly for a newer map, after the known one misrouted a request.
     pub(crate) async fn await_map(&self, deadline: Mono) -> Result<(), BackendError> {
         if self.clock.now() + PAUSE >= deadline {
             return Err(unavailable("the partition map is changing"));

@@ -1,12 +1,11 @@
-//! The catalogue: which tables there are. It is the state of group 0.
+//! The catalogue of tables: the state machine of group 0.
 //!
-//! A table becomes visible in three steps, so that nobody ever meets half of one: its name is
-//! reserved and numbered here, every partition opens it, and only then is it active here. It goes the
-//! other way round. Whoever repeats a step finds it done. The two do not overlap: a table that is being created
-//! cannot be deleted, else a partition might open it after it was dropped everywhere.
+//! A table is created in three steps, so that no request sees it in only some partitions: the catalogue reserves its name
+//! and id, every partition opens it, and the catalogue activates it. Deletion is the reverse. Each step is idempotent. A
+//! table that is being created cannot be deleted, or a partition might open it after it was dropped everywhere.
 //!
-//! What a table is may change while it serves: first here, under a version of its own, and then in every partition. Who
-//! wants to change it names the version that he knows, so that of two changes at once neither is lost.
+//! A schema changes first here, under a new version, and then in every partition. A change is a compare-and-set on the
+//! version, so concurrent changes are not lost.
 
 use std::io;
 
@@ -37,7 +36,7 @@ pub(crate) fn apply(
             Reply::Table(entry)
         }
         Command::ActivateTable { table, version } => match tables.get(&table) {
-            // Some partitions may not know what it has become since.
+            // Some partitions may lack the latest version.
             Some(entry) if entry.version != version => Reply::Table(entry.stored().clone()),
             _ => change(tables, table, TableState::Active),
         },
@@ -79,7 +78,7 @@ pub(crate) fn swap_map(rows: &mut GroupWrite<'_>, map: &PartitionMap) -> io::Res
     Ok(follows)
 }
 
-/// Makes a table what somebody wants it to be who knew its last version.
+/// Replaces a table's schema, if it still has this version.
 fn alter(
     tables: &mut Entries,
     index: u64,
@@ -100,7 +99,6 @@ fn alter(
     Ok(Reply::Table(entry.stored().clone()))
 }
 
-/// The table of a name.
 pub(crate) fn by_name<'a>(tables: &'a Entries, name: &str) -> Option<&'a Table> {
     tables.values().find(|entry| entry.schema.name == name)
 }
@@ -142,7 +140,7 @@ mod tests {
         apply(&mut tables, 3, Command::ActivateTable { table: 1, version: 1 });
         assert!(matches!(apply(&mut tables, 4, alter(1)), Reply::Table(_)));
         assert_eq!(apply(&mut tables, 5, alter(1)), Reply::Altered);
-        // Somebody says late that everybody has the first version: that is not the last one.
+        // A late activation of the first version has no effect.
         apply(&mut tables, 6, Command::ActivateTable { table: 1, version: 1 });
         assert_eq!(tables[&1].state, TableState::Updating);
         apply(&mut tables, 7, Command::ActivateTable { table: 1, version: 4 });

@@ -1,9 +1,9 @@
-//! What a partition remembers of the changes of a table's items: one record a change, written with the change.
+//! A table's change log in one partition: one record for each change, written atomically with it.
 //!
-//! Streams show the records; indexes, other regions and the archive read them. A record goes when all have it and, if a stream
-//! has it, when it is older than [`RETENTION`]. Its age is not told by a clock: it is the time that the group's leaders saw
-//! pass, each while it led, which is in the log ([`Command::Age`](crate::leader::protocol::command::Command::Age)). So replicas agree on it;
-//! restarts, failovers and clocks that jump make it too low, and records stay longer.
+//! Streams, indexes, other regions and the archive read the records. A record is trimmed once all cursors have passed it
+//! and, if it is in a stream, once it is older than [`RETENTION`]. Age is not read from a clock: it is the time that the
+//! group's leaders have observed and logged ([`Command::Age`](crate::leader::protocol::command::Command::Age)). So replicas
+//! agree on it. Restarts, failovers and clock jumps can only make it too low, which keeps records longer.
 
 use std::io;
 use std::ops::{Bound, ControlFlow};
@@ -29,10 +29,11 @@ const MAX_TRIMMED: usize = 10_000;
 /// The most records, and bytes of items, that an index is given at once.
 const FED_AT_ONCE: (usize, usize) = (1000, 1 << 20);
 
-/// What stands before a record: its stream, 0 for none, and the age of the group at which the stream no longer needs it.
+/// A record's header: its stream, 0 for none, and the group's age at which the stream no longer needs it.
 type Head = [u8; 16];
 
-/// Remembers a change, made at a place ([`crate::leader::protocol::row_format::place`]) when the group was so old.
+/// Appends the record of a change at a [`place`](crate::leader::protocol::row_format::place), when the group's age is
+/// `age_ms`.
 pub(crate) fn remember(
     rows: &mut GroupWrite<'_>,
     entry: &Table,
@@ -52,7 +53,7 @@ pub(crate) fn remember(
     Ok(rows.put(records_of(entry.id), &at.to_be_bytes(), &value)?)
 }
 
-/// Forgets the records that nobody needs any more.
+/// Deletes the records that no cursor or stream needs any more.
 pub(crate) fn trim(rows: &mut GroupWrite<'_>, entry: &mut Table, age_ms: u64) -> io::Result<()> {
     let fed = entry.derived.feeds.values().map(|feed| feed.through).min().unwrap_or(u64::MAX);
     let (mut last, mut shown, mut count) = (None, None, 0);
@@ -78,7 +79,7 @@ pub(crate) fn trim(rows: &mut GroupWrite<'_>, entry: &mut Table, age_ms: u64) ->
     Ok(())
 }
 
-/// Reads the changes of a table behind a place, for indexes.
+/// Reads a table's changes after a place, for indexes.
 pub(crate) fn behind(rows: &impl GroupRows, table: TableId, place: u64) -> io::Result<Vec<(u64, Record)>> {
     read(rows, table, place.saturating_add(1), FED_AT_ONCE, |_| true, |record: &Record| record)
 }
@@ -152,7 +153,7 @@ fn place_in(key: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(key.try_into().ok()?))
 }
 
-/// The stream of a record, until when that needs it, and the record as it was encoded.
+/// Splits a stored value into the two fields of its [`Head`] and the encoded record.
 fn split(value: &[u8]) -> Option<(StreamId, u64, &[u8])> {
     let (head, record): (&Head, _) = value.split_first_chunk()?;
     let (stream, until) = head.split_first_chunk()?;

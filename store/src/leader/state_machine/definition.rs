@@ -1,8 +1,7 @@
-//! How a table comes into a partition, becomes something else there, and goes.
+//! Creates, alters and drops a table in one partition.
 //!
-//! A partition may hear of the versions of a table in any order, and of one more than once: only a newer one changes
-//! anything. What a version brings or takes counts from its place in the partition's log on. A global index that comes when
-//! there are items already has nothing of them yet: its feed says so.
+//! Versions may arrive out of order or twice; only a newer one has an effect, from its place in the partition's log onwards.
+//! A global index that is added to an existing table starts with a feed that needs a backfill.
 
 use std::collections::btree_map::Entry;
 use std::io;
@@ -17,7 +16,7 @@ use crate::leader::protocol::derived::{Feed, Shard};
 use crate::leader::protocol::row_format::{holds_of, place, records_of, side_tables};
 use crate::leader::protocol::table::{Entries, Table};
 
-/// Opens a table at an entry of the partition's log, or makes it what it is in a newer version.
+/// Creates a table at a log entry, or updates it to a newer version.
 pub(crate) fn open(
     rows: &mut GroupWrite<'_>,
     tables: &mut Entries,
@@ -28,7 +27,7 @@ pub(crate) fn open(
     let at = place(log_entry, 0);
     let is_new = !tables.contains_key(&table);
     let entry = match tables.entry(table) {
-        // A table changes only when every partition has it: here it was dropped since.
+        // A table is altered only after every partition has it, so this one has dropped it since.
         Entry::Vacant(_) if version != table => return Ok(()),
         Entry::Vacant(slot) => {
             slot.insert(Table::new(TableEntry::new(table, schema.clone(), TableState::Active, 0))?)
@@ -78,7 +77,7 @@ pub(crate) fn close(rows: &mut GroupWrite<'_>, tables: &mut Entries, table: Tabl
     Ok(rows.clear_table(records_of(table))?)
 }
 
-/// Notes how far an index has the changes of this partition.
+/// Advances a cursor's feed.
 pub(crate) fn note(entry: &mut Table, index: IndexId, feed: Feed) {
     if let Some(known) = entry.derived().feeds.get_mut(&index) {
         known.through = known.through.max(feed.through);

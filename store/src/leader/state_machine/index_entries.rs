@@ -1,9 +1,9 @@
-//! The rows of indexes, as a partition's log writes them.
+//! Applies changes to index entries.
 //!
-//! Entries of a local index change in the transaction of their item, which lies in the same partition: a reader sees both or
-//! neither. Those of a global index come from the partitions of the items ([`crate::leader::background::index_updater`]), from each of them in the order
-//! of its log. A message may come twice, and late: so each index remembers of each partition the last change that it took,
-//! and takes nothing that is not newer. No mark is needed of what was removed.
+//! A local index is in its item's partition, and changes atomically with the item. A global index gets updates from the
+//! items' partitions ([`crate::leader::background::index_updater`]), from each in log order. An update may arrive twice or
+//! late, so each index keeps a high-water mark for each source partition, and ignores what is not newer. Deleted entries
+//! therefore need no tombstones.
 
 use std::io;
 
@@ -15,7 +15,7 @@ use crate::leader::protocol::derived::{FINISHED, IndexUpdate, Tally};
 use crate::leader::protocol::row_format::{decode, encode, entries_of, item};
 use crate::leader::protocol::table::Table;
 
-/// What a change of an item changes in the local indexes of its table.
+/// The local index entries that a change of an item affects.
 pub(crate) fn of_local(
     schema: &TableSchema,
     old: Option<&Item>,
@@ -28,7 +28,7 @@ pub(crate) fn of_local(
     schema.extras.local.iter().flat_map(changes).collect()
 }
 
-/// Changes one entry, as an item was changed at a place.
+/// Writes or deletes one entry, for the item change at place `at`.
 pub(crate) fn put(
     rows: &mut GroupWrite<'_>,
     entry: &mut Table,
@@ -45,7 +45,7 @@ pub(crate) fn put(
     Ok(())
 }
 
-/// Takes the entries that another partition sends, but for those that are older than what it sent before.
+/// Applies another partition's updates, except those at or below its high-water mark.
 pub(crate) fn take(
     rows: &mut GroupWrite<'_>,
     entry: &mut Table,
@@ -78,13 +78,13 @@ pub(crate) fn remove(rows: &mut GroupWrite<'_>, entry: &mut Table, index: IndexI
     Ok(())
 }
 
-/// How the names begin under which an index remembers what it took of each partition.
+/// The prefix of the metadata names of an index's high-water marks.
 pub(crate) fn marks_of(index: IndexId) -> String {
     format!("index {index} ")
 }
 
 impl Tally {
-    /// Counts one thing that changed.
+    /// Accounts for one changed item or entry.
     pub(crate) fn change(&mut self, old: Option<&Item>, new: Option<&Item>) {
         let size = |item: Option<&Item>| item.map_or(0, |item| item_size(item) as u64);
         self.items = (self.items + u64::from(new.is_some())).saturating_sub(u64::from(old.is_some()));

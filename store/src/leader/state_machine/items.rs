@@ -1,5 +1,4 @@
-//! How a partition's log changes its items, and what follows from that in the same step: the entries of local indexes, the
-//! records for streams and global indexes, and the counts.
+//! Applies changes to a partition's items, and atomically with them to local indexes, the change log and the counts.
 
 use std::io;
 use std::sync::Arc;
@@ -23,7 +22,7 @@ use crate::leader::protocol::transaction::AttemptId;
 use crate::mutation::{Action, Applied, Change, Mutation, MutationRefused, Semantics, apply_as};
 use crate::record::Record;
 
-/// Changes the items of a partition; with the memory of the planted bugs.
+/// Changes a partition's items. It also holds the state of the planted bugs.
 pub(crate) struct Items {
     pub(crate) bugs: Bugs,
     pub(crate) heat: Arc<Heat>,
@@ -32,18 +31,18 @@ pub(crate) struct Items {
     graveyard: Vec<Buried>,
     /// Planted bug `local-index-apart`: entries that are not written yet.
     put_off: Vec<(TableId, IndexId, EntryChange)>,
-    /// Whether changes were remembered that nobody was told of yet.
+    /// Whether readers of the change log have yet to be notified.
     pub(crate) has_news: bool,
 }
 
-/// What made a partition change an item.
+/// The log entry and the request behind a change.
 #[derive(Clone, Copy)]
 pub(crate) struct Cause {
-    /// The entry of the log.
+    /// The log index.
     pub(crate) entry: u64,
-    /// Which of the changes that it makes.
+    /// The change's number within the entry.
     pub(crate) number: usize,
-    /// The term of the leader that put it there.
+    /// The entry's term.
     pub(crate) term: u64,
     /// As in [`Command::Write`](crate::leader::protocol::command::Command::Write).
     pub(crate) at_ms: u64,
@@ -69,18 +68,18 @@ struct Buried {
 }
 
 impl Items {
-    /// `forgotten` is the end of what was applied in a former life.
+    /// `forgotten` is the end of what was applied before the restart.
     pub(crate) fn new(bugs: Bugs, forgotten: u64, heat: Arc<Heat>) -> Self {
         let forgotten = if bugs.has(Bug::NoReplay) { forgotten } else { 0 };
         Self { bugs, heat, forgotten, graveyard: Vec::new(), put_off: Vec::new(), has_news: false }
     }
 
-    /// Another replica's state takes the place of this one's.
+    /// Called when a snapshot has replaced the state.
     pub(crate) fn replaced(&mut self) {
         self.graveyard.clear();
     }
 
-    /// Makes a change that stands for itself, if its condition holds and no transaction is at the item.
+    /// Applies a non-transactional write, if its condition holds and the item is not locked.
     pub(crate) fn write(
         &mut self,
         rows: &mut GroupWrite<'_>,
@@ -169,7 +168,7 @@ impl Items {
         Ok(())
     }
 
-    /// Brings what the table has beside its items up to date with a change of one.
+    /// Updates the local indexes and the change log for a changed item.
     fn follow(
         &mut self,
         rows: &mut GroupWrite<'_>,
@@ -208,7 +207,7 @@ impl Items {
         due
     }
 
-    /// Planted bug `deleted-comes-back`: now and then an item that is about to go is kept for later.
+    /// Planted bug `deleted-comes-back`: keeps a copy of some deleted items.
     fn bury(&mut self, rows: &GroupWrite<'_>, table: TableId, entry: u64, key: &[u8]) -> io::Result<()> {
         if self.bugs.has(Bug::DeletedComesBack) && entry % 8 == 3 {
             let (due, key, value) = (entry + 24, key.to_vec(), rows.get(table, key)?);
@@ -217,8 +216,7 @@ impl Items {
         Ok(())
     }
 
-    /// Planted bug `deleted-comes-back`: what was deleted a few entries ago is there again, unless
-    /// the key was written since.
+    /// Planted bug `deleted-comes-back`: restores an item deleted a few entries ago, unless its key exists again.
     fn dig_up(&mut self, rows: &mut GroupWrite<'_>, entry: u64) -> io::Result<()> {
         let due = self.graveyard.iter().take_while(|buried| buried.due <= entry).count();
         for Buried { table, key, value, .. } in self.graveyard.drain(..due) {

@@ -1,10 +1,9 @@
 //! The state machine: applies a group's log to its state.
 //!
-//! What an entry does is a pure function of the log before it, so that all replicas have the same
-//! state at the same place of the log. Entries are applied in batches; a batch becomes visible, with
-//! the position that it leads to, in one step, and only then are its writers answered. A snapshot is
-//! the state itself: building one makes the tables durable, so that the log up to there can go;
-//! sending one reads it chunk by chunk; installing one replaces the state at once.
+//! An entry's effect is a pure function of the log before it, so all replicas have the same state at the same index. Entries
+//! are applied in batches. A batch and its position become visible atomically, and only then do its writers get their
+//! replies. A snapshot is the state itself: building one makes the tables durable so that the log can be purged, sending one
+//! reads it chunk by chunk, and installing one replaces the state atomically.
 
 use std::io;
 use std::sync::Arc;
@@ -55,8 +54,8 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// A machine that goes on where the state stands. `replay` is the last entry that was applied
-    /// in a former life, as far as the log knows.
+    /// Resumes from the state's position. `replay` is the last entry that was applied before the restart, as far as the log
+    /// knows.
     #[must_use]
     pub fn new(state: Arc<GroupState>, bugs: Bugs, replay: Option<LogId>) -> Self {
         let position = state.position();
@@ -81,7 +80,7 @@ impl Machine {
             })
             .await?;
         if items.bugs.has(Bug::NoFsync) && self.position.tables.len() > tables {
-            // The bug is about items. Without a table nothing could be asked for any more.
+            // The bug should lose items only. Without the table, no request could observe that.
             self.state.checkpoint().await?;
         }
         if std::mem::take(&mut items.has_news) {

@@ -1,14 +1,14 @@
-//! What a partition does in transactions, as its log says: it holds items, makes changes or lets go, and remembers.
+//! A partition's side of two-phase commit, as part of its state machine.
 //!
-//! - **Parts.** Who prepares for an attempt works out every change, and keeps them. The items are *held*: nobody else changes
-//!   them or prepares for them. So what was worked out stays right, and is made as it is when the attempt ends well.
-//! - **Fates.** An attempt is decided in its home, once, with the home's own changes. That it took place is kept until all
-//!   other partitions have heard of it. What is neither undecided nor kept did not take place, nor will it.
-//! - **Tokens.** What a client's token stands for is known in the home of its request, and in the partition that the token
-//!   itself points to: a request with the same token and other items has another home, and meets the first one there. Tokens
-//!   are forgotten by the age of the group ([`super::changelog`]), which no clock can make run ahead.
+//! - **Prepare.** A participant computes and stores every change, and locks (*holds*) the items against other writes and
+//!   prepares. So the computed changes stay valid, and a commit applies them as they are.
+//! - **Decision.** An attempt is decided once, in its home, atomically with the home's own changes. A commit record is kept
+//!   until all guests have settled. An attempt that is neither undecided nor recorded has aborted (presumed abort).
+//! - **Tokens.** An idempotency token is recorded in its request's home, and in the partition that the token hashes to. A
+//!   request with the same token and other items may have another home, and conflicts with the first in that partition.
+//!   Tokens expire by the group's age ([`super::changelog`]), which no clock can advance early.
 //!
-//! Nothing here waits. What cannot be done now is refused.
+//! Nothing here waits for a lock: a conflict is rejected.
 
 use std::io;
 use std::ops::{Bound, ControlFlow};
@@ -30,7 +30,7 @@ use crate::mutation::{Action, Applied, Change, MutationRefused, Semantics};
 /// The most tokens that one entry of the log forgets.
 const MAX_FORGOTTEN: usize = 10_000;
 
-/// Planted bug `token-seen-late`: so many entries of the log a token is not known yet.
+/// Planted bug `token-seen-late`: a token is invisible for this many log entries.
 const LATE: u64 = 200;
 
 /// A partition's part in an attempt that has not ended there.
@@ -44,7 +44,7 @@ struct HeldPart {
     changes: Vec<HeldChange>,
 }
 
-/// What will become of an item.
+/// The change that a commit applies to an item.
 #[derive(Serialize, Deserialize)]
 struct HeldChange {
     table: TableId,
@@ -52,35 +52,35 @@ struct HeldChange {
     change: Change,
 }
 
-/// What is known of a token.
+/// The stored state of an idempotency token.
 #[derive(Serialize, Deserialize)]
 struct TokenRecord {
     fingerprint: u128,
     state: TokenState,
     /// The age of the group at which it is forgotten.
     until_ms: u64,
-    /// The entry of the log that says so, and its term.
+    /// The log entry that wrote this record, and its term.
     entry: u64,
     term: u64,
 }
 
-/// Where the request of a token stands.
+/// The state of a token's request.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 enum TokenState {
-    /// It may be carried out: another partition knows more, or what was tried did not take place.
+    /// It may run: another partition is its home, or the last attempt aborted.
     Open,
-    /// It is being carried out.
+    /// An attempt is prepared.
     Running,
-    /// It took place.
+    /// This attempt committed.
     Done(AttemptId),
 }
 
-/// The attempts that a partition has something to do for yet.
+/// The attempts that still need work from a partition.
 #[derive(Debug, Default)]
 pub(crate) struct Unfinished {
-    /// Those whose items are held, with the partition that decides about them; none: this one.
+    /// The prepared attempts, each with its home; none for this partition.
     pub(crate) held: Vec<(AttemptId, Option<GroupId>)>,
-    /// Those that took place, with the other partitions that took part.
+    /// The committed attempts, each with its guests.
     pub(crate) committed: Vec<(AttemptId, Vec<GroupId>)>,
 }
 
@@ -99,7 +99,7 @@ pub(crate) struct Participant<'a, 'rows> {
 }
 
 impl Participant<'_, '_> {
-    /// Prepares for an attempt, or says what there is against it.
+    /// Prepares an attempt, and returns this partition's vote.
     pub(crate) fn prepare(&mut self, part: Part) -> io::Result<Reply> {
         if let Some(token) = &part.token
             && let Some(known) = known(self.rows, token, self.cause, self.items.bugs)?
@@ -159,7 +159,7 @@ impl Participant<'_, '_> {
         Ok(Reply::Prepared(Prepared::Held(images)))
     }
 
-    /// Decides about an attempt in its home, unless that is done. Says whether it took place.
+    /// Decides an attempt in its home, unless it is decided. Returns whether it committed.
     pub(crate) fn decide(&mut self, attempt: AttemptId, commits: bool) -> io::Result<bool> {
         let Some(held) = take(self.rows, attempt)? else {
             return Ok(self.rows.get(COMMITTED, &attempt.to_be_bytes())?.is_some());
@@ -172,7 +172,7 @@ impl Participant<'_, '_> {
         Ok(commits)
     }
 
-    /// Ends an attempt as its home decided. Whoever has no part in it, or no longer, does nothing.
+    /// Ends an attempt as its home decided. It has no effect unless the attempt is prepared here.
     pub(crate) fn settle(&mut self, attempt: AttemptId, commits: bool) -> io::Result<()> {
         let Some(held) = take(self.rows, attempt)? else { return Ok(()) };
         if commits && self.items.bugs.has(Bug::TransactionRepeated) {
@@ -181,7 +181,7 @@ impl Participant<'_, '_> {
         self.end(attempt, &held, commits)
     }
 
-    /// Lets go of the items of an attempt, changed if it took place.
+    /// Releases an attempt's locks, and applies its changes if it commits.
     fn end(&mut self, attempt: AttemptId, held: &HeldPart, commits: bool) -> io::Result<()> {
         let is_torn = commits
             && held.home.is_some()
@@ -205,14 +205,14 @@ impl Participant<'_, '_> {
     }
 }
 
-/// The part that a partition has in an attempt, which it has no longer.
+/// Removes and returns an attempt's prepared part.
 fn take(rows: &mut GroupWrite<'_>, attempt: AttemptId) -> io::Result<Option<HeldPart>> {
     let Some(held) = rows.get(PARTS, &attempt.to_be_bytes())? else { return Ok(None) };
     rows.delete(PARTS, &attempt.to_be_bytes())?;
     decode(&held).map(Some)
 }
 
-/// Forgets attempts that took place and of which all partitions have heard.
+/// Deletes the commit records of attempts that all guests have settled.
 pub(crate) fn forget(rows: &mut GroupWrite<'_>, attempts: &[AttemptId]) -> io::Result<()> {
     for attempt in attempts {
         rows.delete(COMMITTED, &attempt.to_be_bytes())?;
@@ -220,7 +220,6 @@ pub(crate) fn forget(rows: &mut GroupWrite<'_>, attempts: &[AttemptId]) -> io::R
     Ok(())
 }
 
-/// What there is to do yet.
 pub(crate) fn unfinished(rows: &impl GroupRows) -> io::Result<Unfinished> {
     let mut found = Unfinished::default();
     for_each(rows, PARTS, |attempt, held: HeldPart| found.held.push((attempt, held.home)))?;
@@ -228,7 +227,7 @@ pub(crate) fn unfinished(rows: &impl GroupRows) -> io::Result<Unfinished> {
     Ok(found)
 }
 
-/// Goes through the rows of a table that are about attempts.
+/// Visits the rows of an engine table that is keyed by attempt.
 fn for_each<T: for<'a> Deserialize<'a>>(
     rows: &impl GroupRows,
     table: EngineTable,
@@ -249,7 +248,7 @@ fn for_each<T: for<'a> Deserialize<'a>>(
     outcome
 }
 
-/// Notes that a token stands for a request; says whether it does.
+/// Binds a token to a request. Returns false if it is bound to another.
 pub(crate) fn claim(rows: &mut GroupWrite<'_>, cause: &Cause, token: &Token, bugs: Bugs) -> io::Result<bool> {
     match known(rows, token, cause, bugs)? {
         Some(known) if known.fingerprint != token.fingerprint => Ok(false),
@@ -258,7 +257,7 @@ pub(crate) fn claim(rows: &mut GroupWrite<'_>, cause: &Cause, token: &Token, bug
     }
 }
 
-/// What is known of a token, if it is not forgotten.
+/// A token's record, unless it has expired.
 fn known(rows: &impl GroupRows, token: &Token, cause: &Cause, bugs: Bugs) -> io::Result<Option<TokenRecord>> {
     let known: Option<TokenRecord> =
         rows.get(TOKENS, token.text.as_bytes())?.as_deref().map(decode).transpose()?;
@@ -304,7 +303,7 @@ pub(crate) fn has_tokens(rows: &impl GroupRows) -> io::Result<bool> {
     Ok(found)
 }
 
-/// Forgets the tokens whose time is over when the group is so old.
+/// Deletes the tokens that have expired at this age of the group.
 pub(crate) fn forget_tokens(rows: &mut GroupWrite<'_>, age_ms: u64) -> io::Result<()> {
     let mut over = Vec::new();
     let mut visit = |key: &[u8], _: &[u8]| {

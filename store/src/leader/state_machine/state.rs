@@ -1,9 +1,8 @@
-//! A replica's state: what applying a group's log has made.
+//! A replica's state: the result of applying its group's log.
 //!
-//! Items lie in the engine's tables under their storage keys; beside them one record, the position,
-//! says up to where the log was applied, with the membership and the tables of that moment. A batch
-//! of entries and the position change together, so that a crash leaves a state that belongs to one
-//! place of the log. Readers take the state as of the last batch; only [`super::machine`] writes.
+//! Items are in the engine's tables under their storage keys. One more record, the position, has the last applied entry, and
+//! the membership and tables as of that entry. A batch of entries and the position are written atomically, so a crash leaves
+//! the state of one log index. Readers see the state as of the last batch; only [`super::machine`] writes.
 
 use std::io;
 use std::ops::{Bound, ControlFlow};
@@ -34,10 +33,10 @@ use crate::record::{Record, ShardPart, ShardRead};
 /// The name of the [`Position`] among a group's metadata.
 pub(crate) const POSITION: &str = "position";
 
-/// The most bytes of items that are read at once by who goes through a table.
+/// The page size of background scans, in bytes of items.
 const PAGE: usize = 256 << 10;
 
-/// What belongs to a place of the log, beside the items.
+/// The state as of a log entry, apart from the items.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Position {
     /// The last applied entry.
@@ -46,7 +45,7 @@ pub(crate) struct Position {
     pub(crate) membership: StoredMembership,
     /// The tables as of that entry. Shared: readers take it with every request.
     pub(crate) tables: Arc<Entries>,
-    /// The time that the group's leaders saw pass, as far as the log tells it, in milliseconds.
+    /// The group's age: the total time that its leaders have logged, in milliseconds.
     pub(crate) age_ms: u64,
     /// Stored under a name of its own, since this encoding is frozen.
     #[serde(skip)]
@@ -62,7 +61,7 @@ pub struct GroupState {
     engine: Engine,
     group: GroupId,
     position: RwLock<Position>,
-    /// Rings when changes were remembered.
+    /// Wakes one reader when the change log grows, or the map or the split phase changes.
     remembered: Notify,
     /// The same for any number of readers.
     logged: watch::Sender<()>,
@@ -70,10 +69,7 @@ pub struct GroupState {
 }
 
 impl GroupState {
-    /// The state that the engine has of a group.
-    ///
-    /// # Errors
-    /// It cannot be read.
+    /// Loads a group's state from the engine.
     pub fn open(engine: Engine, group: GroupId) -> io::Result<Self> {
         let position = RwLock::new(position_in(&engine.read(group))?);
         Ok(Self {
@@ -86,7 +82,6 @@ impl GroupState {
         })
     }
 
-    /// The group whose state this is.
     pub(crate) fn group(&self) -> GroupId {
         self.group
     }
@@ -116,9 +111,6 @@ impl GroupState {
     }
 
     /// Reads one item.
-    ///
-    /// # Errors
-    /// The state cannot be read.
     pub fn item(&self, table: TableId, key: &PrimaryKey) -> io::Result<Result<Option<Item>, NoSuchTable>> {
         if !self.has(table) {
             return Ok(Err(NoSuchTable));
@@ -128,10 +120,7 @@ impl GroupState {
         item(&self.rows(), table, &key).map(Ok)
     }
 
-    /// Looks at several items as of one moment.
-    ///
-    /// # Errors
-    /// The state cannot be read.
+    /// Reads several items from one snapshot.
     pub fn look(&self, look: &Look) -> io::Result<Result<Vec<Seen>, NoSuchTable>> {
         let rows = self.rows();
         let (mut seen, mut tables) = (Vec::with_capacity(look.keys.len()), None);
@@ -151,7 +140,7 @@ impl GroupState {
                 }
                 Some(row) => Seen { item: None, place: place_of(&row)?, is_held },
                 None => {
-                    // As of the rows: what was removed since would not count otherwise.
+                    // From the same snapshot as the rows, or a later deletion would be missed.
                     let tables = match &mut tables {
                         Some(tables) => tables,
                         none => none.insert(position_in(&rows)?.tables),
@@ -164,21 +153,17 @@ impl GroupState {
         Ok(Ok(seen))
     }
 
-    /// What there is to do yet for transactions.
     pub(crate) fn unfinished(&self) -> io::Result<Unfinished> {
         participant::unfinished(&self.rows())
     }
 
-    /// Whether the time that passes matters to anything here.
+    /// Whether any stream or token here expires by the group's age.
     pub(crate) fn grows_old(&self) -> io::Result<bool> {
         let has_streams = self.position.read().tables.values().any(|entry| !entry.derived.shards.is_empty());
         Ok(has_streams || participant::has_tokens(&self.rows())?)
     }
 
-    /// Reads a page of items, or of what an index shows of them, and whether it is full.
-    ///
-    /// # Errors
-    /// The state cannot be read.
+    /// Reads a page of items or index entries, and returns whether it is full.
     pub fn page(&self, read: &RangeRead) -> io::Result<Result<(Vec<Item>, bool), NoSuchTable>> {
         let Some(schema) = self.position.read().tables.get(&read.table).map(|entry| entry.schema.clone())
         else {
@@ -220,10 +205,7 @@ impl GroupState {
         outcome.map(|()| Ok((items, full)))
     }
 
-    /// Reads the next items of a table behind a key, and whether there may be more: for whoever goes through all of them.
-    ///
-    /// # Errors
-    /// The state cannot be read.
+    /// Reads the page of a table after a key, for a background scan, and returns whether there may be more.
     pub fn items_behind(&self, table: TableId, key: Option<Vec<u8>>) -> io::Result<(Vec<Item>, bool)> {
         let read = RangeRead {
             table,
@@ -239,28 +221,25 @@ impl GroupState {
     }
 
     /// Reads a part of a stream's shard.
-    ///
-    /// # Errors
-    /// The state cannot be read.
     pub fn shard(
         &self,
         table: TableId,
         read: &ShardRead,
     ) -> io::Result<Result<Option<ShardPart>, NoSuchTable>> {
         let rows = self.rows();
-        // As of the rows: a shard that ended a moment later may have had records more.
+        // From the same snapshot as the rows: a shard that ended later may have more records.
         let position = position_in(&rows)?;
         let Some(entry) = position.tables.get(&table) else { return Ok(Err(NoSuchTable)) };
         changelog::shard(&rows, entry, place(position.applied.map_or(0, |last| last.index + 1), 0), read)
             .map(Ok)
     }
 
-    /// The changes of a table behind a position of the log.
+    /// A table's changes after a place.
     pub(crate) fn behind(&self, table: TableId, position: u64) -> io::Result<Vec<(u64, Record)>> {
         changelog::behind(&self.rows(), table, position)
     }
 
-    /// Waits until changes are remembered that were not when this was called.
+    /// Waits for [`Self::notify_logged`].
     pub(crate) fn remembered(&self) -> Notified<'_> {
         self.remembered.notified()
     }
@@ -282,7 +261,7 @@ impl GroupState {
         self.position.read().clone()
     }
 
-    /// Changes items and the position in one step, and shows both.
+    /// Changes the rows and the position atomically, and publishes both.
     pub(crate) async fn change<T>(
         &self,
         position: &mut Position,
@@ -333,7 +312,7 @@ fn slice(bound: &Bound<Vec<u8>>) -> Bound<&[u8]> {
     bound.as_ref().map(Vec::as_slice)
 }
 
-/// What a read shows of a row: of an index the whole item when that is asked for.
+/// The item or index entry in a row; for an entry, its whole item if the read asks for that.
 fn shown(rows: &impl GroupRows, schema: &TableSchema, read: &RangeRead, value: &[u8]) -> io::Result<Item> {
     let (_, found): Row = decode(value)?;
     if !read.whole {

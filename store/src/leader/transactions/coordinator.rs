@@ -1,23 +1,23 @@
-//! Carries out transactions: all of their changes, or none.
+//! The coordinator of two-phase commit.
 //!
 //! ```text
 //! any node                 home (the first item's partition)        guests (the others)
-//!    ├─ Prepare ──────────► holds its items, knows the token
-//!    ├─ Prepare ─────────────────────────────────────────────────────► hold their items
-//!    ├─ Decide ───────────► takes place: changes its items, lets go
-//!    ├─ Settle ──────────────────────────────────────────────────────► change their items, let go
-//!    └─ tells the client, and then the home that everybody knows
+//!    ├─ Prepare ──────────► locks its items, records the token
+//!    ├─ Prepare ─────────────────────────────────────────────────────► lock their items
+//!    ├─ Decide ───────────► commits: applies, unlocks
+//!    ├─ Settle ──────────────────────────────────────────────────────► apply, unlock
+//!    └─ responds to the client, and later lets the home forget the attempt
 //! ```
 //!
-//! Every step is an entry in the log of a partition ([`crate::leader::state_machine::participant`]), and so survives whatever a partition survives. Whoever
-//! coordinates keeps nothing that is needed: if he dies, the leaders of the partitions find what he left ([`Coordinator::finish`]).
-//! An item that is held for too long makes its partition ask the home, and to be asked is to decide: what did not take place until
-//! then never will. An attempt that took place is told to its guests until all know it.
+//! Every step is an entry in a partition's log ([`crate::leader::state_machine::participant`]), and so is as durable as that
+//! partition. The coordinator keeps no state that recovery needs: if it fails, the participants' leaders resolve its
+//! attempts ([`Coordinator::finish`]). A participant whose locks are too old asks the home, which aborts the attempt unless
+//! it has committed. A commit is resent until all guests have settled it.
 //!
 //! A transaction within one partition is a single entry of its log.
 //!
-//! The client hears of a success only when every partition has made its changes, so that nobody who reads after that sees an item
-//! as it was. `docs/transactions.md` has the argument in full.
+//! The client gets a success only after every participant has applied its changes, so no later read sees an old item.
+//! `docs/transactions.md` has the full argument.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,16 +47,16 @@ use crate::leader::tables::Tables;
 use crate::mutation::{MutationRefused, MutationReply};
 use crate::world::{Mono, World};
 
-/// How often the leader of a partition looks for attempts that nobody ended.
+/// How often a partition's leader checks for in-doubt attempts.
 const POLL: Duration = Duration::from_millis(500);
-/// How long an attempt may take until others end it. Healthy ones take milliseconds.
+/// How long an attempt may take before its participants resolve it. Healthy ones take milliseconds.
 const STALLED: Duration = Duration::from_secs(2);
-/// How much longer than its window a token is remembered where it only points to: its request may have been slow.
+/// How much longer a token is kept in the partition that it hashes to, since its request may have been slow.
 const SLOW: Duration = Duration::from_secs(10);
-/// How late a message comes with some of the planted bugs.
+/// The delay of a message under some planted bugs.
 const LATE: Duration = Duration::from_millis(300);
 
-/// Carries out the transactions that this node is asked for, and ends those that others left.
+/// Coordinates this node's transactions, and resolves abandoned ones.
 pub(crate) struct Coordinator {
     world: World,
     router: Arc<Router>,
@@ -64,7 +64,7 @@ pub(crate) struct Coordinator {
     numbers: Mutex<ChaCha8Rng>,
     /// How long a token is remembered, by the age of a group.
     keep: Duration,
-    /// Attempts that took place and of which everybody has heard, by their home, which may forget them.
+    /// Committed attempts that all guests have settled, by the home that may now forget them.
     settled: Mutex<BTreeMap<GroupId, Vec<AttemptId>>>,
 }
 
@@ -74,7 +74,7 @@ struct Attempt {
     home: GroupId,
     guests: Vec<GroupId>,
     token: Option<Token>,
-    /// What each partition has to do, with the places of the steps in the request.
+    /// Each partition's steps, with their positions in the request.
     steps: Split<Step>,
     at_ms: u64,
     with_images: bool,
@@ -95,7 +95,7 @@ impl From<BackendError> for Failure {
     }
 }
 
-/// What partitions said to an attempt, in the order of the request.
+/// The participants' votes, in the order of the request.
 struct Votes {
     images: Vec<MutationReply>,
     refusals: Vec<Option<MutationRefused>>,
@@ -103,7 +103,7 @@ struct Votes {
     all_hold: bool,
 }
 
-/// Since when the leader of a partition has seen attempts that have not ended.
+/// When a partition's leader first saw each unfinished attempt.
 #[derive(Default)]
 struct Watch {
     since: BTreeMap<AttemptId, Mono>,
@@ -124,7 +124,7 @@ impl Watch {
 impl Coordinator {
     pub(crate) fn new(world: &World, router: Arc<Router>, tables: Arc<Tables>, options: &Options) -> Self {
         let numbers = Mutex::new(world.rng.stream("transactions"));
-        // A group may count the time before a token came as if it had passed since; and clocks run up to 5 % fast.
+        // A group's age may include an interval from before the token arrived, and clocks run up to 5 % fast.
         let keep = options.token_window * 105 / 100 + options.ages();
         Self { world: world.clone(), router, tables, numbers, keep, settled: Mutex::default() }
     }
@@ -135,7 +135,7 @@ impl Coordinator {
         random << 64 | u128::from(self.world.clock.wall().cast_unsigned())
     }
 
-    /// Carries out a transaction. It goes on when nobody waits for it any more.
+    /// Runs a transaction. It continues if the caller is cancelled.
     pub(crate) async fn transact(
         self: &Arc<Self>,
         transaction: Transaction,
@@ -168,7 +168,7 @@ impl Coordinator {
         }
     }
 
-    /// Who has to do what.
+    /// Divides a transaction among its partitions.
     async fn attempt(&self, transaction: &Transaction, looks_up: bool) -> Result<Attempt, BackendError> {
         let mut steps = Vec::with_capacity(transaction.mutations.len());
         for mutation in &transaction.mutations {
@@ -192,7 +192,7 @@ impl Coordinator {
         })
     }
 
-    /// Takes an attempt to its end.
+    /// Runs both phases of an attempt.
     async fn execute(self: &Arc<Self>, attempt: &Attempt, count: usize) -> Result<Transacted, Failure> {
         if let Some(token) = &attempt.token
             && !self.claim(attempt.home, token).await?
@@ -201,7 +201,7 @@ impl Coordinator {
         }
         let alone = attempt.guests.is_empty();
         let first = match self.prepare(attempt, attempt.home, false).await {
-            // It may hold its items, but it will never be told that the attempt takes place.
+            // The home may have locked its items, but it will never be asked to commit.
             Err(Failure::Failed(BackendError::Unknown(why))) if !alone => {
                 return Err(BackendError::Unavailable(why).into());
             }
@@ -252,7 +252,7 @@ impl Coordinator {
         Ok(Transacted::Done(votes.images))
     }
 
-    /// Asks the partition that a token points to whether it stands for this request. The home knows by itself.
+    /// Binds a token to this request in the partition that it hashes to. The home checks it by itself.
     async fn claim(&self, home: GroupId, token: &Token) -> Result<bool, Failure> {
         let group = self.router.group_of(KeyValue::S(token.text.clone()).partition_hash());
         if group == home {
@@ -263,12 +263,11 @@ impl Coordinator {
             Ok(Outcome::Applied(Reply::Claimed(is_so))) => Ok(is_so),
             Ok(Outcome::Sealed) => Err(Failure::Sealed),
             Ok(other) => Err(odd(&other).into()),
-            // Whatever became of it, no item was touched.
+            // Whatever its outcome, no item was changed.
             Err(error) => Err(BackendError::Unavailable(error.to_string()).into()),
         }
     }
 
-    /// Has a partition prepare.
     async fn prepare(
         &self,
         attempt: &Attempt,
@@ -294,7 +293,7 @@ impl Coordinator {
         }
     }
 
-    /// Tells the guests of an attempt that it took place. Its home may forget it then.
+    /// Settles a committed attempt in its guests. Its home may then forget it.
     async fn notify(
         &self,
         attempt: AttemptId,
@@ -313,7 +312,7 @@ impl Coordinator {
         Ok(())
     }
 
-    /// Lets go of everything that an attempt holds. What this does not reach finds out by itself.
+    /// Aborts an attempt. A participant that this does not reach resolves it later.
     async fn cancel(&self, attempt: &Attempt) {
         let decided = decide(&self.router, attempt.id, attempt.home, false);
         let guests = attempt.guests.chunks(1).map(|guest| settle(&self.router, attempt.id, guest, false));
@@ -323,7 +322,7 @@ impl Coordinator {
         }
     }
 
-    /// Ends the attempts that others left in a partition, whenever this node leads it, for as long as it is polled.
+    /// Resolves a partition's in-doubt attempts whenever this node leads it, for as long as it is polled.
     pub(crate) async fn finish(&self, member: &RaftGroup) {
         let group = member.id();
         let presumes = self.router.bugs.has(Bug::PresumedCancelled);
@@ -378,8 +377,8 @@ impl Coordinator {
         }
     }
 
-    /// Tells homes what they need not remember any longer, for as long as it is polled. If that is lost, their leaders tell
-    /// the guests once more.
+    /// Lets homes delete the commit records of settled attempts, for as long as it is polled. If that fails, their leaders
+    /// settle the guests again.
     pub(crate) async fn forget_settled(&self) {
         loop {
             self.world.clock.sleep(POLL).await;
@@ -393,7 +392,6 @@ impl Coordinator {
 }
 
 impl Votes {
-    /// Puts together what the partitions said.
     fn collect(
         attempt: &Attempt,
         count: usize,
@@ -410,7 +408,7 @@ impl Votes {
         for (guest, answer) in attempt.guests.iter().zip(guests) {
             match answer {
                 Ok(answer) => votes.add(attempt, *guest, answer),
-                // Nothing takes place that this coordinator has not decided.
+                // A definite failure: only this coordinator can commit the attempt.
                 Err(Failure::Failed(error)) => trouble = Some(BackendError::Unavailable(error.to_string())),
                 Err(failure) => return Err(failure),
             }

@@ -1,7 +1,7 @@
 //! Reads several items as of one moment, for TransactGetItems, and writes nothing.
 //!
-//! All items are looked at twice, in all partitions at once. What no transaction held and nobody changed from the first look
-//! to the second was so at every moment between them. If there was no such moment the reader is refused.
+//! All items are read twice, in all partitions at once. If no item was locked or changed between the two passes, all had
+//! these values at every moment in between. Otherwise the transaction is rejected with a conflict.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +43,7 @@ impl Reader<'_> {
         let Some(first) = self.look(keys, true).await? else { return Ok(None) };
         let mut conflicts: Vec<bool> = first.iter().map(|seen| seen.is_held).collect();
         let looks_once = self.router.bugs.has(Bug::TornRead);
-        // What one partition shows is as of one moment already.
+        // One partition's items come from one snapshot.
         if keys.len() > 1 && !conflicts.contains(&true) && !looks_once {
             let Some(second) = self.look(keys, false).await? else { return Ok(None) };
             let has_moved = |(first, second): (&Seen, &Seen)| second.is_held || first.place != second.place;
@@ -55,7 +55,7 @@ impl Reader<'_> {
         Ok(Some(Together::Items(first.into_iter().map(|seen| seen.item).collect())))
     }
 
-    /// Looks at the items, and gives what is seen in the order of the request; none if a partition is sealed.
+    /// One pass over the items, in the order of the request; none if a partition is sealed.
     async fn look(
         &self,
         keys: &Split<(TableId, PrimaryKey)>,

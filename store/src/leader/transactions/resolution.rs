@@ -1,4 +1,4 @@
-//! The steps that end an attempt at a transaction. Anybody may take them, any number of times.
+//! The steps that end a transaction attempt. They are idempotent, and any node may take them.
 //!
 //! A partition is sealed only when it has no unfinished attempt. So once it has left the map, an attempt of which it was the
 //! home is aborted unless every guest has settled it, and one in which it was a guest needs no settling there.
@@ -26,7 +26,7 @@ async fn propose_unless_gone(
     router.propose(group, command).await
 }
 
-/// Has the home decide, unless it has; says whether the attempt took place.
+/// Has the home decide, unless it has. Returns whether the attempt committed.
 pub(crate) async fn decide(
     router: &Router,
     attempt: AttemptId,
@@ -40,7 +40,7 @@ pub(crate) async fn decide(
     }
 }
 
-/// Has partitions change or let go of what they hold.
+/// Has participants apply or discard their changes, and release their locks.
 pub(crate) async fn settle(
     router: &Router,
     attempt: AttemptId,
@@ -51,7 +51,7 @@ pub(crate) async fn settle(
     try_join_all(groups.iter().map(tell)).await.map(drop)
 }
 
-/// Ends an attempt in a partition as its home decides, or has decided; says whether it took place.
+/// Resolves an attempt in one participant: the home aborts it unless it has committed. Returns whether it committed.
 pub(crate) async fn end(
     router: &Router,
     group: GroupId,

@@ -7,7 +7,7 @@ use super::roster::{Assignment, NodeState, Roster};
 use crate::quorum::options::{Options, Quorum};
 use crate::quorum::ring::{PartitionId, Ring, hash_of};
 
-/// The nodes that answer for the keys of a partition.
+/// The nodes that serve a partition's keys.
 #[derive(Debug)]
 pub(crate) struct Placement {
     pub(crate) partition: PartitionId,
@@ -15,7 +15,7 @@ pub(crate) struct Placement {
     pub(crate) replicas: Vec<String>,
     /// Those, and the nodes that the partition is moving to.
     pub(crate) owners: Vec<String>,
-    /// Those that may stand in for them, in that order: none in a strict quorum.
+    /// Their fallback nodes, in order; none in a strict quorum.
     pub(crate) stand_ins: Vec<String>,
     /// During a move, the old and the new owners: a request needs a quorum of each. Otherwise empty.
     pub(crate) groups: Vec<Vec<String>>,

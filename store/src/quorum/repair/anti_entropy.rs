@@ -1,10 +1,8 @@
-//! Finding and settling differences between owners without any read, and sending strays home.
+//! Anti-entropy: repairs differences between replicas without any read.
 //!
-//! Now and then a node compares itself with another: the roots of the trees of all partitions that both
-//! own, then inner nodes, leaves and digests of those that differ, and last it sends its states of the
-//! keys in question and gets the other's. Both merge. It also looks at rows in partitions that it does
-//! not own (it stood in, or the ring was another one): the owners get them, and when all of them have
-//! them the row goes.
+//! A node periodically compares itself with a random peer: the Merkle roots of all partitions that both own, then the inner
+//! nodes, leaves and key digests that differ. The two exchange and merge the states of those keys. The node then sends its
+//! *strays*, the rows of partitions that it does not own, to their owners, and deletes them once all owners have them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -20,7 +18,7 @@ use crate::quorum::peers::{AskError, odd};
 use crate::quorum::ring::PartitionId;
 use crate::quorum::wire::{Answer, Keyed, Request};
 
-/// How many states go at once.
+/// The most states in one request.
 const BATCH: usize = 256;
 
 type Result<T> = std::result::Result<T, AskError>;
@@ -52,7 +50,7 @@ impl QuorumNode {
         }
     }
 
-    /// Settles all differences with one node.
+    /// Repairs all differences with one peer.
     async fn compare_with(&self, peer: &str) -> Result<()> {
         let view = self.cluster.view();
         let shared = |partition: PartitionId| {
@@ -140,7 +138,7 @@ impl QuorumNode {
         Ok(())
     }
 
-    /// Has a node merge states; returns what it has then, where that is something else.
+    /// Has a peer merge states, and returns its results where they differ from these.
     async fn exchange(&self, peer: &str, table: TableId, rows: Vec<Keyed>) -> Result<Vec<Keyed>> {
         match self.cluster.peers.ask_in_background(peer, &Request::Exchange { table, rows }).await? {
             Answer::Rows(rows, _) => Ok(rows),

@@ -1,8 +1,7 @@
-//! Handing hints over to the nodes that they are for, as soon as these can be reached.
+//! Hinted handoff: delivers hints to their owners once these are reachable.
 //!
-//! A hint goes when its owner has said that the state is on its disk, and only if nothing was merged
-//! into the hint meanwhile. One that nobody could take for too long is given up. A hint for a node that no
-//! longer owns the key goes to all of the key's owners instead.
+//! A hint is deleted once its owner has the state on disk, and only if it has not changed meanwhile. An undelivered hint
+//! expires. A hint for a node that no longer owns the key goes to all of the key's owners instead.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,10 +15,10 @@ use crate::quorum::version::State;
 use crate::quorum::wire::{Answer, Request};
 use crate::world::Seldom;
 
-/// How often hints are looked at.
+/// How often delivery is attempted.
 const EVERY: Duration = Duration::from_millis(200);
 
-/// How many hints go at once.
+/// The most hints in one request.
 const BATCH: usize = 128;
 
 impl QuorumNode {

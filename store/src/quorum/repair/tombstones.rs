@@ -1,11 +1,9 @@
-//! Burying keys that are nothing but tombstones, when nobody can bring back what they deleted.
+//! Collects (*buries*) keys that have only tombstones (*graves*), once no node can resurrect them.
 //!
-//! A tombstone may go when every owner has the same state, so that none of them has the deleted item any
-//! more, when no node keeps a hint or a stray row for the key, and when that has been so for longer than
-//! any message of before can be under way. The first owner of a partition asks *all* nodes; one that
-//! does not answer, or says no, and the tombstone stays. It then tells the owners to bury it; each still
-//! looks whether it has that state, and remembers for a while what it buried. Nothing is buried during a
-//! move, or while a removed node may return with old rows.
+//! A tombstone may be collected when every owner has the same state, no node has a hint or a stray row for the key, and this
+//! has held for longer than a message can be in flight. A partition's first owner asks *all* nodes, and keeps the tombstone
+//! unless each confirms. It then tells the owners to bury it; each checks again that it has that state, and remembers the
+//! key for a while. Nothing is collected during a move, or while a removed node may return with old rows.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -23,7 +21,7 @@ const BATCH: usize = 512;
 const MEMORY: u32 = 60;
 
 impl QuorumNode {
-    /// Buries what can be buried, for as long as it is polled.
+    /// Collects tombstones, for as long as it is polled.
     pub(crate) async fn collect_tombstones(&self) {
         loop {
             self.world.clock.sleep(self.options.tombstones_every).await;
@@ -34,7 +32,7 @@ impl QuorumNode {
         }
     }
 
-    /// How long a tombstone must have been as it is: no request from before is under way then.
+    /// How long a tombstone must be unchanged, so that no earlier request is still in flight.
     fn settling_time(&self) -> Duration {
         self.options.request_timeout * 2
     }
@@ -79,7 +77,7 @@ impl QuorumNode {
         own.collect()
     }
 
-    /// Tells the owners to bury keys; who does not hear it keeps a tombstone and spreads it again.
+    /// Tells the owners to bury keys. One that misses this keeps its tombstone, and replicates it again.
     async fn bury_everywhere(&self, view: &View, graves: Vec<Grave>) -> Outcome {
         let mut by_node: BTreeMap<&str, Vec<Grave>> = BTreeMap::new();
         for grave in &graves {
@@ -99,8 +97,7 @@ impl QuorumNode {
         Ok(())
     }
 
-    /// Whether keys may be buried as far as this node is concerned: an owner must have exactly that
-    /// state, anybody else nothing at all.
+    /// Whether this node agrees to bury each key: an owner must have exactly that state, and any other node nothing.
     pub(crate) fn confirm_graves(&self, graves: &[Grave]) -> io::Result<Vec<bool>> {
         let view = self.cluster.view();
         let confirmed = graves.iter().map(|(table, key, digest)| {

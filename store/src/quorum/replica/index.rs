@@ -1,9 +1,7 @@
-//! What a node remembers about its rows beside them: trees over them, graves, hints, and the keys that
-//! it buried not long ago.
+//! A replica's in-memory indexes: Merkle trees, keys with only tombstones, hints, and recently buried keys.
 //!
-//! All of it is in memory, follows every change, and is built again at a start, but for the buried keys:
-//! they are a second guard against a message from before the burial, and such a message does not outlive
-//! the connections of a node that restarted.
+//! They follow every change, and are rebuilt at a start, except for the buried keys. Those are a second guard against a
+//! message from before the burial, and such a message does not survive a restart of its receiver.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,7 +14,6 @@ use crate::quorum::ring::{PartitionId, Ring, hash_of};
 use crate::quorum::version::{Resolve, Rules, State};
 use crate::world::Mono;
 
-/// See the module.
 #[derive(Debug, Default)]
 pub(super) struct Index {
     pub(super) hints: HintList,
@@ -93,7 +90,7 @@ impl Index {
         self.buried.retain(|_, (_, since)| now.saturating_since(*since) < age);
     }
 
-    /// What a key without a row begins with: what is still known of it from before its burial.
+    /// The initial row of a key that has none: what is remembered from its burial, if anything.
     pub(super) fn buried_row(&self, rules: Rules, table: TableId, key: &[u8]) -> Row {
         let state =
             self.buried.get(&(table, key.to_vec())).map(|(state, _)| state.clone()).unwrap_or_default();

@@ -1,7 +1,7 @@
-//! The way of a change: into memory and the log at once, into the tables when it is durable.
+//! The write path: a change goes to memory and the log at once, and to the tables when it is durable.
 //!
-//! An entry of the log is everything that one step changed, so that a crash keeps all of it or nothing.
-//! At a start the entries behind the tables are applied again.
+//! A log entry holds all changes of one step, so they are atomic across a crash. A start replays the entries that the tables
+//! lack.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
@@ -69,22 +69,19 @@ impl Entry {
     }
 }
 
-/// When a change counts.
+/// A change's durability, which can be awaited.
 #[derive(Debug)]
 pub enum Durable {
-    /// It does.
+    /// It is durable already.
     Now,
-    /// When the log says so.
+    /// It is durable when its append completes.
     Soon(oneshot::Receiver<io::Result<()>>),
-    /// When this entry of the log is durable.
+    /// It is durable when this log entry is.
     Until(u64, watch::Receiver<u64>),
 }
 
 impl Durable {
-    /// Waits until the change is on disk.
-    ///
-    /// # Errors
-    /// It is not certain that it ever will be.
+    /// Waits until the change is on disk. After an error its durability is indeterminate.
     pub async fn wait(self) -> io::Result<()> {
         let stopped = || io::Error::other("the node is shutting down");
         match self {
@@ -106,7 +103,7 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
 }
 
 impl Inner {
-    /// Makes changes known here, and durable soon.
+    /// Applies changes in memory, and appends them to the log.
     pub(super) fn commit(self: &Arc<Self>, live: &mut Live, mut changes: Vec<Change>) -> io::Result<Durable> {
         for at in 0..changes.len() {
             if let Change::Put { table, .. } = changes[at]
@@ -144,7 +141,7 @@ impl Inner {
                     inner.failure.lock().get_or_insert(error.to_string());
                 }
             }
-            // Who no longer waits has given up.
+            // The caller may have stopped waiting.
             let _ = sender.send(outcome);
         };
         self.log.append(index, vec![bytes], Box::new(done));
@@ -158,7 +155,7 @@ impl Inner {
         Durable::Until(entry, self.flushed.subscribe())
     }
 
-    /// Takes a change into memory.
+    /// Applies a change in memory.
     fn note(&self, live: &mut Live, index: u64, change: &Change) -> io::Result<()> {
         let (table, key, row) = match change {
             Change::Put { table, key, row } => (*table, key, Some(Arc::clone(row))),
@@ -189,7 +186,7 @@ impl Inner {
         let last = *last;
         self.engine.write(GROUP, |rows| apply_entries(rows, &batch)).await?;
         if self.rules.bugs.has(Bug::NoFsync) && batch.iter().any(|(_, entry)| entry.makes_tables()) {
-            // The bug is about items. Without a table nothing could be asked for any more.
+            // The bug should lose items only. Without the table, no request could observe that.
             self.engine.checkpoint().await?;
         }
         let mut live = self.live.lock();
@@ -207,7 +204,7 @@ impl Inner {
         Ok(true)
     }
 
-    /// Lets the log go that the tables have.
+    /// Purges the log entries that the tables have.
     async fn purge(&self) -> io::Result<()> {
         let applied = self.engine.read(GROUP).applied().map(|(index, _)| index);
         let first = self.log.bounds().entries.start;
@@ -249,11 +246,7 @@ fn apply_entries(rows: &mut GroupWrite<'_>, batch: &[(u64, Entry)]) -> io::Resul
 }
 
 impl Replica {
-    /// Opens the rows of node `me` in `engine`: applies what the log has beyond the tables, and looks
-    /// at everything once.
-    ///
-    /// # Errors
-    /// The tables or the log cannot be read.
+    /// Opens the rows of node `me`: replays the log, and scans all rows to rebuild the in-memory indexes.
     pub async fn open(
         me: &str,
         rules: Rules,
@@ -309,16 +302,13 @@ impl Replica {
     }
 
     /// Puts all that is durable now into the tables.
-    ///
-    /// # Errors
-    /// The tables cannot be changed.
     pub async fn apply_ready(&self) -> io::Result<()> {
         while self.inner.apply().await? {}
         self.inner.purge().await
     }
 }
 
-/// What the tables say, once everything durable is in them.
+/// Rebuilds the catalogue and the in-memory state, after the log has been replayed.
 fn load(engine: &Engine, ring: &Ring, world: &World) -> io::Result<(Catalogue, Live)> {
     let rows = engine.read(GROUP);
     let mut tables = Catalogue::default();

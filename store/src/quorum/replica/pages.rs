@@ -1,7 +1,7 @@
-//! Reading many rows: ranges for queries and scans, and what the background work compares.
+//! Range reads for queries and scans, and the reads of anti-entropy and tombstone collection.
 //!
-//! What is durable lies in the tables and, above them, in memory; a range shows both as one, hints
-//! included, since a stand-in has nothing else to answer with.
+//! Durable rows are in the tables or, above them, still in memory. A range merges both, and includes hints, which are all
+//! that a stand-in has.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -25,7 +25,6 @@ use crate::quorum::version::State;
 pub struct Limits {
     /// In ascending order of keys, else descending.
     pub forward: bool,
-    /// The most rows.
     pub rows: usize,
     /// The most bytes of items; one row is always given.
     pub bytes: usize,
@@ -36,9 +35,6 @@ pub type States = Vec<(Key, State)>;
 
 impl Replica {
     /// The durable states in a range, hints merged in, and whether the page ended before the range.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
     pub fn page(&self, table: TableId, range: &KeyRange, limits: Limits) -> io::Result<(States, bool)> {
         if is_void(range) {
             return Ok((Vec::new(), false));
@@ -70,7 +66,7 @@ impl Replica {
         Ok((page.found, page.full))
     }
 
-    /// What lies above the tables in a range, and the tables as they were at the same moment.
+    /// The durable in-memory states of a range, and a snapshot of the tables at the same moment.
     fn above(
         &self,
         table: TableId,
@@ -104,9 +100,6 @@ impl Replica {
     }
 
     /// The keys in some leaves of a partition's tree, with their digests.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
     pub fn digests(
         &self,
         table: TableId,
@@ -160,7 +153,7 @@ impl Replica {
         live.index.trees.iter().map(|(at, tree)| (*at, tree.root())).filter(|(_, root)| *root != 0).collect()
     }
 
-    /// Looks at the tree of a partition.
+    /// Calls `look` with a partition's tree, which is empty if the partition never had a row.
     pub fn tree<T>(&self, table: TableId, partition: PartitionId, look: impl FnOnce(&Tree) -> T) -> T {
         let live = self.inner.live.lock();
         match live.index.trees.get(&(table, partition)) {
@@ -177,9 +170,6 @@ impl Replica {
 
     /// Whether this node's row of a key is durably the state of this digest, nothing but tombstones for
     /// longer than `age`, and whether no hint for the key waits here.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
     pub fn is_settled(&self, table: TableId, key: &[u8], digest: u64, age: Duration) -> io::Result<bool> {
         let row = self.row(table, key)?;
         let live = self.inner.live.lock();
@@ -189,9 +179,6 @@ impl Replica {
     }
 
     /// Whether this node has neither a row nor a hint for a key.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
     pub fn has_nothing(&self, table: TableId, key: &[u8]) -> io::Result<bool> {
         let live = self.inner.live.lock();
         let none = self.inner.latest(&live, table, key)?.is_none();
@@ -200,9 +187,6 @@ impl Replica {
 
     /// Removes a row that is still the state of this digest and that no hint waits for; a buried one is
     /// remembered for a while. Says whether it went.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
     pub fn remove(&self, table: TableId, key: &[u8], digest: u64, bury: bool) -> io::Result<bool> {
         let mut live = self.inner.live.lock();
         let found = self.inner.latest(&live, table, key)?;
@@ -223,9 +207,6 @@ impl Replica {
     }
 
     /// The hints that have waited longer than `age`, with their digests.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
     pub fn expired_hints(&self, age: Duration) -> io::Result<Vec<(HintKey, u64)>> {
         let expired = self.inner.live.lock().index.hints.expired(self.inner.world.clock.now(), age);
         let with_digest =
@@ -234,7 +215,7 @@ impl Replica {
     }
 }
 
-/// A page on its way.
+/// A page that is being filled.
 struct Page {
     limits: Limits,
     found: States,

@@ -1,15 +1,14 @@
-//! A client's write: decided here, kept by W nodes before it is acknowledged.
+//! Coordinates a write: it is decided here, and acknowledged once W nodes have stored it.
 //!
-//! Whoever mints a version stores it too, so the coordinator of a write is one of the key's
-//! owners, or, in a sloppy quorum when none can be reached, a node that stands in. A node that is
-//! neither hands the write on, and to a second one only when the first certainly did not get it.
+//! The node that mints a version must store it, so the coordinator is one of the key's owners or, in a sloppy quorum with no
+//! reachable owner, a stand-in. Any other node forwards the write, and tries a second node only if the first certainly did
+//! not act.
 //!
-//! The new state goes to the other owners while this node's disk still works on it: a crash here cannot lead
-//! to a second version of the same name ([`crate::quorum::replica`]). One that is down, or silent for a third of the time, is
-//! stood in for: the next node on the ring keeps the state with a hint; where there is none, this node
-//! keeps the hint itself. The write is acknowledged when W *different nodes* have it on disk; a node's
-//! hint counts, this node's second copy does not. When fewer answer in time nobody knows what became of
-//! it. When too few can be reached to begin with, nothing is stored and the client is told so.
+//! The new state is sent to the other owners while this node's disk still writes it, since a crash here cannot reuse its dot
+//! ([`crate::quorum::replica`]). If an owner is down, or silent for a third of the timeout, the next node on the ring stores
+//! a hint for it; without one, this node does. The write is acknowledged when W *different nodes* have it on disk: another
+//! node's hint counts, but this node's second copy does not. If fewer respond in time, the outcome is indeterminate. If too
+//! few are reachable at the start, nothing is stored and the write fails definitely.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -43,7 +42,7 @@ type Reply = Result<MutationReply, MutationRefused>;
 const WRITE_BEHIND: Duration = Duration::from_millis(50);
 
 impl QuorumNode {
-    /// Has a write coordinated by whoever may: this node, or the first one that can be reached.
+    /// Coordinates a write here if this node may, else forwards it to the first reachable node that may.
     pub(crate) async fn route_write(
         self: &Arc<Self>,
         entry: &TableEntry,
@@ -82,7 +81,6 @@ impl QuorumNode {
         Err(BackendError::Unavailable(why))
     }
 
-    /// Coordinates a write.
     pub(crate) async fn coordinate(
         self: &Arc<Self>,
         entry: &TableEntry,
@@ -131,7 +129,7 @@ impl QuorumNode {
         kept.map(|()| Durable::Now).map_err(BackendError::Unknown)
     }
 
-    /// Who is to get a write. Fails when too few nodes are believed to be up: nothing was stored then.
+    /// Chooses a write's replicas. Fails, before anything is stored, if too few nodes are believed to be up.
     fn plan_write(&self, view: &Arc<View>, partition: PartitionId, w: usize) -> Result<Plan, BackendError> {
         let place = view.placement_of(partition);
         let me = self.cluster.me();
@@ -173,8 +171,7 @@ impl QuorumNode {
         })
     }
 
-    /// Sends a state to the other owners, and returns when W nodes have it, of which this is one as soon as it
-    /// is `durable`.
+    /// Sends a state to the other owners, and returns when W nodes have it. This node counts once it is `durable`.
     #[allow(clippy::too_many_arguments, reason = "a write, where it goes, and how many must have it by when")]
     async fn replicate(
         self: &Arc<Self>,
@@ -223,7 +220,7 @@ impl QuorumNode {
     }
 }
 
-/// Who is to get a write besides this node.
+/// A write's replicas, other than this node.
 struct Plan {
     view: Arc<View>,
     partition: PartitionId,
@@ -234,22 +231,22 @@ struct Plan {
     hinted_here: Vec<String>,
 }
 
-/// A state on its way to the owners of its key.
+/// The replication of one state to its key's owners.
 struct Delivery {
     coordinator: Arc<QuorumNode>,
     table: TableId,
     key: Key,
     state: State,
-    /// For an owner, written once.
+    /// The request for an owner, encoded once.
     request: Bytes,
     spares: Mutex<VecDeque<String>>,
-    /// Hears of each node that has it on disk.
+    /// Receives the name of each node that has the state on disk.
     kept: mpsc::UnboundedSender<String>,
 }
 
 impl Delivery {
     fn kept_by(&self, node: &str) {
-        // The coordinator may have had enough.
+        // The coordinator may have its quorum already.
         let _ = self.kept.send(node.to_owned());
     }
 
@@ -261,7 +258,7 @@ impl Delivery {
         }
     }
 
-    /// Sees to it that an owner gets the state, now or by a hint.
+    /// Delivers the state to an owner, directly or by a hint.
     async fn to_owner(&self, owner: &str) {
         let QuorumNode { world, options, cluster, replica, .. } = &*self.coordinator;
         if replica.rules().bugs.has(Bug::AcknowledgedBeforeW) {
@@ -291,7 +288,7 @@ impl Delivery {
         }
     }
 
-    /// Has somebody else keep the state for an owner.
+    /// Stores the state on a stand-in for an owner, or else as a local hint.
     async fn stand_in(&self, owner: &str) {
         let QuorumNode { options, cluster, replica, .. } = &*self.coordinator;
         loop {
@@ -305,7 +302,7 @@ impl Delivery {
         }
         if options.hints {
             match replica.hint(owner, self.table, &self.key, &self.state) {
-                // It makes this node no second one: who waits counts each once.
+                // This node still counts only once.
                 Ok(durable) => {
                     if durable.wait().await.is_ok() {
                         self.kept_by(cluster.me());
@@ -317,7 +314,7 @@ impl Delivery {
     }
 }
 
-/// Whether a write has to know what there is.
+/// Whether a write needs the current item.
 fn needs_to_read(mutation: &Mutation, ask: &Ask) -> bool {
     mutation.condition.is_some() || ask.old_image || matches!(mutation.action, Action::Update(_))
 }
@@ -335,7 +332,7 @@ fn decision(
     match applied.change {
         Change::Put(item) => Decision::Put { context, value: Some(item), told },
         Change::Delete => Decision::Put { context, value: None, told },
-        // Deleting what is not here: others may have it.
+        // Other replicas may have an item that is absent here.
         Change::Keep if told.is_ok() && mutation.action == Action::Delete => {
             Decision::Put { context, value: None, told }
         }

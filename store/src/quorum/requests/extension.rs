@@ -1,9 +1,9 @@
-//! What an answer says of an item's versions, beyond DynamoDB's API.
+//! The version information that a response carries beyond DynamoDB's API.
 
 use crate::api::backend::{Extension, SiblingVersion, Timestamp};
 use crate::quorum::version::{Context, State, Version};
 
-/// What is said with an item in `state`: of all its versions if `all` are asked for.
+/// The extension for an item in `state`, with its siblings if `all` is set.
 pub(crate) fn extension(
     state: &State,
     version: String,

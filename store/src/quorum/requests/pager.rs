@@ -1,8 +1,7 @@
 //! Queries and scans: pages of rows from R nodes of a partition, merged key by key.
 //!
-//! A node's page may end before another's. Only what lies before the first such end is known from all
-//! that answered, so the merge goes that far and asks again from there. Tombstones are merged like
-//! everything else and then left out.
+//! One node's page may end before another's. Only keys up to the earliest such end are covered by all responses, so the
+//! merge stops there and the next round resumes from it. Tombstones are merged like other versions, and then left out.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -178,7 +177,7 @@ impl QuorumNode {
         }
     }
 
-    /// The merged rows in their order, as far as all pages go, and where that is if it is not the end.
+    /// The merged rows in order, as far as all pages reach, and the last key covered unless that is the end of the range.
     fn merge_pages(&self, pages: Vec<(States, bool)>, forward: bool) -> (Vec<(Key, State)>, Option<Key>) {
         let ends = pages.iter().filter(|(_, more)| *more).filter_map(|(rows, _)| rows.last());
         let ends = ends.map(|(key, _)| key.clone());

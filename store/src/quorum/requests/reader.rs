@@ -1,8 +1,8 @@
-//! A client's read: asked of N nodes, answered by the first R of them, and what they differ in repaired.
+//! Quorum reads and read repair.
 //!
-//! All N are asked at once. The answer is what the first R different nodes know together. The others are
-//! waited for in the background, and every owner that turned out to know less gets the merge of all: it
-//! merges, so a repair can only ever add what is newer.
+//! All N nodes are asked at once, and the result is the merge of the first R responses from different nodes. The others are
+//! awaited in the background. Each stale owner is then sent the merge of all responses; it merges that, so a repair never
+//! loses a version.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::world::Mono;
 type Outcome = Result<State, BackendError>;
 
 impl QuorumNode {
-    /// What this node itself has of a key: its own row.
+    /// This node's own row of a key. Fails if the node is not a replica of it.
     pub(crate) fn read_local(&self, table: TableId, key: &[u8]) -> Outcome {
         let view = self.cluster.view();
         let replicas = &view.placement_of_key(key).replicas;
@@ -37,7 +37,7 @@ impl QuorumNode {
         self.replica.row(table, key).map_err(|error| BackendError::Unavailable(error.to_string()))
     }
 
-    /// What `r` different nodes know together of a key, as long as a client waits.
+    /// The merged state of a key on `r` different nodes, within the request timeout.
     pub(crate) async fn read(self: &Arc<Self>, table: TableId, key: &[u8], r: usize) -> Outcome {
         let deadline = self.world.clock.now() + self.options.request_timeout;
         self.gather(&self.cluster.view(), table, key, r, deadline).await
@@ -75,7 +75,7 @@ impl QuorumNode {
             .unwrap_or_else(|_| Err(BackendError::Unavailable(String::from("the node is shutting down"))))
     }
 
-    /// What one node has of a key.
+    /// One node's state of a key; none if it does not respond.
     async fn fetch(self: Arc<Self>, node: String, table: TableId, key: Key) -> (String, Option<State>) {
         if node == self.cluster.me() {
             let state = self.replica.look(table, &key);
@@ -99,7 +99,7 @@ impl QuorumNode {
     }
 }
 
-/// A read on its way.
+/// A quorum read in progress.
 struct Reading {
     local: Arc<QuorumNode>,
     table: TableId,
@@ -137,7 +137,7 @@ impl Reading {
                 }
                 () = &mut end => break,
             };
-            // Who does not answer is replaced.
+            // A spare replaces a node that does not respond.
             if more
                 && self.answer.is_some()
                 && let Some(node) = spares.next()
@@ -165,7 +165,7 @@ impl Reading {
         self.answers.values().fold(State::default(), |merged, state| rules.sync(&merged, state))
     }
 
-    /// Nobody else will answer.
+    /// Fails the read if it has no quorum, and repairs the replicas that responded.
     async fn end(mut self) {
         if let Some(answer) = self.answer.take() {
             let reason = if self.answers.len() < self.r {
@@ -180,7 +180,7 @@ impl Reading {
         }
     }
 
-    /// Brings the owners up to date that answered with less than all know together.
+    /// Sends the merged state to the owners whose responses were stale.
     async fn repair(&self) {
         let merged = self.merged();
         let digest = merged.digest();

@@ -1,4 +1,4 @@
-//! Events and the sets of them that a replica has seen.
+//! Dots, version vectors, and the causal contexts of clients.
 //!
 //! An actor's events on a key are numbered from 1 without holes, so "all up to n" is one number per
 //! actor, and a set of events is a map from actors to numbers.
@@ -12,13 +12,12 @@ use serde::{Deserialize, Serialize};
 
 use super::State;
 
-/// No actor ever counts as far as this. A client that says so would leave the actor no number for its next event.
+/// No real counter gets this high. A forged context beyond it could overflow the actor's next event.
 const FORGED: u64 = 1 << 62;
 
-/// Who mints events of a key: a node, in one of its times of knowing the key. Shown as `n1/3`.
+/// The source of a key's events: a node in one epoch. Shown as `n1/3`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Actor {
-    /// The node's name.
     pub node: String,
     /// A number that this node never uses twice.
     pub epoch: u64,
@@ -27,27 +26,25 @@ pub struct Actor {
 /// One event: a write of a key. Shown as `n1/3:5`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Dot {
-    /// Who minted it.
     pub actor: Actor,
     /// Its number among the actor's events, from 1.
     pub counter: u64,
 }
 
-/// A set of events: of each actor, all up to a number.
+/// A version vector: for each actor, all events up to a counter.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Clock(BTreeMap<Actor, u64>);
 
-/// What a client has seen, as it carries it from an answer to a later write.
+/// The causal context that a client carries from a response to a later write.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Context {
-    /// The events.
     pub clock: Clock,
-    /// The greatest time among the versions, so that what is written over them gets a later one, also
-    /// where it is not known: nanoseconds since 1970.
+    /// The greatest timestamp of the versions, in nanoseconds since 1970. A write over them gets a later one, even on a node
+    /// that lacks them.
     pub latest_ns: Option<i64>,
 }
 
-/// A context that no answer of this store gave.
+/// A context that no response of this store contained.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("The provided context is not one that an answer gave: send x-growler-context back as it was")]
 pub struct BadContext;
@@ -83,7 +80,7 @@ impl Clock {
         other.0.iter().all(|(actor, counter)| self.0.get(actor).is_some_and(|seen| counter <= seen))
     }
 
-    /// Sees everything that `other` has seen.
+    /// Adds all events of `other`.
     pub fn join(&mut self, other: &Clock) {
         for (actor, counter) in &other.0 {
             match self.0.get_mut(actor) {
@@ -115,7 +112,7 @@ impl Clock {
         self.0.iter().map(|(actor, counter)| (actor, *counter))
     }
 
-    /// The clock in words: `n1/3` to 5.
+    /// The counters by actor name, such as `n1/3`.
     #[must_use]
     pub fn to_text(&self) -> BTreeMap<String, u64> {
         self.iter().map(|(actor, counter)| (actor.to_string(), counter)).collect()
@@ -123,7 +120,7 @@ impl Clock {
 }
 
 impl Context {
-    /// What who sees this state has seen.
+    /// The context of a client that has read this state.
     #[must_use]
     pub fn of(state: &State) -> Self {
         let latest_ns = state.versions.iter().map(|version| version.timestamp.ns).max();
@@ -137,10 +134,7 @@ impl Context {
         URL_SAFE_NO_PAD.encode(postcard::to_stdvec(self).unwrap_or_default())
     }
 
-    /// The context of a token.
-    ///
-    /// # Errors
-    /// The token is not one of [`Context::token`].
+    /// Parses the result of [`Context::token`].
     pub fn from_token(token: &str) -> Result<Self, BadContext> {
         let bytes = URL_SAFE_NO_PAD.decode(token).map_err(|_| BadContext)?;
         let (context, rest) = postcard::take_from_bytes::<Self>(&bytes).map_err(|_| BadContext)?;
