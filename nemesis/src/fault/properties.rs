@@ -186,8 +186,13 @@ mod tests {
     #[test]
     fn the_checker_knows_every_fault_that_destroys_data() {
         let destroying = names(|kind| matches!(kind.effects.data, OnData::Lost | OnData::Corrupted));
-        let known = ["replace", "power-loss", "corrupt"];
-        assert_eq!(destroying, known, "update `destroys_data` in checker/src/convergence/faults.rs");
+        // This crate does not depend on the checker, so the test reads its source.
+        let checker = include_str!("../../../checker/src/convergence/faults.rs");
+        let list = format!("{destroying:?}.contains(");
+        assert!(
+            checker.contains(&list),
+            "`destroys_data` in checker/src/convergence/faults.rs must use {destroying:?}"
+        );
     }
 
     #[test]
