@@ -114,6 +114,12 @@ pub struct ClusterError {
     pub reason: String,
 }
 
+impl ClusterError {
+    pub(crate) fn new(action: &'static str, node: &str, reason: impl Into<String>) -> Self {
+        Self { action, node: node.to_owned(), reason: reason.into() }
+    }
+}
+
 /// Why a fault mechanism does not work on this machine.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}{}", .remedy.as_ref().map(|remedy| format!("; {remedy}")).unwrap_or_default())]
@@ -197,11 +203,7 @@ pub trait Processes: Send + Sync {
     /// When it has none.
     fn upgrade(&self, node: &str, upgraded: bool) -> Result<(), ClusterError> {
         let _ = upgraded;
-        Err(ClusterError {
-            action: "upgrade",
-            node: node.to_owned(),
-            reason: "no upgrade command is configured".to_owned(),
-        })
+        Err(ClusterError::new("upgrade", node, "no upgrade command is configured"))
     }
 
     /// Whether the node is a child of this process. Any other node may fail to start for external reasons, so that is no finding.
@@ -273,11 +275,7 @@ pub trait Network: Send + Sync {
     /// When a link could not be switched, or this network cannot do it.
     async fn set_flaw(&self, on: &Grudge, flaw: Option<Flaw>) -> Result<(), ClusterError> {
         let _ = (on, flaw);
-        Err(ClusterError {
-            action: "spoil",
-            node: "links".to_owned(),
-            reason: "this network does not control individual connections".to_owned(),
-        })
+        Err(ClusterError::new("spoil", "links", "this network does not control individual connections"))
     }
 
     /// Replaces the packet impairments. Directions that are not named are healed.
@@ -286,11 +284,7 @@ pub trait Network: Send + Sync {
     /// When a link could not be switched, or this network cannot do it.
     async fn set_impairments(&self, all: &Impairments) -> Result<(), ClusterError> {
         let _ = all;
-        Err(ClusterError {
-            action: "impair",
-            node: "links".to_owned(),
-            reason: "this network does not control individual packets".to_owned(),
-        })
+        Err(ClusterError::new("impair", "links", "this network does not control individual packets"))
     }
 
     /// Whether it forwards packets rather than the bytes of connections.

@@ -59,7 +59,7 @@ impl FuseDisks {
         node: &str,
         change: impl FnOnce(&mut Device) -> io::Result<T> + Send + 'static,
     ) -> Result<T, ClusterError> {
-        let failed = |reason: String| ClusterError { action, node: node.to_owned(), reason };
+        let failed = |reason: String| ClusterError::new(action, node, reason);
         let shared = self.mounts.get(node).ok_or_else(|| failed("it has no disk".to_owned()))?.shared.clone();
         let changed = tokio::task::spawn_blocking(move || {
             let result = shared.with(change);

@@ -249,6 +249,6 @@ impl Stage {
     }
 
     pub(crate) fn missing(action: &'static str, node: &str, what: &str) -> ClusterError {
-        ClusterError { action, node: node.to_owned(), reason: format!("the cluster has no {what}") }
+        ClusterError::new(action, node, format!("the cluster has no {what}"))
     }
 }

@@ -144,11 +144,9 @@ impl ClockPages {
     pub fn create(pages: BTreeMap<NodeName, PathBuf>, report: WallClockReport) -> Result<Self, ClusterError> {
         let mut writers = BTreeMap::new();
         for (node, path) in pages {
-            let writer = Writer::create(&path).map_err(|e| ClusterError {
-                action: "create the clock page of",
-                node: node.clone(),
-                reason: format!("{}: {e}", path.display()),
-            })?;
+            let failed =
+                |e| ClusterError::new("create the clock page of", &node, format!("{}: {e}", path.display()));
+            let writer = Writer::create(&path).map_err(failed)?;
             writers.insert(node, Mutex::new(writer));
         }
         Ok(Self { writers, report })
@@ -158,8 +156,7 @@ impl ClockPages {
 #[async_trait]
 impl Clocks for ClockPages {
     async fn set(&self, node: &str, setting: ClockSetting) -> Result<(), ClusterError> {
-        let failed =
-            |reason: String| ClusterError { action: "set the clock of", node: node.to_owned(), reason };
+        let failed = |reason: String| ClusterError::new("set the clock of", node, reason);
         let writer = self.writers.get(node).ok_or_else(|| failed("it has no clock page".to_owned()))?;
         let mut writer = writer.lock();
         monotonic_ns().and_then(|now| writer.set(setting, now)).map_err(|e| failed(e.to_string()))
@@ -167,11 +164,8 @@ impl Clocks for ClockPages {
 
     async fn reported_offset_ns(&self, node: &str) -> Result<i64, ClusterError> {
         let before = host_wall_ns();
-        let reported = (self.report)(node.to_owned()).await.map_err(|reason| ClusterError {
-            action: "ask the clock of",
-            node: node.to_owned(),
-            reason,
-        })?;
+        let reported = (self.report)(node.to_owned()).await;
+        let reported = reported.map_err(|reason| ClusterError::new("ask the clock of", node, reason))?;
         // The node read its clock between the two host readings. The midpoint minimises the worst error.
         let host = before + (host_wall_ns() - before) / 2;
         Ok(i64::try_from(i128::from(reported) - host).unwrap_or(i64::MAX))

@@ -36,7 +36,7 @@ pub trait Membership: Send + Sync {
     /// When the data could not be erased, or the cluster did not accept the new node.
     async fn replace(&self, node: &str, members: &[NodeName]) -> Result<(), ClusterError> {
         let _ = members;
-        Err(ClusterError { action: "replace", node: node.to_owned(), reason: "not supported".to_owned() })
+        Err(ClusterError::new("replace", node, "not supported"))
     }
 
     /// The members that the cluster itself lists, with those that are still leaving. `Ok(None)` if it has no such list.

@@ -166,8 +166,7 @@ impl MembershipChange {
     ) -> Result<(), ClusterError> {
         let (node, roster) = (self.node.as_str(), stage.roster());
         let others: Vec<_> = roster.serving().into_iter().filter(|other| other != node).collect();
-        let pending =
-            |why: &str| ClusterError { action: "await", node: node.to_owned(), reason: why.to_owned() };
+        let pending = |why: &str| ClusterError::new("await", node, why);
         let has_node = |listed: &Vec<NodeName>| listed.iter().any(|member| member == node);
         match step {
             Step::RequestJoin => cluster.join(node, &others).await,
@@ -227,8 +226,7 @@ impl Fault for MembershipChange {
 
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
         if self.turn.is_none() {
-            let refused = |reason| ClusterError { action: "change", node: "?".to_owned(), reason };
-            self.admit(stage).await.map_err(refused)?;
+            self.admit(stage).await.map_err(|reason| ClusterError::new("change", "?", reason))?;
         }
         let standing = if self.change == Change::Leave { Standing::Leaving } else { Standing::Joining };
         stage.roster().set(&self.node, standing);

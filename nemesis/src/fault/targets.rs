@@ -106,5 +106,5 @@ impl Selector {
 }
 
 fn no_node(node: &str, reason: &str) -> ClusterError {
-    ClusterError { action: "target", node: node.to_owned(), reason: reason.to_owned() }
+    ClusterError::new("target", node, reason)
 }

@@ -163,11 +163,9 @@ impl ProxyNetwork {
     /// Refuses a grudge that names a direction that no link has.
     fn check(&self, grudge: &Grudge, action: &'static str) -> Result<(), ClusterError> {
         match directions(grudge).find(|(from, to)| !self.directions.contains_key(&pair(from, to))) {
-            Some((from, to)) => Err(ClusterError {
-                action,
-                node: to.clone(),
-                reason: format!("there is no link between {from} and {to}"),
-            }),
+            Some((from, to)) => {
+                Err(ClusterError::new(action, to, format!("there is no link between {from} and {to}")))
+            }
             None => Ok(()),
         }
     }
@@ -233,12 +231,9 @@ impl Proxy {
         if listening.is_some() {
             return Ok(());
         }
-        let listener = self.port.listen().map_err(|e| ClusterError {
-            action: "listen for",
-            node: self.link.to.clone(),
-            reason: format!("{}: {e}", self.port.address()),
-        })?;
-        let listener = Arc::new(listener);
+        let failed =
+            |e| ClusterError::new("listen for", &self.link.to, format!("{}: {e}", self.port.address()));
+        let listener = Arc::new(self.port.listen().map_err(failed)?);
         let accepting = tokio::spawn(Arc::clone(self).accept(Arc::clone(&listener)));
         *listening = Some(Listening { listener, accepting });
         Ok(())

@@ -60,12 +60,13 @@ pub(super) fn random(
     }
     let request = allow_for_corruption(request, &kinds)?;
     let mut rng = ChaCha8Rng::seed_from_u64(request.seed);
-    let schedule = Schedule::make(&request, &kinds, &mut rng)?;
+    let window = request.min_window_ns.max(1_000_000);
+    let episodes = schedule(&request, &kinds, window, &mut rng)?;
     let mut draw = Draw::new(request, rng);
     let mut faults = Vec::new();
-    for (episode, begin, end) in schedule.episodes {
+    for (episode, begin, end) in episodes {
         draw.among(members([begin, end]));
-        faults.extend(fill(&episode, [begin, end], schedule.window, &mut draw));
+        faults.extend(fill(&episode, [begin, end], window, &mut draw));
     }
     faults.sort_by_key(|fault: &PlannedFault| fault.planned);
     Ok(Plan { seed: draw.request.seed, faults })
@@ -104,42 +105,35 @@ fn asked_for(request: &PlanRequest) -> Result<Vec<&'static FaultKind>, PlanError
     Ok(kinds)
 }
 
-/// Episodes, each with its beginning and its end.
-struct Schedule {
+/// The episodes of a plan, each with its beginning and its end. `window` is the minimum duration of a fault.
+fn schedule(
+    request: &PlanRequest,
+    kinds: &[&'static FaultKind],
     window: u64,
-    episodes: Vec<(Episode, u64, u64)>,
-}
-
-impl Schedule {
-    fn make(
-        request: &PlanRequest,
-        kinds: &[&'static FaultKind],
-        rng: &mut ChaCha8Rng,
-    ) -> Result<Self, PlanError> {
-        let window = request.min_window_ns.max(1_000_000);
-        let [start, end] = request.window;
-        let length = end.saturating_sub(start);
-        let mut episodes = required_episodes(kinds);
-        let needed: u64 = episodes.iter().map(|e| e.shortest(window)).sum();
-        if needed > length {
-            let kinds = kinds.iter().map(|kind| kind.name).collect::<Vec<_>>().join(", ");
-            return Err(PlanError::too_short(kinds, length, needed));
-        }
-        let busy = request.cover.max(BUSY) + rng.random_range(0.0..BUSY_SPREAD);
-        let busy = ((length as f64 * busy).ceil() as u64).clamp(needed, length);
-        let count = (length + window) * PERIOD[1] / (window * PERIOD[0]);
-        let mut extras = OptionalEpisodes::new(kinds);
-        while (episodes.len() as u64) < count {
-            let extra = extras.next(rng);
-            let all: u64 = episodes.iter().chain([&extra]).map(|e| e.shortest(window)).sum();
-            if all > busy || length - busy < episodes.len() as u64 * window {
-                break;
-            }
-            episodes.push(extra);
-        }
-        episodes.shuffle(rng);
-        Ok(Self { window, episodes: place(episodes, request.window, busy, window, rng) })
+    rng: &mut ChaCha8Rng,
+) -> Result<Vec<(Episode, u64, u64)>, PlanError> {
+    let [start, end] = request.window;
+    let length = end.saturating_sub(start);
+    let mut episodes = required_episodes(kinds);
+    let needed: u64 = episodes.iter().map(|e| e.shortest(window)).sum();
+    if needed > length {
+        let kinds = kinds.iter().map(|kind| kind.name).collect::<Vec<_>>().join(", ");
+        return Err(PlanError::too_short(kinds, length, needed));
     }
+    let busy = request.cover.max(BUSY) + rng.random_range(0.0..BUSY_SPREAD);
+    let busy = ((length as f64 * busy).ceil() as u64).clamp(needed, length);
+    let count = (length + window) * PERIOD[1] / (window * PERIOD[0]);
+    let mut extras = OptionalEpisodes { kinds: kinds.to_vec(), deck: Vec::new() };
+    while (episodes.len() as u64) < count {
+        let extra = extras.next(rng);
+        let all: u64 = episodes.iter().chain([&extra]).map(|e| e.shortest(window)).sum();
+        if all > busy || length - busy < episodes.len() as u64 * window {
+            break;
+        }
+        episodes.push(extra);
+    }
+    episodes.shuffle(rng);
+    Ok(place(episodes, request.window, busy, window, rng))
 }
 
 /// The episodes that a plan must have: one for each requested pair, and one for each remaining kind.
@@ -170,10 +164,6 @@ struct OptionalEpisodes {
 }
 
 impl OptionalEpisodes {
-    fn new(kinds: &[&'static FaultKind]) -> Self {
-        Self { kinds: kinds.to_vec(), deck: Vec::new() }
-    }
-
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Episode {
         if PAIRS[0].iter().all(|kind| self.kinds.contains(kind)) && rng.random_bool(LEADER_MEETS_JUMP) {
             return Episode::paired(PAIRS[0]);

@@ -232,5 +232,5 @@ fn require_dead(processes: &dyn Processes, action: &'static str, node: &str) -> 
     if processes.state(node) == ProcessState::Dead {
         return Ok(());
     }
-    Err(ClusterError { action, node: node.to_owned(), reason: "its process is still alive".to_owned() })
+    Err(ClusterError::new(action, node, "its process is still alive"))
 }

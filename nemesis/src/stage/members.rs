@@ -14,8 +14,7 @@ impl Stage {
     pub(crate) async fn start_absent(&self, node: &str) -> Result<(), ClusterError> {
         let mut life = self.life(node).await?;
         if !life.is_free() {
-            let reason = "another fault holds it".to_owned();
-            return Err(ClusterError { action: "start", node: node.to_owned(), reason });
+            return Err(ClusterError::new("start", node, "another fault holds it"));
         }
         // Otherwise a power loss could bring erased data back.
         if let Some(disks) = self.cluster.disks() {

@@ -65,10 +65,7 @@ impl Stage {
     /// # Errors
     /// When the process could not be killed or paused.
     pub async fn hold(&self, id: FaultId, node: &str, hold: Hold) -> Result<(), ClusterError> {
-        self.change(node, |life| {
-            life.holders(hold).insert(id);
-        })
-        .await
+        self.change(node, |life| _ = life.holders(hold).insert(id)).await
     }
 
     /// Releases the hold. The process runs again unless another fault holds it.
@@ -77,10 +74,7 @@ impl Stage {
     /// When the process could not be resumed. A node that does not start again is not an error of growler's:
     /// it is noted for [`Stage::take_crashed`].
     pub async fn release(&self, id: FaultId, node: &str, hold: Hold) -> Result<(), ClusterError> {
-        self.change(node, |life| {
-            life.holders(hold).remove(&id);
-        })
-        .await
+        self.change(node, |life| _ = life.holders(hold).remove(&id)).await
     }
 
     /// Releases this hold on all these nodes concurrently, and returns the errors.
@@ -189,11 +183,7 @@ impl Stage {
         }
         if !life.reported {
             life.reported = true;
-            self.crashed.lock().push(ClusterError {
-                action: "watch",
-                node: node.to_owned(),
-                reason: "its process crashed".to_owned(),
-            });
+            self.crashed.lock().push(ClusterError::new("watch", node, "its process crashed"));
         }
         true
     }

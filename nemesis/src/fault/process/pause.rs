@@ -10,7 +10,6 @@ use crate::cluster::{ClusterError, NodeName, ProcessState};
 use crate::draw::Draw;
 use crate::fault::targets::Selector;
 use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
-use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -21,21 +20,17 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Paused, links: OnLinks::None, data: OnData::None },
     draw: Draw::processes,
     trials: one_trial,
-    build: |id, planned| Ok(Box::new(Pause::new(id, planned)?)),
+    build: |id, planned| {
+        Ok(Box::new(Pause { id, selector: Selector::new(planned)?, seen: BTreeMap::new(), healed: false }))
+    },
 };
 
-pub(crate) struct Pause {
+struct Pause {
     id: FaultId,
     selector: Selector,
     /// Each target's last state while the fault was active. `Stopped` is never overwritten.
     seen: BTreeMap<NodeName, ProcessState>,
     healed: bool,
-}
-
-impl Pause {
-    pub(crate) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
-        Ok(Self { id, selector: Selector::new(planned)?, seen: BTreeMap::new(), healed: false })
-    }
 }
 
 #[async_trait]
