@@ -160,27 +160,15 @@ pub enum ProcessState {
 #[async_trait]
 pub trait Processes: Send + Sync {
     /// Sends SIGKILL, and waits until the process is gone.
-    ///
-    /// # Errors
-    /// When the process could not be killed.
     async fn kill(&self, node: &str) -> Result<(), ClusterError>;
 
     /// Restarts a dead node from its data directory, and waits until it listens. No-op if it runs.
-    ///
-    /// # Errors
-    /// When it does not start.
     async fn start(&self, node: &str) -> Result<(), ClusterError>;
 
     /// Sends SIGSTOP, and waits until the process is stopped.
-    ///
-    /// # Errors
-    /// When the process could not be stopped.
     async fn pause(&self, node: &str) -> Result<(), ClusterError>;
 
     /// Sends SIGCONT. No-op if it runs.
-    ///
-    /// # Errors
-    /// When the process could not be resumed.
     async fn resume(&self, node: &str) -> Result<(), ClusterError>;
 
     /// The state of the node's process.
@@ -222,15 +210,9 @@ pub trait Processes: Send + Sync {
 #[async_trait]
 pub trait CustomFaults: Send + Sync {
     /// Begins the fault of this name. It is ended later even if this fails.
-    ///
-    /// # Errors
-    /// When the fault could not begin.
     async fn begin(&self, name: &str) -> Result<(), ClusterError>;
 
     /// Ends the fault of this name. May be called repeatedly.
-    ///
-    /// # Errors
-    /// When that failed.
     async fn end(&self, name: &str) -> Result<(), ClusterError>;
 
     /// Whether there is evidence that the fault took effect.
@@ -258,15 +240,9 @@ pub enum Flaw {
 pub trait Network: Send + Sync {
     /// Replaces the cut links. Bytes in the named directions are dropped, without FIN or RST. Connections that lost bytes and are
     /// no longer cut are reset, unless the network forwards packets.
-    ///
-    /// # Errors
-    /// When a link could not be switched.
     async fn set_grudge(&self, grudge: &Grudge) -> Result<(), ClusterError>;
 
     /// Delays every byte in the named directions. An empty grudge ends the delay.
-    ///
-    /// # Errors
-    /// When a link could not be switched.
     async fn set_delay(&self, on: &Grudge, delay_ms: u64) -> Result<(), ClusterError>;
 
     /// Breaks single connections that use the named directions; `None` ends that. Half-open connections stay half-open.
@@ -353,9 +329,6 @@ pub struct ClockSetting {
 #[async_trait]
 pub trait Clocks: Send + Sync {
     /// Sets a node's clock; the default setting is the host's own clock again.
-    ///
-    /// # Errors
-    /// When the clock could not be set.
     async fn set(&self, node: &str, setting: ClockSetting) -> Result<(), ClusterError>;
 
     /// The offset from the host's wall clock that the node reports, in nanoseconds.

@@ -106,9 +106,6 @@ impl Disks for FuseDisks {
 }
 
 /// Loses an unsynced write on a real mount, and says what it saw. Needs [`crate::namespace::enter`].
-///
-/// # Errors
-/// When that does not work here.
 pub async fn probe() -> Result<String, Unavailable> {
     let directory = mkdtemp(&std::env::temp_dir().join("growler-doctor-XXXXXX"))
         .map_err(|error| Unavailable::new(format!("cannot create a temporary directory: {error}")))?;

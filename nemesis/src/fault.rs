@@ -202,9 +202,6 @@ pub fn faults() -> &'static [FaultKind] {
 }
 
 /// Builds the fault of a plan entry, and returns it with its kind.
-///
-/// # Errors
-/// What is wrong with the entry.
 pub fn build(id: FaultId, planned: &PlannedFault) -> Result<(&'static FaultKind, Box<dyn Fault>), String> {
     let unknown = || format!("unknown fault `{}`; available: {}", planned.fault, known());
     let kind = find(&planned.fault).ok_or_else(unknown)?;

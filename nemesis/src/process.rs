@@ -127,9 +127,6 @@ impl fmt::Debug for LocalProcesses {
 
 impl LocalProcesses {
     /// Nothing runs until [`Processes::start`]. `on_up` is called when a node listens, and `on_down` whenever its process exits.
-    ///
-    /// # Errors
-    /// When the thread that starts processes could not be started.
     pub fn new(
         commands: Vec<NodeCommand>,
         on_up: NodeCallback,
@@ -149,9 +146,6 @@ impl LocalProcesses {
     }
 
     /// The same, with proxies that listen while their nodes do.
-    ///
-    /// # Errors
-    /// When the thread that starts processes could not be started.
     pub fn followed_by(
         commands: Vec<NodeCommand>,
         network: Option<Arc<ProxyNetwork>>,
@@ -171,9 +165,6 @@ impl LocalProcesses {
     }
 
     /// The same, with each node in its network namespace. Nothing that a node starts outlives this process.
-    ///
-    /// # Errors
-    /// When the thread that starts processes could not be started.
     #[cfg(target_os = "linux")]
     pub fn in_namespaces(
         commands: Vec<NodeCommand>,
@@ -236,9 +227,6 @@ impl LocalProcesses {
     }
 
     /// Kills and reaps everything that runs; nothing can be started afterwards.
-    ///
-    /// # Errors
-    /// When a process would not die.
     pub async fn shutdown(&self) -> Result<(), ClusterError> {
         self.slots.values().for_each(|slot| slot.close());
         join_all(self.slots.keys().map(|node| self.kill(node))).await.into_iter().collect()

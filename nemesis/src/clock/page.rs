@@ -138,9 +138,6 @@ impl std::fmt::Debug for ClockPages {
 
 impl ClockPages {
     /// Writes the page of each node afresh, with the host's own time. Do so before the nodes start.
-    ///
-    /// # Errors
-    /// When a page could not be written.
     pub fn create(pages: BTreeMap<NodeName, PathBuf>, report: WallClockReport) -> Result<Self, ClusterError> {
         let mut writers = BTreeMap::new();
         for (node, path) in pages {

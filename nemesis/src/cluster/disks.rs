@@ -62,15 +62,9 @@ pub trait Disks: Send + Sync {
 
     /// Discards what a dead node had not synced. With `tear`, a subset of those writes survives, chosen by that seed, some of them
     /// in part.
-    ///
-    /// # Errors
-    /// When the files could not be rolled back.
     async fn lose_unsynced(&self, node: &str, tear: Option<u64>) -> Result<(), ClusterError>;
 
     /// Damages a dead node's files. Returns what was changed, a line for each file; nothing if it has no data.
-    ///
-    /// # Errors
-    /// When a file could not be changed.
     async fn corrupt(&self, node: &str, how: Corruption, seed: u64) -> Result<Vec<String>, ClusterError>;
 
     /// Counters since the start: `bytes_written`, `syncs`, `bytes_lost`, `writes_torn`, `entries_lost`, `enospc`, `eio` and

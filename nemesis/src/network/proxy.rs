@@ -93,9 +93,6 @@ struct Listening {
 impl ProxyNetwork {
     /// Reserves a port for every link. A proxy listens only after [`ProxyNetwork::node_up`] for its node. Must be called within a
     /// tokio runtime, on which the proxies then run.
-    ///
-    /// # Errors
-    /// When a port could not be reserved.
     #[allow(clippy::unused_async, reason = "async tells that a runtime is needed")]
     pub async fn bind(links: Vec<Link>) -> Result<Self, ProxyError> {
         let mut network = Self {
@@ -146,9 +143,6 @@ impl ProxyNetwork {
     }
 
     /// Reports that a node listens.
-    ///
-    /// # Errors
-    /// When a port could not be listened on.
     pub fn node_up(&self, node: &str) -> Result<(), ClusterError> {
         let _one = self.changing.lock();
         let _runtime = self.runtime.enter();

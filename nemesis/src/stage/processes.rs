@@ -61,9 +61,6 @@ impl ProcessHolds {
 
 impl Stage {
     /// Holds a process down or paused, until [`Stage::release`].
-    ///
-    /// # Errors
-    /// When the process could not be killed or paused.
     pub async fn hold(&self, id: FaultId, node: &str, hold: Hold) -> Result<(), ClusterError> {
         self.change(node, |life| _ = life.holders(hold).insert(id)).await
     }

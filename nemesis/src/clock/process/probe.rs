@@ -19,9 +19,6 @@ const OFFSET_NS: i64 = 3_600_000_000_000;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Skews the clock of a real process, and says what it saw.
-///
-/// # Errors
-/// When that does not work here.
 pub async fn probe() -> Result<String, Unavailable> {
     tokio::task::spawn_blocking(skew_a_child).await.unwrap_or_else(|e| Err(Unavailable::new(e.to_string())))
 }

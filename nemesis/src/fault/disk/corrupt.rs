@@ -98,9 +98,6 @@ impl Fault for Corrupt {
 
 impl Plan {
     /// Checks that the `corrupt` faults together target at most a minority of `nodes`.
-    ///
-    /// # Errors
-    /// A sentence that says what is wrong.
     pub fn check_corruption(&self, nodes: usize) -> Result<(), String> {
         let mut victims = BTreeSet::new();
         for (id, planned) in self.faults.iter().enumerate().filter(|(_, planned)| planned.fault == KIND.name)

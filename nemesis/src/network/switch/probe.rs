@@ -13,9 +13,6 @@ use crate::network::grudge::one_way;
 const TRIAL: Duration = Duration::from_secs(10);
 
 /// Cuts a real link between namespaces of its own, and says what it saw. Needs [`crate::namespace::enter`] with a network.
-///
-/// # Errors
-/// When that does not work here.
 pub async fn probe() -> Result<String, Unavailable> {
     let nodes = ["n1", "n2"].map(str::to_owned);
     let network = SwitchNetwork::build(&nodes, 0, None).await?;
