@@ -25,7 +25,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 
 pub use error::EngineError;
-pub(crate) use migration::{Step, migrate};
+pub(crate) use migration::{Upgrade, migrate};
 pub(crate) use spool::{Chunks, Spool};
 pub(crate) use staging::{Converter, Value};
 pub use tables::{Direction, GroupRead, GroupRows, GroupSnapshot, GroupWrite, KeyRange, OfGroup, Visit};

@@ -19,13 +19,15 @@
 
 mod format1;
 
-use crate::engine::{self, EngineError, Step};
+use crate::engine::{self, EngineError, Upgrade};
 use crate::member::MemberError;
 use crate::world::{Disk, World};
 
 /// Oldest first. Format 2 was never released.
-const STEPS: &[Step] =
-    &[Step { from: 1, to: 3, converter: Some(format1::converter) }, Step { from: 3, to: 4, converter: None }];
+const STEPS: &[Upgrade] = &[
+    Upgrade { from: 1, to: 3, converter: Some(format1::converter) },
+    Upgrade { from: 3, to: 4, converter: None },
+];
 
 /// Brings the data directory of `node` to the current format, and returns the format it had if that was an older one.
 /// A `Node` calls this as it starts. After a crash or an error no data is lost, and it can be called again.

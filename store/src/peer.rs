@@ -29,7 +29,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use link::Connector;
-pub(crate) use listener::GREETINGS;
+pub(crate) use listener::MAX_HANDSHAKES;
 pub use secret::{Secret, SecretError};
 #[doc(hidden)]
 pub use {

@@ -6,7 +6,7 @@
 use serde::Serialize;
 use serde::ser::{SerializeMap, Serializer};
 
-use super::arn::{self, WrongArn};
+use super::arn::{self, ArnError};
 use super::backend::{BackendError, Extension, Limit, StoreError};
 use super::exception::Exception;
 use crate::expression::{ExpressionError, KeyConditionError, PlaceholderError};
@@ -209,11 +209,11 @@ impl From<StoreError> for ApiError {
     }
 }
 
-impl From<WrongArn> for ApiError {
-    fn from(error: WrongArn) -> Self {
+impl From<ArnError> for ApiError {
+    fn from(error: ArnError) -> Self {
         let exception = match error {
-            WrongArn::NoTable(_) => Exception::Validation,
-            WrongArn::OtherAccount { .. } => Exception::AccessDenied,
+            ArnError::NoTable(_) => Exception::Validation,
+            ArnError::OtherAccount { .. } => Exception::AccessDenied,
         };
         Self::new(exception, error.to_string())
     }

@@ -23,7 +23,7 @@ pub(crate) const SHORTEST_TABLE_NAME: usize = 3;
 
 /// A name that says nothing to this store.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum WrongArn {
+pub(crate) enum ArnError {
     /// It is no name of a table.
     #[error("Invalid TableArn: Invalid ResourceArn provided as input {0}")]
     NoTable(String),
@@ -71,9 +71,9 @@ pub(crate) fn label(stream: &Stream) -> String {
 /// The table, and what follows it, that a name is for.
 ///
 /// # Errors
-/// See [`WrongArn`].
-pub(crate) fn read<'a>(arn: &'a str, operation: &str) -> Result<(&'a str, Option<&'a str>), WrongArn> {
-    let wrong = || WrongArn::NoTable(arn.to_owned());
+/// See [`ArnError`].
+pub(crate) fn read<'a>(arn: &'a str, operation: &str) -> Result<(&'a str, Option<&'a str>), ArnError> {
+    let wrong = || ArnError::NoTable(arn.to_owned());
     let mut parts = arn.strip_prefix("arn:aws:dynamodb:").ok_or_else(wrong)?.splitn(3, ':').skip(1);
     let (account, resource) = parts.next().zip(parts.next()).ok_or_else(wrong)?;
     let path = resource.strip_prefix("table/").ok_or_else(wrong)?;
@@ -82,7 +82,7 @@ pub(crate) fn read<'a>(arn: &'a str, operation: &str) -> Result<(&'a str, Option
         return Err(wrong());
     }
     if account != ACCOUNT {
-        return Err(WrongArn::OtherAccount { arn: arn.to_owned(), operation: operation.to_owned() });
+        return Err(ArnError::OtherAccount { arn: arn.to_owned(), operation: operation.to_owned() });
     }
     Ok((name, rest))
 }
@@ -90,14 +90,14 @@ pub(crate) fn read<'a>(arn: &'a str, operation: &str) -> Result<(&'a str, Option
 /// The table that a `TableName` parameter means, which is a name or a table's ARN.
 ///
 /// # Errors
-/// See [`WrongArn`]. The ARN of an index or a stream names no table.
-pub(crate) fn table_name(given: &str) -> Result<&str, WrongArn> {
+/// See [`ArnError`]. The ARN of an index or a stream names no table.
+pub(crate) fn table_name(given: &str) -> Result<&str, ArnError> {
     if !given.starts_with("arn:") {
         return Ok(given);
     }
     match read(given, "*")? {
         (name, None) => Ok(name),
-        (_, Some(_)) => Err(WrongArn::NoTable(given.to_owned())),
+        (_, Some(_)) => Err(ArnError::NoTable(given.to_owned())),
     }
 }
 

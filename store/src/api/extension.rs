@@ -31,9 +31,9 @@ pub const TIMESTAMP_HEADER: HeaderName = HeaderName::from_static("x-growler-time
 
 /// The extension's headers of one request, each well-formed.
 #[derive(Debug, Default)]
-pub(crate) struct Asked(Ask);
+pub(crate) struct ExtensionHeaders(Ask);
 
-impl Asked {
+impl ExtensionHeaders {
     /// Reads the headers of a request.
     ///
     /// # Errors

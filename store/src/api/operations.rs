@@ -8,7 +8,7 @@ use serde::de::value::{self, StrDeserializer};
 use super::api_error::ApiError;
 use super::backend::Backend;
 use super::exception::Exception;
-use super::extension::Asked;
+use super::extension::ExtensionHeaders;
 use super::features::Features;
 use super::handlers::{
     account, backups, batch, items, query_scan, statements, streams, tables, tags, time_to_live,
@@ -90,7 +90,7 @@ impl Operation {
         headers: &HeaderMap,
         body: &[u8],
     ) -> Result<Reply, ApiError> {
-        let asked = || Asked::read(headers);
+        let asked = || ExtensionHeaders::read(headers);
         if self.is_on_several() {
             asked()?.of_several()?;
         }

@@ -41,7 +41,7 @@ use super::handlers::global_tables;
 use super::operations::Operation;
 use super::request::serialization;
 use super::response::reply::Reply;
-use super::transport::body::{Bodies, NoBody};
+use super::transport::body::{BodyError, BodyPool};
 use super::transport::client_limits::Bounds;
 use super::transport::signature;
 use crate::world::{BoxStream, Clock, HttpTimer, Listener, Seldom, Spawn};
@@ -59,7 +59,7 @@ const JSON: &str = "application/x-amz-json-1.0";
 const PLAIN_JSON: &str = "application/json";
 
 /// How long a server that stops waits for the requests that it has: more than any takes that has come whole.
-const FAREWELL: Duration = Duration::from_secs(3);
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(3);
 
 /// The longest head of a request, in bytes.
 const MAX_HEAD: usize = 32 * 1024;
@@ -81,7 +81,7 @@ pub struct Service {
     status: Status,
     request_ids: Mutex<ChaCha8Rng>,
     bounds: Bounds,
-    bodies: Bodies,
+    bodies: BodyPool,
     clock: Arc<dyn Clock>,
     dispatcher: Option<Arc<dyn Dispatcher>>,
     features: Features,
@@ -93,7 +93,7 @@ impl Service {
     pub fn new(backend: Arc<dyn Backend>, status: Status, clock: Arc<dyn Clock>, seed: u64) -> Self {
         let request_ids = Mutex::new(ChaCha8Rng::seed_from_u64(seed));
         let bounds = Bounds::default();
-        let bodies = Bodies::new(&bounds, clock.clone());
+        let bodies = BodyPool::new(&bounds, clock.clone());
         Self {
             backend,
             status,
@@ -109,7 +109,7 @@ impl Service {
     /// The same with other bounds for its clients.
     #[must_use]
     pub fn within(self, bounds: Bounds) -> Self {
-        Self { bounds, bodies: Bodies::new(&bounds, self.clock.clone()), ..self }
+        Self { bounds, bodies: BodyPool::new(&bounds, self.clock.clone()), ..self }
     }
 
     pub(crate) fn dispatched_by(self, dispatcher: Option<Arc<dyn Dispatcher>>) -> Self {
@@ -208,12 +208,12 @@ impl Service {
     }
 
     /// The answer to a request without a body that could be kept.
-    fn refuse(&self, no_body: NoBody) -> Response<Bytes> {
+    fn refuse(&self, no_body: BodyError) -> Response<Bytes> {
         let status = match no_body {
-            NoBody::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
-            NoBody::TooSlow => StatusCode::REQUEST_TIMEOUT,
-            NoBody::Broken => StatusCode::BAD_REQUEST,
-            NoBody::NoRoom => return self.error(no_body.into()),
+            BodyError::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
+            BodyError::TooSlow => StatusCode::REQUEST_TIMEOUT,
+            BodyError::Broken => StatusCode::BAD_REQUEST,
+            BodyError::NoRoom => return self.error(no_body.into()),
         };
         plain(status, "text/plain", no_body.to_string())
     }
@@ -317,7 +317,7 @@ pub(crate) async fn serve_stream(stream: BoxStream, service: Arc<Service>, stop:
             tokio::select! {
                 biased;
                 ended = connection => ended,
-                () = clock.sleep(FAREWELL) => Ok(()),
+                () = clock.sleep(SHUTDOWN_GRACE) => Ok(()),
             }
         }
     };

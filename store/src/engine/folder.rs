@@ -11,7 +11,7 @@ use crate::world::{Disk, DiskLock, OpenMode};
 
 const LOCK: &str = "LOCK";
 const VERSION_FILE: &str = "VERSION";
-const UNBORN: &str = "VERSION.unborn";
+const TEMPORARY: &str = "VERSION.unborn";
 /// The format of the folder as a whole: 4 since clusters change shape. [`crate::migration`] describes it.
 const VERSION: u32 = 4;
 const NAME: &str = "growler-store";
@@ -48,7 +48,7 @@ pub(super) fn take(disk: &dyn Disk, node: &str) -> Result<(Box<dyn DiskLock>, Fo
     if names.iter().any(|name| name == VERSION_FILE) {
         return Ok((lock, check(disk, node)?));
     }
-    if let Some(stray) = names.iter().find(|name| ![LOCK, UNBORN].contains(&name.as_str())) {
+    if let Some(stray) = names.iter().find(|name| ![LOCK, TEMPORARY].contains(&name.as_str())) {
         return Err(damaged(format!("the file is missing, and the directory is not empty ({stray})")));
     }
     let format = Format { number: VERSION, staged: false };
@@ -60,11 +60,11 @@ pub(super) fn take(disk: &dyn Disk, node: &str) -> Result<(Box<dyn DiskLock>, Fo
 pub(super) fn write(disk: &dyn Disk, node: &str, format: Format) -> Result<(), EngineError> {
     let mark = if format.staged { STAGED } else { "" };
     let replace = || {
-        let file = disk.open(Path::new(UNBORN), OpenMode::Create)?;
+        let file = disk.open(Path::new(TEMPORARY), OpenMode::Create)?;
         file.set_len(0)?;
         file.write_at(0, format!("{NAME} {}{mark}\nnode {node}\n", format.number).as_bytes())?;
         file.sync()?;
-        disk.rename(Path::new(UNBORN), Path::new(VERSION_FILE))?;
+        disk.rename(Path::new(TEMPORARY), Path::new(VERSION_FILE))?;
         disk.sync_dir(Path::new(""))
     };
     replace().map_err(EngineError::io("write", VERSION_FILE))

@@ -22,7 +22,7 @@ use crate::world::{Disk, InlineSpawn};
 type Choose = fn(&dyn Fn(GroupId) -> GroupRead) -> Result<Converter, EngineError>;
 
 /// The conversion from one format to a later one.
-pub(crate) struct Step {
+pub(crate) struct Upgrade {
     pub(crate) from: u32,
     pub(crate) to: u32,
     /// None if all stored bytes stay valid.
@@ -30,7 +30,7 @@ pub(crate) struct Step {
 }
 
 /// Runs the steps that apply, and returns the original format if any did.
-pub(crate) fn migrate(disk: &dyn Disk, node: &str, steps: &[Step]) -> Result<Option<u32>, EngineError> {
+pub(crate) fn migrate(disk: &dyn Disk, node: &str, steps: &[Upgrade]) -> Result<Option<u32>, EngineError> {
     let (_lock, mut format) = folder::take(disk, node)?;
     let original = format.number;
     loop {

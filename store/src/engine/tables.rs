@@ -43,7 +43,7 @@ use crate::world::{Disk, OpenMode, Spawn};
 /// The table file, inside the data folder.
 const FILE: &str = "tables.redb";
 /// What it is called before it is whole.
-const UNBORN: &str = "tables.unborn";
+const TEMPORARY: &str = "tables.unborn";
 
 /// The tables of a node. Clones share them.
 #[derive(Clone)]
@@ -128,9 +128,10 @@ impl Tables {
 
     /// Makes an empty table file: whole and durable before it gets its name.
     fn create(disk: &dyn Disk) -> Result<(), EngineError> {
-        let file =
-            disk.open(Path::new(UNBORN), OpenMode::Create).map_err(EngineError::io("create", UNBORN))?;
-        file.set_len(0).map_err(EngineError::io("empty", UNBORN))?;
+        let file = disk
+            .open(Path::new(TEMPORARY), OpenMode::Create)
+            .map_err(EngineError::io("create", TEMPORARY))?;
+        file.set_len(0).map_err(EngineError::io("empty", TEMPORARY))?;
         let database =
             Database::builder().create_with_backend(Backend::new(Arc::clone(&file))).map_err(refused)?;
         let transaction = database.begin_write().map_err(refused)?;
@@ -139,7 +140,7 @@ impl Tables {
         drop(database);
         let named = || {
             file.sync()?;
-            disk.rename(Path::new(UNBORN), Path::new(FILE))?;
+            disk.rename(Path::new(TEMPORARY), Path::new(FILE))?;
             disk.sync_dir(Path::new(""))
         };
         named().map_err(EngineError::io("create", FILE))

@@ -252,10 +252,10 @@ pub(crate) fn clash(paths: &[&Path]) -> Option<Reason> {
     let mut conflict = None;
     for (index, second) in paths.iter().enumerate() {
         for first in &paths[..index] {
-            match meeting(first, second) {
-                Meeting::None => {}
-                Meeting::Conflict => conflict = conflict.or(Some((first, second))),
-                Meeting::Overlap => return Some(Reason::Overlap((*first).clone(), (*second).clone())),
+            match relation(first, second) {
+                Relation::None => {}
+                Relation::Conflict => conflict = conflict.or(Some((first, second))),
+                Relation::Overlap => return Some(Reason::Overlap((*first).clone(), (*second).clone())),
             }
         }
     }
@@ -263,23 +263,23 @@ pub(crate) fn clash(paths: &[&Path]) -> Option<Reason> {
 }
 
 /// What two paths have to do with each other.
-enum Meeting {
+enum Relation {
     None,
     Conflict,
     Overlap,
 }
 
-fn meeting(first: &Path, second: &Path) -> Meeting {
+fn relation(first: &Path, second: &Path) -> Relation {
     if first.root != second.root {
-        return Meeting::None;
+        return Relation::None;
     }
     for (left, right) in first.steps.iter().zip(&second.steps) {
         if std::mem::discriminant(left) != std::mem::discriminant(right) {
-            return Meeting::Conflict;
+            return Relation::Conflict;
         }
         if left != right {
-            return Meeting::None;
+            return Relation::None;
         }
     }
-    Meeting::Overlap
+    Relation::Overlap
 }

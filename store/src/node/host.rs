@@ -7,7 +7,7 @@ use nix::sys::resource::{Resource, getrlimit};
 use super::{NodeConfig, NodeError};
 use crate::api::Bounds;
 use crate::deployment::Deployment;
-use crate::peer::GREETINGS;
+use crate::peer::MAX_HANDSHAKES;
 use crate::world::{Clock, Disk, HostClock, HostDisk, Rng, TokioNet, TokioSpawn, VolatileDisk, World};
 
 /// The world of a process.
@@ -39,18 +39,18 @@ pub(super) fn resident_bytes() -> Option<u64> {
 }
 
 /// Standard streams, the runtime's own, signals.
-const OF_A_PROCESS: u64 = 32;
+const PROCESS_FILES: u64 = 32;
 /// The log, tables, locks and clock page, and segments of the log that are being replaced.
-const OF_DATA: u64 = 24;
+const DATA_FILES: u64 = 24;
 /// Two nodes keep two connections in each direction, and dial a new one before the old one has ended.
-const PER_PEER: u64 = 8;
+const FILES_PER_PEER: u64 = 8;
 /// Few clients are better than none, where there is less than all that may be needed.
-const FEWEST_CLIENTS: usize = 8;
+const MIN_CLIENTS: usize = 8;
 
 /// The most files that a node with so many peers has open beside its clients' connections.
 #[must_use]
 pub fn besides_clients(peers: usize) -> u64 {
-    OF_A_PROCESS + OF_DATA + GREETINGS as u64 + PER_PEER * peers as u64
+    PROCESS_FILES + DATA_FILES + MAX_HANDSHAKES as u64 + FILES_PER_PEER * peers as u64
 }
 
 /// The client limits of a node with this many peers. A node that runs out of file descriptors cannot write its log and
@@ -59,5 +59,5 @@ pub(super) fn bounds(peers: usize) -> Bounds {
     let bounds = Bounds::default();
     let Ok((limit, _)) = getrlimit(Resource::RLIMIT_NOFILE) else { return bounds };
     let left = usize::try_from(limit.saturating_sub(besides_clients(peers))).unwrap_or(usize::MAX);
-    Bounds { connections: left.clamp(FEWEST_CLIENTS, bounds.connections), ..bounds }
+    Bounds { connections: left.clamp(MIN_CLIENTS, bounds.connections), ..bounds }
 }

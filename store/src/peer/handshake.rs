@@ -66,7 +66,7 @@ struct Greeting {
 pub(super) async fn greet(me: &Identity, lane: Lane, peer: &str, stream: &mut BoxStream) -> io::Result<()> {
     let mine = me.greeting(lane)?;
     send(stream, vec![Frame::new(FrameKind::Hello, 0, mine.bytes.clone())]).await?;
-    let theirs = hear(stream).await?;
+    let theirs = read_greeting(stream).await?;
     me.accepts(&theirs.hello)?;
     let found = if me.cluster.is_empty() { base_name(&theirs.hello.node) } else { &theirs.hello.node };
     if found != peer {
@@ -82,7 +82,7 @@ pub(super) async fn greet(me: &Identity, lane: Lane, peer: &str, stream: &mut Bo
 
 /// Answers the greeting of who dialled, and returns its name once that is proven.
 pub(super) async fn answer(me: &Identity, stream: &mut BoxStream) -> io::Result<String> {
-    let theirs = hear(stream).await?;
+    let theirs = read_greeting(stream).await?;
     let mine = me.greeting(theirs.hello.lane)?;
     let proof = me.secret.prove(&[b"listens", &theirs.bytes, &mine.bytes]);
     let proof = Frame::new(FrameKind::Proof, 0, Bytes::copy_from_slice(&proof));
@@ -128,7 +128,7 @@ impl Identity {
     }
 }
 
-async fn hear(stream: &mut BoxStream) -> io::Result<Greeting> {
+async fn read_greeting(stream: &mut BoxStream) -> io::Result<Greeting> {
     let bytes = expect(stream, FrameKind::Hello).await?;
     let unreadable = |error| wrong(format!("a greeting that cannot be read: {error}"));
     let (protocol, _) = postcard::take_from_bytes::<u16>(&bytes).map_err(unreadable)?;

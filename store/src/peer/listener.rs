@@ -18,7 +18,7 @@ use crate::world::{BoxStream, Listener, Seldom, World};
 const QUEUE: usize = 4096;
 
 /// How many connections may be in their greeting at a time. More wait until one of these is known, or gone.
-pub(crate) const GREETINGS: usize = 32;
+pub(crate) const MAX_HANDSHAKES: usize = 32;
 
 /// Answers peers until `shutdown`.
 ///
@@ -30,10 +30,10 @@ pub async fn serve(
     service: Arc<dyn Service>,
     shutdown: CancellationToken,
 ) {
-    let (greetings, trouble) = (Arc::new(Semaphore::new(GREETINGS)), Arc::new(Seldom::default()));
+    let (handshakes, trouble) = (Arc::new(Semaphore::new(MAX_HANDSHAKES)), Arc::new(Seldom::default()));
     loop {
         let next = async {
-            let place = greetings.clone().acquire_owned().await;
+            let place = handshakes.clone().acquire_owned().await;
             (listener.accept().await, place)
         };
         let Some((stream, place)) = shutdown.run_until_cancelled(next).await else { return };
@@ -41,7 +41,7 @@ pub async fn serve(
         let (shutdown, trouble) = (shutdown.clone(), trouble.clone());
         world.clone().spawn.task(Box::pin(async move {
             let answered = async {
-                let met = meet(&world, stream, &me).await;
+                let met = authenticate(&world, stream, &me).await;
                 drop(place);
                 match met {
                     Ok((from, stream)) => {
@@ -59,7 +59,11 @@ pub async fn serve(
 
 /// Learns who dialled. Who does not prove it soon is gone. The other side may take [`DIAL`] until it has heard this
 /// one, and then its proof is still on the way.
-async fn meet(world: &World, mut stream: BoxStream, me: &Identity) -> io::Result<(String, BoxStream)> {
+async fn authenticate(
+    world: &World,
+    mut stream: BoxStream,
+    me: &Identity,
+) -> io::Result<(String, BoxStream)> {
     tokio::select! {
         biased;
         from = handshake::answer(me, &mut stream) => Ok((from?, stream)),

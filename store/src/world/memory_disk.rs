@@ -11,15 +11,15 @@ use super::disk::{Disk, DiskFile, DiskLock, OpenMode};
 
 /// Files in memory, by path. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Platter {
+pub(super) struct MemoryDisk {
     files: Arc<Mutex<BTreeMap<PathBuf, Arc<MemoryFile>>>>,
     locks: Arc<Mutex<BTreeSet<PathBuf>>>,
 }
 
-impl Platter {
+impl MemoryDisk {
     /// The same files, as a new process finds them: nothing is locked.
-    pub(super) fn unlocked(&self) -> Platter {
-        Platter { files: Arc::clone(&self.files), locks: Arc::default() }
+    pub(super) fn unlocked(&self) -> MemoryDisk {
+        MemoryDisk { files: Arc::clone(&self.files), locks: Arc::default() }
     }
 }
 
@@ -43,7 +43,7 @@ impl Drop for MemoryLock {
     }
 }
 
-impl Disk for Platter {
+impl Disk for MemoryDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
         let mut files = self.files.lock();
         match (files.get(path), mode) {

@@ -15,7 +15,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
 use super::disk::{Disk, DiskFile, DiskLock, OpenMode};
-use super::memory_disk::Platter;
+use super::memory_disk::MemoryDisk;
 use super::volatile_disk::VolatileDisk;
 
 /// What survives of unsynced bytes and names when the power goes.
@@ -30,13 +30,13 @@ pub enum Crash {
 /// A simulated disk. Clones share one.
 #[derive(Clone, Debug)]
 pub struct SimDisk {
-    life: Arc<Life>,
+    life: Arc<PowerCycle>,
 }
 
 /// The disk between two crashes.
 #[derive(Debug)]
-struct Life {
-    platter: Platter,
+struct PowerCycle {
+    durable: MemoryDisk,
     cache: VolatileDisk,
     power: Mutex<Power>,
 }
@@ -52,12 +52,12 @@ struct Power {
 impl SimDisk {
     /// An empty disk.
     pub fn new() -> Self {
-        SimDisk::over(Platter::default())
+        SimDisk::over(MemoryDisk::default())
     }
 
-    fn over(platter: Platter) -> Self {
-        let cache = VolatileDisk::new(Arc::new(platter.clone()));
-        SimDisk { life: Arc::new(Life { platter, cache, power: Mutex::default() }) }
+    fn over(durable: MemoryDisk) -> Self {
+        let cache = VolatileDisk::new(Arc::new(durable.clone()));
+        SimDisk { life: Arc::new(PowerCycle { durable, cache, power: Mutex::default() }) }
     }
 
     /// How many steps were taken since the disk was made or restarted.
@@ -91,7 +91,7 @@ impl SimDisk {
             let spilled = self.life.cache.spill(&mut || rng.random());
             assert!(spilled.is_ok(), "memory refused a write: {spilled:?}");
         }
-        SimDisk::over(self.life.platter.unlocked())
+        SimDisk::over(self.life.durable.unlocked())
     }
 }
 
@@ -101,7 +101,7 @@ impl Default for SimDisk {
     }
 }
 
-impl Life {
+impl PowerCycle {
     fn alive(&self) -> io::Result<()> {
         if self.power.lock().off { Err(io::Error::other("the disk has no power")) } else { Ok(()) }
     }
@@ -162,7 +162,7 @@ impl Disk for SimDisk {
 
 #[derive(Debug)]
 struct SimFile {
-    life: Arc<Life>,
+    life: Arc<PowerCycle>,
     file: Arc<dyn DiskFile>,
 }
 

@@ -23,20 +23,20 @@ const BUFFER: usize = 64 << 10;
 /// The network between all nodes. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct SimNet {
-    wires: Arc<Wires>,
+    network: Arc<Network>,
 }
 
 #[derive(Debug, Default)]
-struct Wires {
+struct Network {
     /// Who listens, by address.
-    ears: Mutex<BTreeMap<String, Ear>>,
+    endpoints: Mutex<BTreeMap<String, Endpoint>>,
     /// The nodes that live; each life ends once.
     lives: Mutex<BTreeMap<String, CancellationToken>>,
     cuts: watch::Sender<BTreeSet<(String, String)>>,
 }
 
 #[derive(Clone, Debug)]
-struct Ear {
+struct Endpoint {
     life: CancellationToken,
     streams: mpsc::UnboundedSender<BoxStream>,
 }
@@ -47,31 +47,31 @@ impl SimNet {
     pub fn join(&self, node: &str) -> Arc<dyn Net> {
         self.kill(node);
         let life = CancellationToken::new();
-        self.wires.lives.lock().insert(node.to_owned(), life.clone());
-        Arc::new(NodeNet { wires: self.wires.clone(), me: node.to_owned(), life })
+        self.network.lives.lock().insert(node.to_owned(), life.clone());
+        Arc::new(NodeNet { network: self.network.clone(), me: node.to_owned(), life })
     }
 
     /// Ends all connections of a node at once, and its listening.
     pub fn kill(&self, node: &str) {
-        if let Some(life) = self.wires.lives.lock().remove(node) {
+        if let Some(life) = self.network.lives.lock().remove(node) {
             life.cancel();
         }
     }
 
     /// From now on nothing gets from one node to the other.
     pub fn cut(&self, from: &str, to: &str) {
-        self.wires.cuts.send_modify(|cuts| {
+        self.network.cuts.send_modify(|cuts| {
             cuts.insert((from.to_owned(), to.to_owned()));
         });
     }
 
     /// Heals every cut.
     pub fn heal(&self) {
-        self.wires.cuts.send_modify(BTreeSet::clear);
+        self.network.cuts.send_modify(BTreeSet::clear);
     }
 }
 
-impl Wires {
+impl Network {
     fn is_cut(&self, from: &str, to: &str) -> bool {
         self.cuts.borrow().contains(&(from.to_owned(), to.to_owned()))
     }
@@ -80,7 +80,7 @@ impl Wires {
 /// The network as one node sees it, in one of its lives.
 #[derive(Debug)]
 struct NodeNet {
-    wires: Arc<Wires>,
+    network: Arc<Network>,
     me: String,
     life: CancellationToken,
 }
@@ -89,25 +89,25 @@ struct NodeNet {
 impl Net for NodeNet {
     async fn connect(&self, peer: &str) -> io::Result<BoxStream> {
         let node = peer.split(':').next().unwrap_or(peer);
-        if self.wires.is_cut(&self.me, node) || self.wires.is_cut(node, &self.me) {
+        if self.network.is_cut(&self.me, node) || self.network.is_cut(node, &self.me) {
             std::future::pending::<()>().await;
         }
         let refused = || io::Error::new(io::ErrorKind::ConnectionRefused, format!("{peer} does not listen"));
-        let ear = self.wires.ears.lock().get(peer).cloned();
-        let ear = ear.filter(|ear| !ear.life.is_cancelled() && !self.life.is_cancelled());
-        let ear = ear.ok_or_else(refused)?;
+        let endpoint = self.network.endpoints.lock().get(peer).cloned();
+        let endpoint = endpoint.filter(|endpoint| !endpoint.life.is_cancelled() && !self.life.is_cancelled());
+        let endpoint = endpoint.ok_or_else(refused)?;
         let ((mine, near), (far, theirs)) = (duplex(BUFFER), duplex(BUFFER));
-        ear.streams.send(Box::new(theirs)).map_err(|_| refused())?;
+        endpoint.streams.send(Box::new(theirs)).map_err(|_| refused())?;
         let ((near_read, near_write), (far_read, far_write)) = (split(near), split(far));
-        let (wires, me, life, node) =
-            (self.wires.clone(), self.me.clone(), self.life.clone(), node.to_owned());
+        let (network, me, life, node) =
+            (self.network.clone(), self.me.clone(), self.life.clone(), node.to_owned());
         tokio::spawn(async move {
             tokio::select! {
                 biased;
                 () = life.cancelled() => {}
-                () = ear.life.cancelled() => {}
-                () = carry(&wires, &me, &node, near_read, far_write) => {}
-                () = carry(&wires, &node, &me, far_read, near_write) => {}
+                () = endpoint.life.cancelled() => {}
+                () = carry(&network, &me, &node, near_read, far_write) => {}
+                () = carry(&network, &node, &me, far_read, near_write) => {}
             }
         });
         Ok(Box::new(mine))
@@ -118,32 +118,35 @@ impl Net for NodeNet {
     }
 
     async fn listen(&self, address: &str) -> io::Result<Box<dyn Listener>> {
-        let (streams, coming) = mpsc::unbounded_channel();
-        self.wires.ears.lock().insert(address.to_owned(), Ear { life: self.life.clone(), streams });
-        Ok(Box::new(Coming(coming)))
+        let (streams, incoming) = mpsc::unbounded_channel();
+        self.network
+            .endpoints
+            .lock()
+            .insert(address.to_owned(), Endpoint { life: self.life.clone(), streams });
+        Ok(Box::new(SimListener(incoming)))
     }
 }
 
 /// Carries bytes one way until the connection ends, or lost some and the cut was healed.
 async fn carry(
-    wires: &Wires,
+    network: &Network,
     from: &str,
     to: &str,
     mut read: ReadHalf<DuplexStream>,
     mut write: WriteHalf<DuplexStream>,
 ) {
-    let mut cuts = wires.cuts.subscribe();
+    let mut cuts = network.cuts.subscribe();
     let mut bytes = vec![0; BUFFER / 4];
     let mut lossy = false;
     loop {
         tokio::select! {
             biased;
-            changed = cuts.changed() => if changed.is_err() || (lossy && !wires.is_cut(from, to)) {
+            changed = cuts.changed() => if changed.is_err() || (lossy && !network.is_cut(from, to)) {
                 return;
             },
             read = read.read(&mut bytes) => match read {
                 Ok(0) | Err(_) => return,
-                Ok(_) if wires.is_cut(from, to) => lossy = true,
+                Ok(_) if network.is_cut(from, to) => lossy = true,
                 Ok(length) => if write.write_all(&bytes[..length]).await.is_err() {
                     return;
                 },
@@ -154,10 +157,10 @@ async fn carry(
 
 /// The connections that come to a listener.
 #[derive(Debug)]
-struct Coming(mpsc::UnboundedReceiver<BoxStream>);
+struct SimListener(mpsc::UnboundedReceiver<BoxStream>);
 
 #[async_trait]
-impl Listener for Coming {
+impl Listener for SimListener {
     async fn accept(&mut self) -> BoxStream {
         match self.0.recv().await {
             Some(stream) => stream,

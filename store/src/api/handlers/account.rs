@@ -11,21 +11,21 @@ use crate::api::api_error::ApiError;
 use crate::api::response::reply::{Reply, reply};
 
 /// The most capacity units of all tables together.
-const OF_ACCOUNT: u32 = 80_000;
+const ACCOUNT_MAX_UNITS: u32 = 80_000;
 /// The most of one table.
-const OF_TABLE: u32 = 40_000;
+const TABLE_MAX_UNITS: u32 = 40_000;
 /// How long a client may remember an endpoint, in minutes.
-const REMEMBERED: u32 = 1440;
+const CACHE_MINUTES: u32 = 1440;
 
 pub(crate) fn describe_limits() -> Result<Reply, ApiError> {
     let limits = json!({
-        "AccountMaxReadCapacityUnits": OF_ACCOUNT, "AccountMaxWriteCapacityUnits": OF_ACCOUNT,
-        "TableMaxReadCapacityUnits": OF_TABLE, "TableMaxWriteCapacityUnits": OF_TABLE,
+        "AccountMaxReadCapacityUnits": ACCOUNT_MAX_UNITS, "AccountMaxWriteCapacityUnits": ACCOUNT_MAX_UNITS,
+        "TableMaxReadCapacityUnits": TABLE_MAX_UNITS, "TableMaxWriteCapacityUnits": TABLE_MAX_UNITS,
     });
     reply(&limits, None)
 }
 
 pub(crate) fn describe_endpoints(headers: &HeaderMap) -> Result<Reply, ApiError> {
     let address = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    reply(&json!({"Endpoints": [{"Address": address, "CachePeriodInMinutes": REMEMBERED}]}), None)
+    reply(&json!({"Endpoints": [{"Address": address, "CachePeriodInMinutes": CACHE_MINUTES}]}), None)
 }

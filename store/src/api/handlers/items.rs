@@ -9,15 +9,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::api_error::ApiError;
 use crate::api::backend::{Ask, Backend, SiblingVersion, Written, call_items};
-use crate::api::extension::Asked;
+use crate::api::extension::ExtensionHeaders;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::item_write::Draft;
 use crate::api::request::legacy::{self, AttributeUpdate, Expectations};
 use crate::api::request::parameters::{
-    Given, Shown, check_scalars, consistency, description, key_map, schema, whole_item,
+    ParameterSet, ProjectionRequest, check_scalars, consistency, description, key_map, schema, whole_item,
 };
 use crate::api::response::collection_metrics::{Collection, ItemCollectionMetrics};
-use crate::api::response::consumed_capacity::{ConsumedCapacity, Used};
+use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage};
 use crate::api::response::reply::{Reply, reply};
 use crate::expression::{Condition, Placeholders, Projection, parse_condition, parse_update};
 use crate::item::Item;
@@ -63,7 +63,7 @@ pub(crate) struct GetRequest {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct WriteAnswer<'a> {
+struct WriteResponse<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     attributes: Option<Wire<'a, Item>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -74,11 +74,11 @@ struct WriteAnswer<'a> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct GetAnswer<'a> {
+struct GetResponse<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     item: Option<Wire<'a, Item>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    siblings: Option<Vec<SiblingAnswer<'a>>>,
+    siblings: Option<Vec<SiblingResponse<'a>>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     consumed_capacity: Option<ConsumedCapacity>,
 }
@@ -86,13 +86,13 @@ struct GetAnswer<'a> {
 /// One of the versions that an item has side by side; a null item is a deletion.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct SiblingAnswer<'a> {
+struct SiblingResponse<'a> {
     item: Option<Wire<'a, Item>>,
     version: &'a str,
     timestamp: (i64, &'a str),
 }
 
-impl<'a> SiblingAnswer<'a> {
+impl<'a> SiblingResponse<'a> {
     /// The version, with as much of its item as was asked for.
     fn new((version, shown): &'a (&SiblingVersion, Option<Item>)) -> Self {
         let at = &version.timestamp;
@@ -103,7 +103,7 @@ impl<'a> SiblingAnswer<'a> {
 pub(crate) async fn put_item(
     backend: &dyn Backend,
     mut request: WriteRequest,
-    asked: Asked,
+    asked: ExtensionHeaders,
 ) -> Result<Reply, ApiError> {
     let ask = asked.of_write(request.returns_old())?;
     request.check_fields("item", request.item.is_some())?;
@@ -119,7 +119,7 @@ pub(crate) async fn put_item(
 pub(crate) async fn delete_item(
     backend: &dyn Backend,
     mut request: WriteRequest,
-    asked: Asked,
+    asked: ExtensionHeaders,
 ) -> Result<Reply, ApiError> {
     let ask = asked.of_write(request.returns_old())?;
     request.check_fields("key", request.key.is_some())?;
@@ -135,7 +135,7 @@ pub(crate) async fn delete_item(
 pub(crate) async fn update_item(
     backend: &dyn Backend,
     mut request: WriteRequest,
-    asked: Asked,
+    asked: ExtensionHeaders,
 ) -> Result<Reply, ApiError> {
     let ask = asked.of_write(request.returns_old())?;
     request.check_fields("key", request.key.is_some())?;
@@ -161,7 +161,7 @@ pub(crate) async fn update_item(
 pub(crate) async fn get_item(
     backend: &dyn Backend,
     mut request: GetRequest,
-    asked: Asked,
+    asked: ExtensionHeaders,
 ) -> Result<Reply, ApiError> {
     let ask = asked.of_read()?;
     let mut constraints = Constraints::default();
@@ -170,7 +170,7 @@ pub(crate) async fn get_item(
     constraints.table_name("tableName", request.table_name.as_deref(), 1);
     constraints.required("key", request.key.as_ref());
     constraints.finish()?;
-    let shown = Shown {
+    let shown = ProjectionRequest {
         expression: request.projection_expression.take(),
         names: request.expression_attribute_names.take(),
         attributes: request.attributes_to_get.take(),
@@ -195,10 +195,10 @@ pub(crate) async fn get_item(
     let siblings: Option<Vec<_>> =
         versions.map(|all| all.iter().map(|version| (version, version.item.as_ref().map(shown))).collect());
     let asked = request.return_consumed_capacity.as_deref();
-    let consumed_capacity = Used::by_read(size, consistency).shown(asked, &table);
-    let answer = GetAnswer {
+    let consumed_capacity = Usage::by_read(size, consistency).shown(asked, &table);
+    let answer = GetResponse {
         item: item.as_ref().map(Wire),
-        siblings: siblings.as_ref().map(|all| all.iter().map(SiblingAnswer::new).collect()),
+        siblings: siblings.as_ref().map(|all| all.iter().map(SiblingResponse::new).collect()),
         consumed_capacity,
     };
     Ok(reply(&answer, Some(got.partition))?.with(got.extension))
@@ -248,7 +248,7 @@ impl WriteRequest {
         };
         let asked = self.return_consumed_capacity.as_deref();
         // to measure the items is for nothing if nobody asks
-        let used = asked.map(|_| Used::by_write(&table.schema, &done, put.as_ref()));
+        let used = asked.map(|_| Usage::by_write(&table.schema, &done, put.as_ref()));
         let consumed_capacity = used.and_then(|used| used.shown(asked, self.table()));
         let item_collection_metrics = collection.as_ref().map(Collection::metrics);
         let image = match self.return_values.as_deref() {
@@ -261,7 +261,7 @@ impl WriteRequest {
             None => image,
         };
         let attributes = attributes.as_ref().map(Wire);
-        let answer = WriteAnswer { attributes, consumed_capacity, item_collection_metrics };
+        let answer = WriteResponse { attributes, consumed_capacity, item_collection_metrics };
         Ok(reply(&answer, Some(written.partition))?.with(written.extension))
     }
 
@@ -297,7 +297,7 @@ impl WriteRequest {
             ("Expected", self.expected.is_some()),
             ("ConditionalOperator", self.conditional_operator.is_some()),
         ];
-        Given { expressions, legacy: &[own, &shared].concat() }
+        ParameterSet { expressions, legacy: &[own, &shared].concat() }
             .check(self.expression_attribute_names.is_some(), self.expression_attribute_values.is_some())
     }
 

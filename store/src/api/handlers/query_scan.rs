@@ -10,14 +10,14 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use self::index::{Indexed, key_after};
+use self::index::{IndexReader, key_after};
 use crate::api::api_error::ApiError;
 use crate::api::backend::{Backend, Consistency, Page, QueryRange, ScanRange, call_items};
 use crate::api::request::constraint::Constraints;
 use crate::api::request::legacy::{self, Comparisons};
-use crate::api::request::parameters::{Given, check_scalars, consistency, schema};
+use crate::api::request::parameters::{ParameterSet, check_scalars, consistency, schema};
 use crate::api::request::start_key;
-use crate::api::response::consumed_capacity::{ConsumedCapacity, Used};
+use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage};
 use crate::api::response::reply::{Reply, reply};
 use crate::expression::{
     Condition, KeyCondition, Placeholders, Projection, parse_condition, parse_projection,
@@ -60,7 +60,7 @@ pub(crate) struct PageRequest {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct PageAnswer<'a> {
+struct PageResponse<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     items: Option<Wire<'a, [Item]>>,
     count: usize,
@@ -73,7 +73,7 @@ struct PageAnswer<'a> {
 
 /// What is done with the items of a page.
 #[derive(Default)]
-pub(crate) struct Shape {
+pub(crate) struct PageFilter {
     pub(crate) filter: Option<Condition>,
     /// What a query's filter is called that may not be about keys, since those have a condition of their own.
     pub(crate) filter_name: Option<&'static str>,
@@ -82,14 +82,14 @@ pub(crate) struct Shape {
 }
 
 /// What a page came to.
-pub(crate) struct Found {
+pub(crate) struct PageResult {
     pub(crate) items: Vec<Item>,
     /// How many there were before the filter.
     scanned_count: usize,
     /// Where the next page begins, if there may be one.
     pub(crate) last_key: Option<Item>,
     /// The capacity that it used.
-    pub(crate) used: Used,
+    pub(crate) used: Usage,
     pub(crate) partition: String,
 }
 
@@ -141,10 +141,10 @@ impl PageRequest {
         backend: &dyn Backend,
         schema: &TableSchema,
         key_condition: &KeyCondition,
-        shape: &Shape,
+        shape: &PageFilter,
         start: Option<Item>,
-    ) -> Result<Found, ApiError> {
-        if let Some(index) = Indexed::of(schema, self)? {
+    ) -> Result<PageResult, ApiError> {
+        if let Some(index) = IndexReader::of(schema, self)? {
             return index.query(backend, self, key_condition, shape, start).await;
         }
         let start = start.map(|map| start_key::of_table(schema, &map)).transpose()?;
@@ -166,8 +166,8 @@ impl PageRequest {
             backend.partition_of(&range.table, &PrimaryKey { hash: range.hash.clone(), range: None });
         let mut page = call_items!(backend.query(range, consistency)).map_err(|error| error.at(partition))?;
         // without a sort key there is one item, and nothing to go on with
-        page.more = schema.range.is_some() && self.may_go_on(&page);
-        Found::new(self, page, schema, shape, consistency)
+        page.more = schema.range.is_some() && self.has_more(&page);
+        PageResult::new(self, page, schema, shape, consistency)
     }
 
     /// Reads a page of a scan, however it was written.
@@ -175,11 +175,11 @@ impl PageRequest {
         &self,
         backend: &dyn Backend,
         schema: &TableSchema,
-        shape: &Shape,
+        shape: &PageFilter,
         start: Option<Item>,
         segment: Option<(u32, u32)>,
-    ) -> Result<Found, ApiError> {
-        if let Some(index) = Indexed::of(schema, self)? {
+    ) -> Result<PageResult, ApiError> {
+        if let Some(index) = IndexReader::of(schema, self)? {
             return index.scan(backend, self, shape, start, segment).await;
         }
         let start = start.map(|map| start_key::of_scan(schema, &map, segment)).transpose()?;
@@ -188,8 +188,8 @@ impl PageRequest {
         let (table, max_items) = (schema.name.clone(), self.max_items());
         let range = ScanRange { table, start, segment, max_bytes: MAX_PAGE, max_items };
         let mut page = call_items!(backend.scan(range, consistency))?;
-        page.more = self.may_go_on(&page);
-        Found::new(self, page, schema, shape, consistency)
+        page.more = self.has_more(&page);
+        PageResult::new(self, page, schema, shape, consistency)
     }
 
     fn table(&self) -> &str {
@@ -258,7 +258,7 @@ impl PageRequest {
         expressions: &[(&'static str, bool)],
         legacy: &[(&'static str, bool)],
     ) -> Result<(), ApiError> {
-        Given { expressions, legacy }
+        ParameterSet { expressions, legacy }
             .check(self.expression_attribute_names.is_some(), self.expression_attribute_values.is_some())?;
         self.check_select()
     }
@@ -313,10 +313,10 @@ impl PageRequest {
     }
 
     /// What becomes of the items, as far as it is said without expressions.
-    fn shape(&self, filter: Option<Condition>) -> Result<Shape, ApiError> {
+    fn shape(&self, filter: Option<Condition>) -> Result<PageFilter, ApiError> {
         let projection = self.attributes_to_get.as_deref().map(legacy::projection).transpose()?;
         let count_only = self.select.as_deref() == Some("COUNT");
-        Ok(Shape { filter, filter_name: Some("QueryFilter"), projection, count_only })
+        Ok(PageFilter { filter, filter_name: Some("QueryFilter"), projection, count_only })
     }
 
     fn placeholders(&mut self) -> Result<Placeholders, ApiError> {
@@ -326,7 +326,11 @@ impl PageRequest {
     }
 
     /// Adds what expressions say becomes of the items. They are the last that placeholders are for.
-    fn read_expressions(&self, shape: &mut Shape, placeholders: &mut Placeholders) -> Result<(), ApiError> {
+    fn read_expressions(
+        &self,
+        shape: &mut PageFilter,
+        placeholders: &mut Placeholders,
+    ) -> Result<(), ApiError> {
         if let Some(source) = &self.filter_expression {
             shape.filter = Some(parse_condition("FilterExpression", source, placeholders)?);
             shape.filter_name = Some("Filter Expression");
@@ -342,12 +346,12 @@ impl PageRequest {
     }
 
     /// Whether there may be another page: as with DynamoDB also when `Limit` ends this one with the last item.
-    fn may_go_on(&self, page: &Page) -> bool {
+    fn has_more(&self, page: &Page) -> bool {
         page.more || page.items.len() == self.max_items()
     }
 
-    fn answer(&self, found: Found, shape: &Shape) -> Result<Reply, ApiError> {
-        let answer = PageAnswer {
+    fn answer(&self, found: PageResult, shape: &PageFilter) -> Result<Reply, ApiError> {
+        let answer = PageResponse {
             items: (!shape.count_only).then_some(Wire(found.items.as_slice())),
             count: found.items.len(),
             scanned_count: found.scanned_count,
@@ -358,16 +362,16 @@ impl PageRequest {
     }
 }
 
-impl Found {
+impl PageResult {
     fn new(
         request: &PageRequest,
         page: Page,
         schema: &TableSchema,
-        shape: &Shape,
+        shape: &PageFilter,
         consistency: Consistency,
     ) -> Result<Self, ApiError> {
         let last = page.items.last().filter(|_| page.more);
-        let used = Used::by_page(schema, request.index_name.as_deref(), &page.items, consistency);
+        let used = Usage::by_page(schema, request.index_name.as_deref(), &page.items, consistency);
         Ok(Self {
             scanned_count: page.items.len(),
             used,
@@ -378,7 +382,7 @@ impl Found {
     }
 }
 
-impl Shape {
+impl PageFilter {
     fn apply(&self, item: Item) -> Option<Item> {
         if self.filter.as_ref().is_some_and(|filter| !filter.holds(&item)) {
             return None;

@@ -12,13 +12,13 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use super::items::decide;
-use super::query_scan::{PageRequest, Shape};
+use super::query_scan::{PageFilter, PageRequest};
 use crate::api::api_error::ApiError;
 use crate::api::backend::{Ask, Backend};
 use crate::api::exception::Exception;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::parameters::schema;
-use crate::api::response::consumed_capacity::{ConsumedCapacity, Used, UsedByTable, shown_by_table};
+use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage, UsageByTable, shown_by_table};
 use crate::api::response::reply::{Reply, reply};
 use crate::expression::Projection;
 use crate::item::json::{RawValue, Wire};
@@ -53,7 +53,7 @@ pub(crate) struct BatchRequest {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct StatementAnswer<'a> {
+struct StatementResponse<'a> {
     items: Wire<'a, [Item]>,
     #[serde(skip_serializing_if = "Option::is_none")]
     next_token: Option<String>,
@@ -65,17 +65,17 @@ struct StatementAnswer<'a> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct BatchAnswer<'a> {
-    responses: Vec<OneAnswer<'a>>,
+struct BatchResponse<'a> {
+    responses: Vec<StatementResult<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     consumed_capacity: Option<Vec<ConsumedCapacity>>,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct OneAnswer<'a> {
+struct StatementResult<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
-    error: Option<OneError<'a>>,
+    error: Option<StatementFailure<'a>>,
     table_name: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     item: Option<Wire<'a, Item>>,
@@ -83,7 +83,7 @@ struct OneAnswer<'a> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct OneError<'a> {
+struct StatementFailure<'a> {
     code: &'static str,
     message: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -94,7 +94,7 @@ struct OneError<'a> {
 struct Outcome {
     items: Vec<Item>,
     last_key: Option<Item>,
-    used: Used,
+    used: Usage,
     partition: String,
 }
 
@@ -112,7 +112,7 @@ pub(crate) async fn execute_statement(
         }
         Statement::Write(write) => request.write(backend, write.clone()).await?,
     };
-    let answer = StatementAnswer {
+    let answer = StatementResponse {
         items: Wire(outcome.items.as_slice()),
         next_token: outcome.last_key.as_ref().map(|key| request.token(key)).transpose()?,
         last_evaluated_key: outcome.last_key.as_ref().map(Wire),
@@ -139,7 +139,7 @@ pub(crate) async fn batch_execute_statement(
     let outcomes: Vec<_> =
         requests.iter().zip(statements).map(|(request, statement)| request.run(backend, statement)).collect();
     let outcomes = join_all(outcomes).await;
-    let mut used = UsedByTable::new();
+    let mut used = UsageByTable::new();
     for (table, outcome) in tables.iter().zip(&outcomes) {
         if let Ok(outcome) = outcome {
             *used.entry(table).or_default() += outcome.used.clone();
@@ -148,8 +148,8 @@ pub(crate) async fn batch_execute_statement(
     let asked = request.return_consumed_capacity.as_deref();
     let consumed_capacity = shown_by_table(asked, &used).filter(|all| !all.is_empty());
     let responses =
-        tables.iter().zip(&outcomes).map(|(table, outcome)| OneAnswer::new(table, outcome)).collect();
-    reply(&BatchAnswer { responses, consumed_capacity }, None)
+        tables.iter().zip(&outcomes).map(|(table, outcome)| StatementResult::new(table, outcome)).collect();
+    reply(&BatchResponse { responses, consumed_capacity }, None)
 }
 
 fn table(statement: &Statement) -> &str {
@@ -163,12 +163,13 @@ fn names(attributes: &[KeyAttribute]) -> Vec<&str> {
     attributes.iter().map(|attribute| attribute.name.as_str()).collect()
 }
 
-impl<'a> OneAnswer<'a> {
+impl<'a> StatementResult<'a> {
     fn new(table_name: &'a str, outcome: &'a Result<Outcome, ApiError>) -> Self {
         match outcome {
             Ok(outcome) => Self { error: None, table_name, item: outcome.items.first().map(Wire) },
             Err(ApiError { exception, message, item, .. }) => {
-                let error = OneError { code: exception.code(), message, item: item.as_ref().map(Wire) };
+                let error =
+                    StatementFailure { code: exception.code(), message, item: item.as_ref().map(Wire) };
                 Self { error: Some(error), table_name, item: None }
             }
         }
@@ -251,7 +252,7 @@ impl StatementRequest {
         let done = written.reply.map_err(|refused| {
             ApiError::refused(refused, written.partition.clone(), self.shows_item()).of_insertion(inserts)
         })?;
-        let used = Used::by_write(&schema, &done, put.as_ref());
+        let used = Usage::by_write(&schema, &done, put.as_ref());
         let image = returning.and_then(|image| {
             let item = if image.is_new { done.new } else { done.old }?;
             Some(changed.filter(|_| image.is_partial).map(|changed| changed.apply(&item)).unwrap_or(item))
@@ -279,7 +280,7 @@ impl StatementRequest {
             scan_index_forward: select.order.as_ref().map(|(_, descending)| !descending),
             ..PageRequest::default()
         };
-        let shape = Shape { filter, ..Shape::default() };
+        let shape = PageFilter { filter, ..PageFilter::default() };
         let found = match &key_condition {
             Some(condition) => page.query(backend, schema, condition, &shape, start).await?,
             None => page.scan(backend, schema, &shape, start, None).await?,

@@ -16,7 +16,7 @@ use crate::api::request::constraint::Constraints;
 use crate::api::request::definition::KeySchemaElement;
 use crate::api::response::description::{seconds, view_name};
 use crate::api::response::reply::{Reply, reply, reply_member};
-use crate::api::response::stream_record::Told;
+use crate::api::response::stream_record::RecordResponse;
 use crate::item::{Stream, TableSchema};
 use crate::record::{ShardPart, ShardRead};
 
@@ -103,7 +103,7 @@ struct Range {
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Records {
-    records: Vec<Told>,
+    records: Vec<RecordResponse>,
     #[serde(skip_serializing_if = "Option::is_none")]
     next_shard_iterator: Option<String>,
 }
@@ -261,7 +261,7 @@ pub(crate) async fn get_records(backend: &dyn Backend, request: StreamRequest) -
     let is_over = part.last.is_some_and(|last| next >= last || part.records.is_empty());
     let records = part.records.iter().map(|(at, record)| {
         let event_id = format!("{:012x}{shard:04x}{at:016x}", stream.id);
-        Told::new(&schema, stream.view, event_id, sequence_text(*at), record)
+        RecordResponse::new(&schema, stream.view, event_id, sequence_text(*at), record)
     });
     let next_shard_iterator = (!is_over).then(|| iterator(arn, shard, next));
     reply(&Records { records: records.collect(), next_shard_iterator }, None)

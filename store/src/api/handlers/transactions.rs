@@ -23,7 +23,7 @@ use crate::api::backend::{
 use crate::api::exception::Exception;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::parameters::description;
-use crate::api::response::consumed_capacity::{ConsumedCapacity, Used, UsedByTable};
+use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage, UsageByTable};
 use crate::api::response::reply::{Reply, reply};
 use crate::item::json::Wire;
 use crate::item::size::item_size;
@@ -160,15 +160,15 @@ async fn write<'a>(
     changes: &'a [Change],
     token: Option<String>,
     with_images: bool,
-) -> Result<UsedByTable<'a>, ApiError> {
+) -> Result<UsageByTable<'a>, ApiError> {
     check_distinct(changes.iter().map(|change| (change.mutation.table.as_str(), &change.mutation.key)))?;
     check_size(changes.iter().filter_map(Change::put).map(item_size).sum())?;
     let mutations = changes.iter().map(|change| change.mutation.clone()).collect();
-    let mut used = UsedByTable::new();
+    let mut used = UsageByTable::new();
     match call_items!(backend.transact(Transaction { mutations, token, with_images }))? {
         Transacted::Done(images) => {
             for (change, image) in changes.iter().zip(&images) {
-                let more = Used::by_write(&change.table.schema, image, change.put());
+                let more = Usage::by_write(&change.table.schema, image, change.put());
                 *used.entry(&change.given).or_default() += more;
             }
             Ok(used)
@@ -176,7 +176,7 @@ async fn write<'a>(
         Transacted::Repeated => {
             for change in changes {
                 let bytes = change.put().map_or(0, item_size);
-                let more = Used::by_read(bytes, Consistency::Strong);
+                let more = Usage::by_read(bytes, Consistency::Strong);
                 *used.entry(&change.given).or_default() += more;
             }
             Ok(used)
@@ -225,6 +225,6 @@ impl Change {
 }
 
 /// What a read of an item used.
-fn used_by_read(item: Option<&Item>) -> Used {
-    Used::by_read(item.map_or(0, item_size), Consistency::Strong)
+fn used_by_read(item: Option<&Item>) -> Usage {
+    Usage::by_read(item.map_or(0, item_size), Consistency::Strong)
 }

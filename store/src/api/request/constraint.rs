@@ -7,7 +7,7 @@ use crate::api::api_error::ApiError;
 use crate::api::arn::{self, SHORTEST_TABLE_NAME};
 
 /// The most breaches that are told at once.
-const MAX_TOLD: usize = 10;
+const MAX_REPORTED: usize = 10;
 
 const TABLE_NAME_PATTERN: &str = "[a-zA-Z0-9_.-]+";
 
@@ -134,7 +134,7 @@ impl Constraints {
 
     /// The error that tells all breaches, if there are any.
     pub(crate) fn finish(self) -> Result<(), ApiError> {
-        let told = &self.0[..self.0.len().min(MAX_TOLD)];
+        let told = &self.0[..self.0.len().min(MAX_REPORTED)];
         if told.is_empty() {
             return Ok(());
         }

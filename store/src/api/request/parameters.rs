@@ -16,14 +16,14 @@ use crate::item::{Item, TableSchema};
 use crate::mutation::MutationRefused;
 
 /// Which of an operation's parameters were given, for DynamoDB's rules on which go together.
-pub(crate) struct Given<'a> {
+pub(crate) struct ParameterSet<'a> {
     /// The operation's expression parameters, with whether each was given.
     pub(crate) expressions: &'a [(&'static str, bool)],
     /// The same of its legacy parameters.
     pub(crate) legacy: &'a [(&'static str, bool)],
 }
 
-impl Given<'_> {
+impl ParameterSet<'_> {
     /// Checks that legacy parameters and expressions are not mixed, and that placeholders come with an expression.
     pub(crate) fn check(&self, names: bool, values: bool) -> Result<(), ApiError> {
         let list = |given: Vec<&str>| given.join(", ");
@@ -60,7 +60,7 @@ impl Given<'_> {
 
 /// What a read of single items shows of them, as it was asked for.
 #[derive(Debug, Default)]
-pub(crate) struct Shown {
+pub(crate) struct ProjectionRequest {
     /// `ProjectionExpression`.
     pub(crate) expression: Option<String>,
     /// `ExpressionAttributeNames`.
@@ -69,10 +69,10 @@ pub(crate) struct Shown {
     pub(crate) attributes: Option<Vec<String>>,
 }
 
-impl Shown {
+impl ProjectionRequest {
     /// Checks that the three go together.
     pub(crate) fn check(&self) -> Result<(), ApiError> {
-        Given {
+        ParameterSet {
             expressions: &[("ProjectionExpression", self.expression.is_some())],
             legacy: &[("AttributesToGet", self.attributes.is_some())],
         }

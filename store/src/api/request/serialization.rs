@@ -2,7 +2,7 @@
 //!
 //! DynamoDB takes a boolean that comes as a word and a number with a fraction where it wants a whole one, and has texts of
 //! its own for whatever else is of the wrong type. Those rules are in [`Checked`], which stands between serde and the
-//! JSON: a request's types say what they want, [`Wanted`], and what comes is held against it. So no type of a request
+//! JSON: a request's types say what they want, [`Expected`], and what comes is held against it. So no type of a request
 //! says anything about mistakes, and structures must carry the names that DynamoDB has for them
 //! (`#[serde(rename = "…")]` where ours differ), since its texts name them.
 
@@ -43,7 +43,7 @@ enum Place {
 
 /// What a type wants of the JSON.
 #[derive(Clone, Copy)]
-enum Wanted {
+enum Expected {
     Boolean,
     /// A number of the Java type with this name.
     Number(&'static str),
@@ -61,8 +61,8 @@ struct Checked<D> {
 }
 
 impl<'de, D: Deserializer<'de>> Checked<D> {
-    fn want<V: Visitor<'de>>(self, wanted: Wanted, visitor: V) -> Result<V::Value, D::Error> {
-        let found = Found { visitor, wanted, place: self.place, name_of_map: |_| String::new() };
+    fn want<V: Visitor<'de>>(self, expected: Expected, visitor: V) -> Result<V::Value, D::Error> {
+        let found = CheckedVisitor { visitor, expected, place: self.place, name_of_map: |_| String::new() };
         self.inner.deserialize_any(found)
     }
 }
@@ -80,25 +80,30 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Checked<D> {
         self.inner.deserialize_option(Optional { visitor, place: self.place })
     }
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        self.want(Wanted::Boolean, visitor)
+        self.want(Expected::Boolean, visitor)
     }
     fn deserialize_i32<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        self.want(Wanted::Number("Integer"), visitor)
+        self.want(Expected::Number("Integer"), visitor)
     }
     fn deserialize_i64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        self.want(Wanted::Number("Long"), visitor)
+        self.want(Expected::Number("Long"), visitor)
     }
     fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        self.want(Wanted::Text, visitor)
+        self.want(Expected::Text, visitor)
     }
     fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        self.want(Wanted::Bytes, visitor)
+        self.want(Expected::Bytes, visitor)
     }
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        self.want(Wanted::List, visitor)
+        self.want(Expected::List, visitor)
     }
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        self.inner.deserialize_any(Found { visitor, wanted: Wanted::Map, place: self.place, name_of_map })
+        self.inner.deserialize_any(CheckedVisitor {
+            visitor,
+            expected: Expected::Map,
+            place: self.place,
+            name_of_map,
+        })
     }
     fn deserialize_struct<V: Visitor<'de>>(
         self,
@@ -106,7 +111,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Checked<D> {
         _: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, D::Error> {
-        self.want(Wanted::Structure(name), OnlyMap(visitor))
+        self.want(Expected::Structure(name), OnlyMap(visitor))
     }
 
     // no request has any of these
@@ -140,9 +145,9 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Optional<V> {
 }
 
 /// Hands on what fits, and refuses the rest.
-struct Found<V> {
+struct CheckedVisitor<V> {
     visitor: V,
-    wanted: Wanted,
+    expected: Expected,
     place: Place,
     /// How to find the name of a map. Nothing else asks for it, and it is much code for each structure.
     name_of_map: fn(V) -> String,
@@ -162,29 +167,29 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for OnlyMap<V> {
     }
 }
 
-impl<V> Found<V> {
+impl<V> CheckedVisitor<V> {
     fn scalar<E: Error>(&self, found: &str) -> E {
-        E::custom(self.wanted.instead_of(found, self.place))
+        E::custom(self.expected.instead_of(found, self.place))
     }
 }
 
-impl Wanted {
+impl Expected {
     /// That a scalar, which the parser calls so, is not what is wanted.
     fn instead_of(self, found: &str, place: Place) -> String {
         const NO_CAST: &str = "class sun.reflect.generics.reflectiveObjects.ParameterizedTypeImpl cannot be cast to class java.lang.Class (sun.reflect.generics.reflectiveObjects.ParameterizedTypeImpl and java.lang.Class are in module java.base of loader 'bootstrap')";
         match (self, place) {
-            (Wanted::Boolean, _) => format!("{found} cannot be converted to Boolean"),
-            (Wanted::Number(name), _) => format!("{found} cannot be converted to {name}"),
-            (Wanted::Text, _) => format!("{found} cannot be converted to String"),
-            (Wanted::Bytes, _) => "only base-64-encoded strings are convertible to bytes".to_owned(),
-            (Wanted::Structure(_), Place::Element) => "Unexpected value type in payload".to_owned(),
-            (Wanted::List | Wanted::Map, Place::Element) => NO_CAST.to_owned(),
+            (Expected::Boolean, _) => format!("{found} cannot be converted to Boolean"),
+            (Expected::Number(name), _) => format!("{found} cannot be converted to {name}"),
+            (Expected::Text, _) => format!("{found} cannot be converted to String"),
+            (Expected::Bytes, _) => "only base-64-encoded strings are convertible to bytes".to_owned(),
+            (Expected::Structure(_), Place::Element) => "Unexpected value type in payload".to_owned(),
+            (Expected::List | Expected::Map, Place::Element) => NO_CAST.to_owned(),
             (_, Place::Member) => "Unexpected field type".to_owned(),
         }
     }
 }
 
-impl<'de, V: Visitor<'de>> Visitor<'de> for Found<V> {
+impl<'de, V: Visitor<'de>> Visitor<'de> for CheckedVisitor<V> {
     type Value = V::Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -192,39 +197,39 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Found<V> {
     }
 
     fn visit_bool<E: Error>(self, value: bool) -> Result<V::Value, E> {
-        match self.wanted {
-            Wanted::Boolean => self.visitor.visit_bool(value),
+        match self.expected {
+            Expected::Boolean => self.visitor.visit_bool(value),
             _ => Err(self.scalar(if value { "TRUE_VALUE" } else { "FALSE_VALUE" })),
         }
     }
 
     fn visit_i64<E: Error>(self, value: i64) -> Result<V::Value, E> {
-        match self.wanted {
-            Wanted::Number(_) => self.visitor.visit_i64(value),
+        match self.expected {
+            Expected::Number(_) => self.visitor.visit_i64(value),
             _ => Err(self.scalar("NUMBER_VALUE")),
         }
     }
 
     fn visit_u64<E: Error>(self, value: u64) -> Result<V::Value, E> {
-        match self.wanted {
-            Wanted::Number(_) => self.visitor.visit_u64(value),
+        match self.expected {
+            Expected::Number(_) => self.visitor.visit_u64(value),
             _ => Err(self.scalar("NUMBER_VALUE")),
         }
     }
 
     #[allow(clippy::cast_possible_truncation, reason = "a fraction is left out, as DynamoDB does")]
     fn visit_f64<E: Error>(self, value: f64) -> Result<V::Value, E> {
-        match self.wanted {
-            Wanted::Number(_) => self.visitor.visit_i64(value as i64),
+        match self.expected {
+            Expected::Number(_) => self.visitor.visit_i64(value as i64),
             _ => Err(self.scalar("DECIMAL_VALUE")),
         }
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<V::Value, E> {
-        match self.wanted {
-            Wanted::Text => self.visitor.visit_str(text),
-            Wanted::Bytes => self.visitor.visit_bytes(text.as_bytes()),
-            Wanted::Boolean => match text.to_ascii_lowercase().as_str() {
+        match self.expected {
+            Expected::Text => self.visitor.visit_str(text),
+            Expected::Bytes => self.visitor.visit_bytes(text.as_bytes()),
+            Expected::Boolean => match text.to_ascii_lowercase().as_str() {
                 "true" | "yes" | "1" => self.visitor.visit_bool(true),
                 "false" | "no" | "0" => self.visitor.visit_bool(false),
                 _ => Err(E::custom("Unexpected token received from parser")),
@@ -234,30 +239,30 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Found<V> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<V::Value, A::Error> {
-        let kind = match self.wanted {
-            Wanted::List => return self.visitor.visit_seq(Inside { inner: list, place: Place::Element }),
-            Wanted::Map => (self.name_of_map)(self.visitor),
-            Wanted::Structure(name) => format!("class {}", structure(name)),
-            Wanted::Boolean => "class java.lang.Boolean".to_owned(),
-            Wanted::Number(name) => format!("class java.lang.{name}"),
-            Wanted::Text => "class java.lang.String".to_owned(),
-            Wanted::Bytes => "class java.nio.ByteBuffer".to_owned(),
+        let kind = match self.expected {
+            Expected::List => return self.visitor.visit_seq(Elements { inner: list, place: Place::Element }),
+            Expected::Map => (self.name_of_map)(self.visitor),
+            Expected::Structure(name) => format!("class {}", structure(name)),
+            Expected::Boolean => "class java.lang.Boolean".to_owned(),
+            Expected::Number(name) => format!("class java.lang.{name}"),
+            Expected::Text => "class java.lang.String".to_owned(),
+            Expected::Bytes => "class java.nio.ByteBuffer".to_owned(),
         };
         Err(A::Error::custom(format_args!("Unrecognized collection type {kind}")))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<V::Value, A::Error> {
-        let place = match self.wanted {
-            Wanted::Map => Place::Element,
-            Wanted::Structure(_) => Place::Member,
+        let place = match self.expected {
+            Expected::Map => Place::Element,
+            Expected::Structure(_) => Place::Member,
             _ => return Err(A::Error::custom("Start of structure or map found where not expected")),
         };
-        self.visitor.visit_map(Inside { inner: map, place })
+        self.visitor.visit_map(Elements { inner: map, place })
     }
 }
 
 /// The elements of a list, or the entries of a map or structure.
-struct Inside<A> {
+struct Elements<A> {
     inner: A,
     place: Place,
 }
@@ -276,7 +281,7 @@ impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for Seed<S> {
     }
 }
 
-impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Inside<A> {
+impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Elements<A> {
     type Error = A::Error;
 
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, A::Error> {
@@ -284,7 +289,7 @@ impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Inside<A> {
     }
 }
 
-impl<'de, A: MapAccess<'de>> MapAccess<'de> for Inside<A> {
+impl<'de, A: MapAccess<'de>> MapAccess<'de> for Elements<A> {
     type Error = A::Error;
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, A::Error> {

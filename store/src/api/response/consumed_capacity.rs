@@ -1,7 +1,7 @@
 //! Capacity units: what a request used of a table, for `ReturnConsumedCapacity`.
 //!
 //! DynamoDB rounds up item by item where items are asked for one by one (also in batches), and once for a whole page.
-//! [`Used`] is counted whether or not anybody asks, and is the one place that knows of what parts a sum consists: the table
+//! [`Usage`] is counted whether or not anybody asks, and is the one place that knows of what parts a sum consists: the table
 //! itself and its indexes.
 
 use std::collections::BTreeMap;
@@ -15,11 +15,11 @@ use crate::item::{Index, Item, TableSchema};
 use crate::mutation::MutationReply;
 
 /// What a request for several tables used, by table.
-pub(crate) type UsedByTable<'a> = BTreeMap<&'a str, Used>;
+pub(crate) type UsageByTable<'a> = BTreeMap<&'a str, Usage>;
 
 /// The capacity units that were used of a table, by part.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Used {
+pub(crate) struct Usage {
     table: f64,
     local: BTreeMap<String, f64>,
     global: BTreeMap<String, f64>,
@@ -63,7 +63,7 @@ impl Capacity {
     }
 }
 
-impl Used {
+impl Usage {
     /// By a read of an item of so many bytes: one unit per 4 KB begun, one at least; half of it for eventual reads.
     pub(crate) fn by_read(bytes: usize, consistency: Consistency) -> Self {
         Self { table: read_units(bytes, consistency), ..Self::default() }
@@ -137,7 +137,7 @@ impl Used {
     }
 }
 
-impl AddAssign for Used {
+impl AddAssign for Usage {
     fn add_assign(&mut self, other: Self) {
         self.table += other.table;
         for (part, more) in [(&mut self.local, other.local), (&mut self.global, other.global)] {
@@ -147,18 +147,19 @@ impl AddAssign for Used {
 }
 
 /// What an answer says of several tables.
-pub(crate) fn shown_by_table(asked: Option<&str>, used: &UsedByTable<'_>) -> Option<Vec<ConsumedCapacity>> {
+pub(crate) fn shown_by_table(asked: Option<&str>, used: &UsageByTable<'_>) -> Option<Vec<ConsumedCapacity>> {
     used.iter().map(|(table, used)| used.shown(asked, table)).collect()
 }
 
 /// The same of a transaction that only `reads`, or only writes. The table's units count twice; those of its indexes do not.
 pub(crate) fn shown_of_transaction(
     asked: Option<&str>,
-    used: &UsedByTable<'_>,
+    used: &UsageByTable<'_>,
     reads: bool,
 ) -> Option<Vec<ConsumedCapacity>> {
-    let doubled =
-        |(table, used): (&&str, &Used)| Used { table: 2.0 * used.table, ..used.clone() }.shown(asked, table);
+    let doubled = |(table, used): (&&str, &Usage)| {
+        Usage { table: 2.0 * used.table, ..used.clone() }.shown(asked, table)
+    };
     let mut shown: Vec<_> = used.iter().map(doubled).collect::<Option<_>>()?;
     for table in &mut shown {
         let indexes =

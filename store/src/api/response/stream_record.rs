@@ -12,7 +12,7 @@ use crate::record::Record;
 /// What a record says.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Told {
+pub(crate) struct RecordResponse {
     aws_region: std::sync::Arc<str>,
     dynamodb: Change,
     #[serde(rename = "eventID")]
@@ -52,7 +52,7 @@ fn whole<S: serde::Serializer>(item: &Option<Item>, serializer: S) -> Result<S::
     item.as_ref().map(Wire).serialize(serializer)
 }
 
-impl Told {
+impl RecordResponse {
     /// A record as streams of this view show it.
     pub(crate) fn new(
         schema: &TableSchema,

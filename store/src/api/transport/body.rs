@@ -1,7 +1,7 @@
 //! The bodies of requests: how they come in, what they may hold, and what they were before the client packed them.
 //!
 //! A body is kept until its request is answered, and clients decide how large it is, how many there are and how
-//! slowly they come. So all of them share one room ([`Bodies`]). A body that finds none left is refused at once and
+//! slowly they come. So all of them share one room ([`BodyPool`]). A body that finds none left is refused at once and
 //! nothing was done; waiting would let half-sent ones wait for each other. The first [`SMALL`] bytes of each are
 //! free, so that whoever fills the room with large ones keeps nobody else from ordinary work.
 //!
@@ -33,7 +33,7 @@ const MAX_REQUEST: usize = 16 * 1024 * 1024;
 const SMALL: usize = 16 * 1024;
 
 /// The room for the bodies of all requests.
-pub(crate) struct Bodies {
+pub(crate) struct BodyPool {
     /// A permit for each byte.
     room: Semaphore,
     patience: Duration,
@@ -42,7 +42,7 @@ pub(crate) struct Bodies {
 
 /// Why there is no body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum NoBody {
+pub(crate) enum BodyError {
     #[error("the request has more than {MAX_REQUEST} bytes; send less at once")]
     TooLarge,
     #[error("the body did not come in time; nothing was done")]
@@ -54,13 +54,13 @@ pub(crate) enum NoBody {
 }
 
 /// A body, and its place in the room.
-pub(crate) struct Held<'a> {
-    bodies: &'a Bodies,
+pub(crate) struct BufferedBody<'a> {
+    bodies: &'a BodyPool,
     bytes: Vec<u8>,
     place: Option<SemaphorePermit<'a>>,
 }
 
-impl Bodies {
+impl BodyPool {
     pub(crate) fn new(bounds: &Bounds, clock: Arc<dyn Clock>) -> Self {
         let room = Semaphore::new(bounds.bodies.min(Semaphore::MAX_PERMITS));
         Self { room, patience: bounds.body, clock }
@@ -71,11 +71,11 @@ impl Bodies {
     ///
     /// # Errors
     /// It is too large, too slow or not whole, or there is no room for it.
-    pub(crate) async fn receive(&self, body: impl Body) -> Result<Held<'_>, NoBody> {
+    pub(crate) async fn receive(&self, body: impl Body) -> Result<BufferedBody<'_>, BodyError> {
         let received = async {
             let (mut body, mut received) = (pin!(body), Ok(self.nothing()));
             while let Some(frame) = body.frame().await {
-                let Ok(mut data) = frame.map_err(|_| NoBody::Broken)?.into_data() else { continue };
+                let Ok(mut data) = frame.map_err(|_| BodyError::Broken)?.into_data() else { continue };
                 while data.has_remaining() {
                     let piece = data.chunk();
                     if let Ok(held) = &mut received
@@ -91,11 +91,11 @@ impl Bodies {
         tokio::select! {
             biased;
             received = received => received,
-            () = self.clock.sleep(self.patience) => Err(NoBody::TooSlow),
+            () = self.clock.sleep(self.patience) => Err(BodyError::TooSlow),
         }
     }
 
-    fn read_all(&self, mut packed: impl Read) -> Result<Held<'_>, ApiError> {
+    fn read_all(&self, mut packed: impl Read) -> Result<BufferedBody<'_>, ApiError> {
         let (mut plain, mut piece) = (self.nothing(), [0; 4096]);
         loop {
             let read = packed.read(&mut piece).map_err(|error| {
@@ -105,7 +105,7 @@ impl Bodies {
                 return Ok(plain);
             }
             plain.add(&piece[..read]).map_err(|no_body| match no_body {
-                NoBody::TooLarge => refused(&format!(
+                BodyError::TooLarge => refused(&format!(
                     "the unpacked body has more than {MAX_REQUEST} bytes; send less at once"
                 )),
                 other => other.into(),
@@ -113,20 +113,20 @@ impl Bodies {
         }
     }
 
-    fn nothing(&self) -> Held<'_> {
-        Held { bodies: self, bytes: Vec::new(), place: None }
+    fn nothing(&self) -> BufferedBody<'_> {
+        BufferedBody { bodies: self, bytes: Vec::new(), place: None }
     }
 }
 
-impl<'a> Held<'a> {
+impl<'a> BufferedBody<'a> {
     pub(crate) fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 
-    fn add(&mut self, more: &[u8]) -> Result<(), NoBody> {
+    fn add(&mut self, more: &[u8]) -> Result<(), BodyError> {
         let length = self.bytes.len() + more.len();
         if length > MAX_REQUEST {
-            return Err(NoBody::TooLarge);
+            return Err(BodyError::TooLarge);
         }
         if length > self.bytes.capacity() {
             self.grow(length.next_power_of_two().max(SMALL))?;
@@ -135,9 +135,10 @@ impl<'a> Held<'a> {
         Ok(())
     }
 
-    fn grow(&mut self, capacity: usize) -> Result<(), NoBody> {
-        let more = u32::try_from(capacity - self.bytes.capacity().max(SMALL)).map_err(|_| NoBody::NoRoom)?;
-        let place = self.bodies.room.try_acquire_many(more).map_err(|_| NoBody::NoRoom)?;
+    fn grow(&mut self, capacity: usize) -> Result<(), BodyError> {
+        let more =
+            u32::try_from(capacity - self.bytes.capacity().max(SMALL)).map_err(|_| BodyError::NoRoom)?;
+        let place = self.bodies.room.try_acquire_many(more).map_err(|_| BodyError::NoRoom)?;
         match &mut self.place {
             Some(held) => held.merge(place),
             None => self.place = Some(place),
@@ -164,8 +165,8 @@ impl<'a> Held<'a> {
     }
 }
 
-impl From<NoBody> for ApiError {
-    fn from(no_body: NoBody) -> Self {
+impl From<BodyError> for ApiError {
+    fn from(no_body: BodyError) -> Self {
         Self::new(Exception::ServiceUnavailable, no_body.to_string())
     }
 }

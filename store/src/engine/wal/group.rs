@@ -29,7 +29,7 @@ pub(super) struct GroupLog {
 }
 
 /// A step that does not fit the log, from a caller or from a damaged file.
-pub(super) fn misfit(what: String) -> io::Error {
+pub(super) fn invalid_step(what: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, what)
 }
 
@@ -74,7 +74,7 @@ impl GroupLog {
     pub(super) fn take(&mut self, record: &Record) -> io::Result<()> {
         match record {
             Record::Entry { index: u64::MAX, .. } | Record::Purge { through: u64::MAX, .. } => {
-                return Err(misfit(String::from("an index behind which there is no other")));
+                return Err(invalid_step(String::from("an index behind which there is no other")));
             }
             Record::Head(head) => self.take_head(head)?,
             Record::Entry { index, body } => self.append(*index, body.clone())?,
@@ -91,7 +91,10 @@ impl GroupLog {
         if fresh {
             (self.first, self.base) = (index, index);
         } else if index != self.next() {
-            return Err(misfit(format!("entry {index} does not follow: the next one is {}", self.next())));
+            return Err(invalid_step(format!(
+                "entry {index} does not follow: the next one is {}",
+                self.next()
+            )));
         }
         self.bytes += body.len();
         self.entries.push_back(body);
@@ -100,7 +103,7 @@ impl GroupLog {
 
     fn truncate(&mut self, next: u64) -> io::Result<()> {
         if self.purged.as_ref().is_some_and(|(purged, _)| next <= *purged) {
-            return Err(misfit(format!("cannot cut the log before {next}: that far it is purged")));
+            return Err(invalid_step(format!("cannot cut the log before {next}: that far it is purged")));
         }
         while self.next() > next {
             match self.entries.pop_back() {
@@ -136,7 +139,7 @@ impl GroupLog {
             self.bytes = 0;
             self.base = head.next;
         } else if self.next() < head.next {
-            return Err(misfit(format!("entries {}..{} are missing", self.next(), head.next)));
+            return Err(invalid_step(format!("entries {}..{} are missing", self.next(), head.next)));
         }
         self.first = head.first;
         self.vote = head.vote.clone();

@@ -65,7 +65,7 @@ pub(super) enum Invalid {
 
 /// A record as it stands in a segment.
 #[derive(Debug)]
-pub(super) struct Placed {
+pub(super) struct DecodedRecord {
     pub(super) group: GroupId,
     pub(super) record: Record,
     pub(super) length: usize,
@@ -122,7 +122,7 @@ impl Record {
     }
 
     /// The record at the beginning of `bytes`.
-    pub(super) fn decode(bytes: &Bytes) -> Result<Placed, Invalid> {
+    pub(super) fn decode(bytes: &Bytes) -> Result<DecodedRecord, Invalid> {
         let header = check_header(bytes)?;
         let length = word(header, 8) as usize;
         if bytes.len() - HEADER < length {
@@ -133,7 +133,7 @@ impl Record {
             return Err(Invalid::Checksum);
         }
         let record = Record::decode_body(header[20], body)?;
-        Ok(Placed { group: word(header, 16), record, length: HEADER + length })
+        Ok(DecodedRecord { group: word(header, 16), record, length: HEADER + length })
     }
 
     fn decode_body(kind: u8, body: Bytes) -> Result<Record, Invalid> {
@@ -211,8 +211,8 @@ mod tests {
             let mut out = Vec::new();
             record.encode(6, 99, &mut out).unwrap();
             assert_eq!(durable_mark(&out), Some(99));
-            let placed = Record::decode(&Bytes::from(out.clone())).unwrap();
-            assert_eq!((placed.group, placed.record, placed.length), (6, record, out.len()));
+            let decoded = Record::decode(&Bytes::from(out.clone())).unwrap();
+            assert_eq!((decoded.group, decoded.record, decoded.length), (6, record, out.len()));
         }
     }
 

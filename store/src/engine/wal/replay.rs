@@ -105,8 +105,8 @@ impl Replayed {
         self.needed.entry(number).or_default();
         let mut at = segment::HEADER;
         while at < bytes.len() {
-            let placed = match Record::decode(&bytes.slice(at..)) {
-                Ok(placed) => placed,
+            let decoded = match Record::decode(&bytes.slice(at..)) {
+                Ok(decoded) => decoded,
                 Err(Invalid::Content(what)) => return Err(damaged(at, what.to_owned())),
                 Err(Invalid::Short | Invalid::Checksum) if last && at >= head && !was_durable(bytes, at) => {
                     self.torn = written(&bytes[at..]).len();
@@ -116,11 +116,11 @@ impl Replayed {
                     return Err(damaged(at, "a record that had been durable does not match".to_owned()));
                 }
             };
-            note(&mut self.needed, number, placed.group, &placed.record);
-            let log = self.groups.entry(placed.group).or_default();
-            log.take(&placed.record)
-                .map_err(|error| damaged(at, format!("group {}: {error}", placed.group)))?;
-            at += placed.length;
+            note(&mut self.needed, number, decoded.group, &decoded.record);
+            let log = self.groups.entry(decoded.group).or_default();
+            log.take(&decoded.record)
+                .map_err(|error| damaged(at, format!("group {}: {error}", decoded.group)))?;
+            at += decoded.length;
         }
         Ok(at)
     }

@@ -18,7 +18,7 @@ const MAGIC: [u8; 4] = *b"GWAL";
 /// Length of a segment's header.
 pub(super) const HEADER: usize = 24;
 /// What a segment is called before it is whole.
-const UNBORN: &str = "unborn";
+const TEMPORARY: &str = "unborn";
 
 /// A segment's number; they count up.
 pub(super) type SegmentNumber = u64;
@@ -32,8 +32,8 @@ pub(super) fn list(disk: &dyn Disk) -> Result<Vec<SegmentNumber>, EngineError> {
     let failed = || EngineError::io("list", FOLDER);
     let mut numbers = Vec::new();
     for name in disk.list(Path::new(FOLDER)).map_err(failed())? {
-        if name == UNBORN {
-            disk.remove(&Path::new(FOLDER).join(UNBORN)).map_err(failed())?;
+        if name == TEMPORARY {
+            disk.remove(&Path::new(FOLDER).join(TEMPORARY)).map_err(failed())?;
         } else if let Some(number) = name.strip_suffix(".wal").and_then(|number| number.parse().ok()) {
             numbers.push(number);
         }
@@ -49,7 +49,7 @@ pub(super) fn create(
     number: SegmentNumber,
     head: &[u8],
 ) -> std::io::Result<(Arc<dyn DiskFile>, u32)> {
-    let unborn = Path::new(FOLDER).join(UNBORN);
+    let unborn = Path::new(FOLDER).join(TEMPORARY);
     let written = write(disk, &unborn, number, head)?;
     disk.rename(&unborn, &path(number))?;
     disk.sync_dir(Path::new(FOLDER))?;

@@ -17,14 +17,17 @@ pub(in crate::engine) fn stage(disk: &dyn Disk, convert: Converter) -> Result<()
         while at < end {
             let damaged =
                 |what| EngineError::Damaged { file: segment::path(number), offset: at as u64, what };
-            let mut placed =
+            let mut decoded =
                 Record::decode(&bytes.slice(at..)).map_err(|_| damaged("invalid record".to_owned()))?;
-            if let Record::Entry { body, .. } = &mut placed.record {
+            if let Record::Entry { body, .. } = &mut decoded.record {
                 let converted = convert(Value::LogEntry, body);
                 *body = converted.map_err(|error| damaged(format!("invalid entry ({error})")))?.into();
             }
-            placed.record.encode(placed.group, 0, &mut records).map_err(EngineError::io("write", &staged))?;
-            at += placed.length;
+            decoded
+                .record
+                .encode(decoded.group, 0, &mut records)
+                .map_err(EngineError::io("write", &staged))?;
+            at += decoded.length;
         }
         segment::write(disk, &staged, number, &records).map_err(EngineError::io("write", &staged))?;
     }

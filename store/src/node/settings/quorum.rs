@@ -7,7 +7,7 @@ use super::{Given, SettingError, SettingInfo, Style};
 use crate::quorum::options::{Options, Quorum, Resolve};
 
 /// The most copies of a key: more nodes than anybody runs on one machine.
-const MOST_COPIES: u32 = 16;
+const MAX_REPLICAS: u32 = 16;
 
 const STORES: &[&str] = &[Style::Quorum.name()];
 
@@ -113,9 +113,9 @@ pub(crate) fn parse(given: &BTreeMap<String, String>, nodes: usize) -> Result<Op
     let milliseconds =
         |name: &str, low: u64, high: u64| given.number(name, low, high).map(Duration::from_millis);
     let options = Options {
-        n: given.small("n", 1, MOST_COPIES)?,
-        r: given.small("r", 1, MOST_COPIES)?,
-        w: given.small("w", 1, MOST_COPIES)?,
+        n: given.small("n", 1, MAX_REPLICAS)?,
+        r: given.small("r", 1, MAX_REPLICAS)?,
+        w: given.small("w", 1, MAX_REPLICAS)?,
         quorum: given.word("quorum", &[("sloppy", Quorum::Sloppy), ("strict", Quorum::Strict)])?,
         resolve: given.word("resolve", &[("siblings", Resolve::Siblings), ("lww", Resolve::Lww)])?,
         hints: given.word("hints", &SWITCH)?,

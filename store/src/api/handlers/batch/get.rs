@@ -11,8 +11,8 @@ use crate::api::arn;
 use crate::api::backend::{Ask, Backend, Consistency, Got, call_items};
 use crate::api::request::constraint::Constraints;
 use crate::api::request::legacy;
-use crate::api::request::parameters::{Shown, check_scalars, consistency, schema};
-use crate::api::response::consumed_capacity::{ConsumedCapacity, Used, UsedByTable, shown_by_table};
+use crate::api::request::parameters::{ProjectionRequest, check_scalars, consistency, schema};
+use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage, UsageByTable, shown_by_table};
 use crate::api::response::reply::{Reply, reply};
 use crate::expression::Projection;
 use crate::item::json::{RawItem, Wire, check_item};
@@ -22,9 +22,9 @@ use crate::item::{Item, PrimaryKey};
 /// The most keys in a request.
 const MAX_KEYS: usize = 100;
 /// The most bytes of items in an answer.
-const MAX_ANSWER: usize = 16 * 1024 * 1024;
+const MAX_RESPONSE: usize = 16 * 1024 * 1024;
 /// How many items are read at the same time.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -51,7 +51,7 @@ struct KeysAndAttributes {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct BatchGetAnswer<'a> {
+struct BatchGetResponse<'a> {
     responses: BTreeMap<&'a str, Wire<'a, [Item]>>,
     unprocessed_keys: BTreeMap<&'a str, Unprocessed<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -103,21 +103,21 @@ pub(crate) async fn batch_get_item(
         }
     }
     let found = read(backend, &wanted).await?;
-    let mut used = UsedByTable::new();
+    let mut used = UsageByTable::new();
     let mut responses: BTreeMap<&str, Vec<Item>> =
         tables.iter().map(|table| (table.given.as_str(), Vec::new())).collect();
     let mut unprocessed_keys = BTreeMap::new();
     for ((table, key, _), found) in wanted.iter().zip(found) {
         let name = table.given.as_str();
-        let Some(Found { item, bytes }) = found else {
+        let Some(ReadItem { item, bytes }) = found else {
             let rest = || Unprocessed { keys: Vec::new(), asked: &table.asked };
             unprocessed_keys.entry(name).or_insert_with(rest).keys.push(Wire(*key));
             continue;
         };
-        *used.entry(name).or_default() += Used::by_read(bytes, table.consistency);
+        *used.entry(name).or_default() += Usage::by_read(bytes, table.consistency);
         responses.entry(name).or_default().extend(item);
     }
-    let answer = BatchGetAnswer {
+    let answer = BatchGetResponse {
         responses: responses.iter().map(|(name, items)| (*name, Wire(items.as_slice()))).collect(),
         unprocessed_keys,
         consumed_capacity: shown_by_table(asked, &used),
@@ -126,7 +126,7 @@ pub(crate) async fn batch_get_item(
 }
 
 /// An item that was read, or that none is there; with its size as a whole.
-struct Found {
+struct ReadItem {
     item: Option<Item>,
     bytes: usize,
 }
@@ -136,7 +136,7 @@ struct Found {
 async fn read(
     backend: &dyn Backend,
     wanted: &[(&Table, &Item, PrimaryKey)],
-) -> Result<Vec<Option<Found>>, ApiError> {
+) -> Result<Vec<Option<ReadItem>>, ApiError> {
     let ask = &Ask::default();
     let reads: Vec<_> =
         wanted
@@ -145,8 +145,8 @@ async fn read(
                 call_items!(backend.get(&table.name, key, table.consistency, ask))
             })
             .collect();
-    let mut reads = futures_util::stream::iter(reads).buffered(AT_ONCE);
-    let (mut found, mut room, mut failed) = (Vec::with_capacity(wanted.len()), MAX_ANSWER, None);
+    let mut reads = futures_util::stream::iter(reads).buffered(CONCURRENCY);
+    let (mut found, mut room, mut failed) = (Vec::with_capacity(wanted.len()), MAX_RESPONSE, None);
     for (table, _, _) in wanted {
         match reads.next().await {
             Some(Ok(Got { item, .. })) => {
@@ -157,7 +157,7 @@ async fn read(
                     Some(projection) => projection.apply(&item),
                     None => item,
                 };
-                found.push(Some(Found { item: item.map(shown), bytes }));
+                found.push(Some(ReadItem { item: item.map(shown), bytes }));
             }
             Some(Err(error)) => {
                 failed = failed.or(Some(error));
@@ -177,7 +177,7 @@ async fn read(
 
 impl Table {
     fn new(given: String, mut asked: KeysAndAttributes) -> Result<Self, ApiError> {
-        let shown = Shown {
+        let shown = ProjectionRequest {
             expression: asked.projection_expression.clone(),
             names: asked.expression_attribute_names.clone(),
             attributes: asked.attributes_to_get.clone(),

@@ -13,7 +13,7 @@ use crate::api::handlers::items::decide;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::parameters::{description, key_map, whole_item};
 use crate::api::response::collection_metrics::{Collection, ItemCollectionMetrics};
-use crate::api::response::consumed_capacity::{ConsumedCapacity, Used, UsedByTable, shown_by_table};
+use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage, UsageByTable, shown_by_table};
 use crate::api::response::reply::{Reply, reply};
 use crate::item::json::{RawItem, Wire};
 use crate::item::{Item, PrimaryKey, SchemaMismatch, TableSchema};
@@ -51,7 +51,7 @@ struct DeleteRequest {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct BatchWriteAnswer<'a> {
+struct BatchWriteResponse<'a> {
     unprocessed_items: BTreeMap<&'a str, Vec<&'a Write>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     consumed_capacity: Option<Vec<ConsumedCapacity>>,
@@ -103,13 +103,13 @@ pub(crate) async fn batch_write_item(
     let outcomes =
         join_all(aims.map(|((mutation, table), (_, put))| write(backend, mutation, table, put, &ask))).await;
     // What may have happened is worse than what did not.
-    let unknown = |outcome: &&Result<Used, ApiError>| matches!(outcome, Err(error) if error.exception == Exception::InternalServerError);
+    let unknown = |outcome: &&Result<Usage, ApiError>| matches!(outcome, Err(error) if error.exception == Exception::InternalServerError);
     let worst = outcomes.iter().find(unknown);
     let nothing = outcomes.iter().all(Result::is_err).then(|| outcomes.first()).flatten();
     if let Some(Err(error)) = worst.or(nothing) {
         return Err(error.clone());
     }
-    let (mut used, mut unprocessed_items) = (UsedByTable::new(), BTreeMap::<&str, Vec<&Write>>::new());
+    let (mut used, mut unprocessed_items) = (UsageByTable::new(), BTreeMap::<&str, Vec<&Write>>::new());
     let mut item_collection_metrics = BTreeMap::<&str, Vec<ItemCollectionMetrics<'_>>>::new();
     for (((table, write), outcome), collection) in writes.iter().zip(outcomes).zip(&collections) {
         match outcome {
@@ -123,7 +123,7 @@ pub(crate) async fn batch_write_item(
         }
     }
     let consumed_capacity = shown_by_table(asked, &used);
-    let answer = BatchWriteAnswer { unprocessed_items, consumed_capacity, item_collection_metrics };
+    let answer = BatchWriteResponse { unprocessed_items, consumed_capacity, item_collection_metrics };
     reply(&answer, None)
 }
 
@@ -158,11 +158,11 @@ async fn write(
     table: TableDescription,
     asked: &Write,
     ask: &Ask,
-) -> Result<Used, ApiError> {
+) -> Result<Usage, ApiError> {
     let put = if let Write::Put { item } = asked { Some(item) } else { None };
     let written = decide(backend, mutation, ask).await?;
     match written.reply {
-        Ok(done) => Ok(Used::by_write(&table.schema, &done, put)),
+        Ok(done) => Ok(Usage::by_write(&table.schema, &done, put)),
         Err(refused) => Err(ApiError::refused(refused, written.partition, false)),
     }
 }

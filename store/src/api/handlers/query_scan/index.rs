@@ -5,7 +5,7 @@
 
 use std::ops::RangeBounds;
 
-use super::{Found, MAX_PAGE, PageRequest, Shape, composite};
+use super::{MAX_PAGE, PageFilter, PageRequest, PageResult, composite};
 use crate::api::api_error::{ApiError, invalid};
 use crate::api::backend::{Backend, IndexRange, call_items};
 use crate::api::request::parameters::consistency;
@@ -15,13 +15,13 @@ use crate::item::key::{KeyRange, resume_at, segment_range};
 use crate::item::{Index, Item, KeyValue, Projected, SchemaMismatch, TableSchema};
 
 /// An index that a request reads.
-pub(super) struct Indexed<'a> {
+pub(super) struct IndexReader<'a> {
     schema: &'a TableSchema,
     index: &'a Index,
     is_global: bool,
 }
 
-impl<'a> Indexed<'a> {
+impl<'a> IndexReader<'a> {
     /// The index that a request names, if it names one.
     pub(super) fn of(schema: &'a TableSchema, request: &PageRequest) -> Result<Option<Self>, ApiError> {
         let Some(name) = &request.index_name else { return Ok(None) };
@@ -46,9 +46,9 @@ impl<'a> Indexed<'a> {
         backend: &dyn Backend,
         request: &PageRequest,
         condition: &KeyCondition,
-        shape: &Shape,
+        shape: &PageFilter,
         start: Option<Item>,
-    ) -> Result<Found, ApiError> {
+    ) -> Result<PageResult, ApiError> {
         if let Some(start) = &start {
             self.check_own(start)?;
         }
@@ -76,10 +76,10 @@ impl<'a> Indexed<'a> {
         &self,
         backend: &dyn Backend,
         request: &PageRequest,
-        shape: &Shape,
+        shape: &PageFilter,
         start: Option<Item>,
         segment: Option<(u32, u32)>,
-    ) -> Result<Found, ApiError> {
+    ) -> Result<PageResult, ApiError> {
         let (segment, total) = segment.unwrap_or((0, 1));
         let mut keys = segment_range(segment, total);
         if let Some(start) = start {
@@ -94,10 +94,10 @@ impl<'a> Indexed<'a> {
         &self,
         backend: &dyn Backend,
         request: &PageRequest,
-        shape: &Shape,
+        shape: &PageFilter,
         keys: KeyRange,
         forward: bool,
-    ) -> Result<Found, ApiError> {
+    ) -> Result<PageResult, ApiError> {
         let whole = self.shows_more(request, shape)?;
         shape.check_scalars(self.schema)?;
         let consistency = consistency(request.consistent_read);
@@ -111,12 +111,12 @@ impl<'a> Indexed<'a> {
             max_items: request.max_items(),
         };
         let mut page = call_items!(backend.index(range, consistency))?;
-        page.more = request.may_go_on(&page);
-        Found::new(request, page, self.schema, shape, consistency)
+        page.more = request.has_more(&page);
+        PageResult::new(request, page, self.schema, shape, consistency)
     }
 
     /// Whether the request wants more of an item than the index has of it.
-    fn shows_more(&self, request: &PageRequest, shape: &Shape) -> Result<bool, ApiError> {
+    fn shows_more(&self, request: &PageRequest, shape: &PageFilter) -> Result<bool, ApiError> {
         let also = match &self.index.projected {
             Projected::All => return Ok(false),
             Projected::Keys => &[][..],

@@ -8,8 +8,8 @@ use super::{all_valid, constrain_parts, read, respond, tables, used_by_read};
 use crate::api::api_error::ApiError;
 use crate::api::backend::Backend;
 use crate::api::request::constraint::Constraints;
-use crate::api::request::parameters::{Shown, check_scalars, key_map};
-use crate::api::response::consumed_capacity::{UsedByTable, shown_of_transaction};
+use crate::api::request::parameters::{ProjectionRequest, check_scalars, key_map};
+use crate::api::response::consumed_capacity::{UsageByTable, shown_of_transaction};
 use crate::api::response::reply::Reply;
 use crate::expression::Projection;
 use crate::item::Item;
@@ -44,7 +44,7 @@ pub(crate) async fn transact_get_items(
     request.check_fields()?;
     let mut gets: Vec<(String, Item, Option<Projection>)> = Vec::new();
     for get in request.transact_items.take().unwrap_or_default().into_iter().filter_map(|item| item.get) {
-        let shown = Shown {
+        let shown = ProjectionRequest {
             expression: get.projection_expression,
             names: get.expression_attribute_names,
             attributes: None,
@@ -60,7 +60,7 @@ pub(crate) async fn transact_get_items(
     };
     let keys = all_valid(gets.iter().map(key).collect())?;
     let mut items = read(backend, &keys).await?;
-    let mut used = UsedByTable::new();
+    let mut used = UsageByTable::new();
     for ((table, _, projection), item) in gets.iter().zip(&mut items) {
         *used.entry(table).or_default() += used_by_read(item.as_ref());
         if let (Some(projection), Some(whole)) = (projection, &item) {

@@ -10,7 +10,7 @@ use crate::api::api_error::ApiError;
 use crate::api::backend::Backend;
 use crate::api::handlers::statements::StatementRequest;
 use crate::api::request::constraint::Constraints;
-use crate::api::response::consumed_capacity::{UsedByTable, shown_of_transaction};
+use crate::api::response::consumed_capacity::{UsageByTable, shown_of_transaction};
 use crate::api::response::reply::Reply;
 use crate::partiql::{self, Select, Statement, Write};
 
@@ -65,7 +65,7 @@ impl TransactionRequest {
         let wanted = all_valid(selects.iter().map(found).collect())?;
         let (keys, filters): (Vec<_>, Vec<_>) = wanted.into_iter().unzip();
         let mut items = read(backend, &keys).await?;
-        let mut used = UsedByTable::new();
+        let mut used = UsageByTable::new();
         for ((select, filter), item) in selects.iter().zip(filters).zip(&mut items) {
             *used.entry(&select.table).or_default() += used_by_read(item.as_ref());
             let found = item.take().filter(|item| filter.is_none_or(|filter| filter.holds(item)));

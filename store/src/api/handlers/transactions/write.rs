@@ -9,7 +9,7 @@ use crate::api::api_error::ApiError;
 use crate::api::backend::Backend;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::item_write::Draft;
-use crate::api::request::parameters::{Given, key_map, whole_item};
+use crate::api::request::parameters::{ParameterSet, key_map, whole_item};
 use crate::api::response::collection_metrics::{Collection, ItemCollectionMetrics};
 use crate::api::response::consumed_capacity::{ConsumedCapacity, shown_of_transaction};
 use crate::api::response::reply::{Reply, reply};
@@ -59,7 +59,7 @@ enum Kind {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct TransactWriteAnswer<'a> {
+struct TransactWriteResponse<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     consumed_capacity: Option<Vec<ConsumedCapacity>>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -98,7 +98,7 @@ pub(crate) async fn transact_write_items(
         item_collection_metrics.entry(table).or_default().push(collection.metrics());
     }
     let consumed_capacity = shown_of_transaction(asked, &used, false).filter(|all| !all.is_empty());
-    reply(&TransactWriteAnswer { consumed_capacity, item_collection_metrics }, None)
+    reply(&TransactWriteResponse { consumed_capacity, item_collection_metrics }, None)
 }
 
 impl TransactWriteRequest {
@@ -185,7 +185,7 @@ impl ActionRequest {
         if kind == Kind::Update {
             expressions.insert(0, ("UpdateExpression", update.is_some()));
         }
-        Given { expressions: &expressions, legacy: &[] }
+        ParameterSet { expressions: &expressions, legacy: &[] }
             .check(self.expression_attribute_names.is_some(), self.expression_attribute_values.is_some())?;
         let item = if kind == Kind::Put { whole_item(self.item)? } else { key_map(self.key)? };
         let mut placeholders =
