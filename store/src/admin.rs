@@ -1,4 +1,4 @@
-//! What a cluster's owner may ask of it: its map, and changes of its shape.
+//! Administrative requests: reading a cluster's map, and changing its shape.
 //!
 //! Requests go to a node's peer port, so only those who know the cluster's secret can send them.
 

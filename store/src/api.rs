@@ -1,11 +1,9 @@
-//! DynamoDB's protocol over HTTP, above any replication style.
+//! DynamoDB's HTTP protocol, over any backend.
 //!
-//! Requests come in through [`server`], are read and checked in DynamoDB's order, and become
-//! calls of the [`backend::Backend`] trait: a mutation of one item, a read of one item, a page of a
-//! query or scan. What can be said in several ways (expressions, the parameters from before them, PartiQL, one by one or in
-//! batches) is one and the same from there on. Headers beyond DynamoDB's API are the matter of [`extension`]. Filters,
-//! projections and returned values are worked out here, above the trait, so that a replication style only has to keep
-//! items. [`memory`] is the simplest backend.
+//! [`server`] receives requests, which are validated in DynamoDB's order and become calls of [`backend::Backend`].
+//! Expressions, legacy parameters, PartiQL and batches all map to the same calls. Filters, projections and return values are
+//! computed here, so a backend only has to store items. [`extension`] defines headers beyond DynamoDB's API, and [`memory`]
+//! is the simplest backend.
 
 pub(crate) mod api_error;
 mod arn;

@@ -1,11 +1,8 @@
-//! The planted bugs: mistakes that real replicated stores have made, to prove that the harness finds
-//! them.
+//! The planted bugs: mistakes that real replicated stores have made, to show that the harness finds them.
 //!
-//! Every bug is always compiled in, is off unless a node was started with its name, and sits at the
-//! place where the real bug would be: that place asks [`Bugs::has`]. When a bug is off it changes
-//! nothing. The catalogue says for each what it is, which anomaly it must show and under which
-//! options of `growler test`, and under which it must not: a bug that needs a fault must be invisible
-//! without one, any other where its mechanism is not used.
+//! Every bug is always compiled in, and has no effect unless a node is started with its name. Its code is where the real bug
+//! would be, behind [`Bugs::has`]. The catalogue gives the anomalies that each must cause, the options of `growler test`
+//! under which it does, and those under which it must not: without its fault, or where its mechanism is unused.
 
 mod catalogue;
 
@@ -97,10 +94,10 @@ pub struct BugInfo {
     pub name: &'static str,
     /// What it does, in a sentence.
     pub about: &'static str,
-    /// The styles of the store that have it.
+    /// The replication modes that have it.
     pub stores: &'static [&'static str],
-    /// At least one of these anomalies shows, and no other one: all that ten seeds showed, judged to the end. None, as long
-    /// as no workload uses what is broken.
+    /// At least one of these anomalies appears, and no other. They are all that complete checks of ten seeds found. Empty
+    /// while no workload exercises the bug.
     pub expect: &'static [&'static str],
     /// Arguments of `growler test` under which it shows, beside `--store` with one of `stores`.
     pub options: &'static [&'static str],
@@ -116,7 +113,7 @@ pub fn catalogue() -> &'static [BugInfo] {
 }
 
 impl Bug {
-    /// The bugs of a replica group that stand where a leader proposes and answers: one at a time.
+    /// The bugs that replace how a leader proposes and reads. At most one can be enabled.
     pub(crate) const OF_LEADERS: [Self; 7] = [
         Self::AckBeforeQuorum,
         Self::StaleLeaderRead,
@@ -159,7 +156,7 @@ impl FromStr for Bug {
     }
 }
 
-/// The bugs that a node runs with: what their places ask. A bit each.
+/// The bugs enabled on a node, one bit each.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Bugs(u128);
 
@@ -223,7 +220,7 @@ pub fn together(bugs: &[Bug]) -> Result<(), Exclusive> {
     Ok(())
 }
 
-/// The options that can have but one value, a setting of the store by its own name. Faults add up.
+/// The options that can have only one value, with each `--set` under its own name. Faults accumulate.
 fn settings(options: &'static [&'static str]) -> impl Iterator<Item = (&'static str, &'static str)> {
     let pairs = options.chunks(2).filter_map(|pair| Some((*pair.first()?, *pair.get(1)?)));
     let adds_up = |name: &str| ["--faults", "--allow"].contains(&name);

@@ -1,4 +1,4 @@
-//! Where a node stands in its cluster, and the settings of a cluster that changes shape.
+//! A node's place in its cluster, and the settings of a cluster that changes shape.
 //!
 //! Callers construct `Plan` and the modes' `Options` field by field, so those cannot grow. This type can.
 
@@ -49,7 +49,6 @@ impl Deployment {
     }
 }
 
-/// How replicas are placed.
 #[derive(Clone, Debug)]
 pub(crate) struct PlacementOptions {
     /// Replicas per partition in a new cluster; none: one per founder.
@@ -64,7 +63,6 @@ impl Default for PlacementOptions {
     }
 }
 
-/// The settings of partition splits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SplitOptions {
     /// The bytes of items and index entries above which a partition splits.
@@ -97,7 +95,6 @@ pub(crate) struct CapacityOptions {
     pub(crate) queue_timeout: Duration,
 }
 
-/// The settings of auto scaling.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Scaling {
     /// The time over which use is averaged.
@@ -120,7 +117,6 @@ impl Default for CapacityOptions {
     }
 }
 
-/// The settings of cells.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CellOptions {
     /// The cell of each node, by name. Empty without cells.

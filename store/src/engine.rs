@@ -1,13 +1,12 @@
 //! A node's durable state: one write-ahead log and one set of tables for all its replica groups.
 //!
-//! The log is the truth: nothing is acknowledged before it is in it and synced. The tables are what
-//! the log adds up to, made durable only now and then (a checkpoint), and brought up to date from the
-//! log after a crash by whoever applies it. The two meet in two rules, kept here: a checkpoint first
-//! syncs the log, so that the tables on disk are never ahead of it; and the log is purged only up to
-//! what a checkpoint covers ([`Engine::purge`]).
+//! Nothing is acknowledged before it is synced to the log. The tables hold the result of applying the log. They become
+//! durable only at checkpoints, and the caller replays the rest after a crash. Two rules connect them: a checkpoint first
+//! syncs the log, so that the tables on disk are never ahead of it; and the log is purged only up to what a checkpoint
+//! covers ([`Engine::purge`]).
 //!
-//! Everything in rows and entries is opaque bytes to the engine. What it must never do: open a folder
-//! that another process uses, or start from bytes that a crash cannot explain.
+//! Rows and entries are opaque bytes to the engine. It never opens a directory that another process uses, and never starts
+//! from data that a crash cannot explain.
 
 mod error;
 mod folder;
@@ -45,7 +44,6 @@ pub type TableId = u64;
 /// How many checkpoints' worth of changes may be in memory.
 const BACKLOG: usize = 4;
 
-/// How the engine works.
 #[derive(Clone, Debug)]
 pub struct EngineOptions {
     /// The log's own options, among them the planted bug `no-fsync`.
@@ -62,7 +60,7 @@ impl Default for EngineOptions {
     }
 }
 
-/// A node's durable state. Clones share it; the folder is free again when the last one is gone.
+/// A node's durable state. Clones share it; the directory is free again when the last one is gone.
 #[derive(Clone)]
 pub struct Engine {
     inner: Arc<Inner>,
@@ -95,12 +93,8 @@ fn require_log(disk: &dyn Disk) -> Result<(), EngineError> {
 }
 
 impl Engine {
-    /// Opens the data folder of `node`, or begins a new one in an empty folder. An older format needs
+    /// Opens the data directory of `node`, or begins a new one in an empty directory. An older format needs
     /// [`migrate`](crate::migration::migrate) first.
-    ///
-    /// # Errors
-    /// Another process uses the folder, another node or a newer version made it, it is damaged, or the
-    /// system refuses.
     pub fn open(
         disk: Arc<dyn Disk>,
         spawn: Arc<dyn Spawn>,
@@ -129,17 +123,13 @@ impl Engine {
         self.inner.wal.group(group)
     }
 
-    /// A consistent look at the rows of `group`, as of the last finished [`write`](Engine::write).
+    /// A consistent view of the rows of `group`, as of the last finished [`write`](Engine::write).
     pub fn read(&self, group: GroupId) -> GroupRead {
         self.inner.tables.read(group)
     }
 
-    /// Changes the rows of `group` in one step: all of `change` counts when it succeeds, nothing when it
-    /// fails. A change should end with [`GroupWrite::set_applied`]. It is durable through the log, and
-    /// in the tables from the next checkpoint on.
-    ///
-    /// # Errors
-    /// `change` failed, or the table file cannot be changed.
+    /// Changes the rows of `group` atomically: if `change` fails, nothing is applied. It should end with
+    /// [`GroupWrite::set_applied`]. The change is durable through the log, and in the tables from the next checkpoint on.
     pub async fn write<T, E: From<EngineError>>(
         &self,
         group: GroupId,
@@ -156,9 +146,6 @@ impl Engine {
     }
 
     /// Makes all rows durable as they are now.
-    ///
-    /// # Errors
-    /// The log or the table file cannot be synced.
     pub async fn checkpoint(&self) -> Result<(), EngineError> {
         self.save(None).await
     }
@@ -173,7 +160,7 @@ impl Engine {
         self.inner.tables.save(frozen, replacement).await
     }
 
-    /// Starts a checkpoint beside the caller, unless one is on its way.
+    /// Starts a checkpoint in the background, unless one is running.
     fn checkpoint_soon(&self) {
         if self.inner.checkpointing.swap(true, Ordering::AcqRel) {
             return;

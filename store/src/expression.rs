@@ -1,11 +1,9 @@
-//! DynamoDB's expressions: a real grammar, a typed tree, and pure evaluation.
+//! DynamoDB's expressions: their grammars, syntax trees and evaluation.
 //!
-//! An expression comes as text with placeholders (`#n`, `:v`). It is read by recursive descent with a
-//! depth limit; placeholders are replaced ([`placeholders`]), and everything that can be known
-//! without an item is checked, in DynamoDB's words ([`error`]). What comes out is a tree ([`ast`])
-//! that carries names and values instead of placeholders, so it can be logged and evaluated on any
-//! replica: [`Condition::holds`], [`Update::apply`] and [`Projection::apply`] are functions of the
-//! tree and the item alone.
+//! An expression is parsed by recursive descent with a depth limit. Placeholders (`#n`, `:v`) are substituted
+//! ([`placeholders`]), and all errors that do not depend on an item are reported with DynamoDB's messages ([`error`]). The
+//! tree ([`ast`]) has no placeholders, so it can be logged and evaluated on any replica: [`Condition::holds`],
+//! [`Update::apply`] and [`Projection::apply`] depend only on the tree and the item.
 
 pub mod ast;
 pub mod condition;

@@ -1,11 +1,9 @@
 //! What a table holds: attribute values, items, keys. [`crate::mutation`] is the one way to change them.
 //!
-//! Everything here is plain data and pure functions: no I/O, no clock, no randomness, so that a log
-//! entry applied on two replicas gives the same bytes on both. Values have two encodings. For the
-//! store's own log and wire they derive serde and travel in postcard; for clients they travel as
-//! DynamoDB's JSON through [`json`]. Numbers are exact decimals ([`number`]), keys have an encoding
-//! whose byte order is DynamoDB's sort order ([`key`]), and sizes are counted as DynamoDB bills them
-//! ([`size`]). Which entries an item has in the indexes of its table, [`entry`] says.
+//! Everything here is pure: no I/O, clock or randomness, so a log entry gives the same bytes on every replica. Values are
+//! encoded in postcard for the store's log and peers, and in DynamoDB's JSON for clients ([`json`]). Numbers are exact
+//! decimals ([`number`]), the byte order of keys is DynamoDB's sort order ([`key`]), and sizes are counted as DynamoDB bills
+//! them ([`size`]). [`entry`] derives an item's index entries.
 
 pub(crate) mod archiving;
 pub(crate) mod composite;

@@ -1,10 +1,8 @@
-//! A node's part in its cluster, whatever the style: what all styles of the store are to a process, and what they all
-//! stand on.
+//! The interface of both replication modes, and the foundation that they share.
 //!
-//! A [`Member`] is started from a [`Plan`] and its [`World`], is a [`Backend`] to the protocol, says how it is, notices
-//! when it cannot go on, and is stopped. Everything it touches comes from its world, so that several can live in one
-//! process, on one simulated network. What it does in between is its style's own matter; that it has its data, its
-//! name among the others, links to them and an ear for them is here ([`Foundation`]).
+//! A [`Member`] is started from a [`Plan`] and a [`World`]. It provides a [`Backend`], reports its status and fatal errors,
+//! and can be stopped. It does all I/O through its world, so several can run in one process on a simulated network.
+//! [`Foundation`] holds what every mode needs: its engine, its identity, its peer links and its listener.
 
 use std::io;
 use std::sync::Arc;
@@ -25,20 +23,20 @@ use crate::engine::{Engine, EngineError, EngineOptions, GroupId, GroupRows};
 use crate::peer::{Connector, Identity, Secret, Service, serve};
 use crate::world::World;
 
-/// Where a node keeps what it knows of itself among the engine's groups.
+/// The engine group that holds the node's own metadata.
 pub(crate) const OWN_GROUP: GroupId = GroupId::MAX;
-/// The name of [`Layout`] there.
+/// The metadata name of [`Layout`].
 const LAYOUT: &str = "layout";
-/// The name there of [`Foundation::nonce`].
+/// The metadata name of [`Foundation::nonce`].
 const NONCE: &str = "nonce";
 
 /// How long a node tries to join a cluster.
 pub(crate) const JOIN_WITHIN: Duration = Duration::from_secs(25);
 
-/// A node's part in a cluster of one style.
+/// One node of a cluster in one replication mode.
 #[async_trait]
 pub trait Member: Sized + Send + Sync + 'static {
-    /// How the style works.
+    /// The mode's settings.
     type Options: Clone + Send + Sync;
 
     /// Starts from the data of `world`, or founds this node's share of a new cluster.
@@ -60,7 +58,7 @@ pub trait Member: Sized + Send + Sync + 'static {
         Self::start(plan, world).await
     }
 
-    /// The store, as the protocol sees it.
+    /// The backend that serves the API.
     fn backend(&self) -> Arc<dyn Backend>;
 
     /// What its backend offers beyond tables and items.
@@ -68,17 +66,17 @@ pub trait Member: Sized + Send + Sync + 'static {
         Features::default()
     }
 
-    /// What the node's status says of it.
+    /// Its fields in the node's status.
     fn status(&self) -> Map<String, Value>;
 
-    /// Ready when the member cannot go on: its disk, or what is on it, let it down.
+    /// Resolves on a fatal error, such as a failed disk or corrupt data.
     async fn failed(&self) -> MemberError;
 
-    /// Stops with everything on disk. What is under way fails. To drop a member stops it too, like a crash.
+    /// Shuts down cleanly; requests in progress fail. Dropping a member stops it too, like a crash.
     async fn stop(self);
 }
 
-/// What a member is to be.
+/// The configuration of a member.
 #[derive(Clone, Debug)]
 pub struct Plan<O> {
     /// Its name.
@@ -87,9 +85,9 @@ pub struct Plan<O> {
     pub members: Vec<String>,
     /// Where it listens for peers, `host:port`.
     pub peer_listen: String,
-    /// What the nodes of its cluster know and nobody else does.
+    /// The cluster's shared secret.
     pub secret: Secret,
-    /// How it works; fit for so many nodes.
+    /// The mode's settings, which must be valid for this number of nodes.
     pub options: O,
     /// The planted bugs, if any.
     pub bugs: Bugs,
@@ -115,7 +113,7 @@ impl NotAdmitted {
     }
 }
 
-/// Why a member cannot start or go on.
+/// Why a member cannot start or continue.
 #[derive(Debug, thiserror::Error)]
 pub enum MemberError {
     /// The node is not one of the cluster's.
@@ -132,7 +130,7 @@ pub enum MemberError {
     Listen {
         /// The address.
         address: String,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
     /// A replica group stopped by itself.
@@ -151,22 +149,21 @@ pub enum MemberError {
     GivenUp,
 }
 
-/// What must stay the same for as long as a node has data.
+/// The settings that cannot change once a node has data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Layout {
-    /// Into how many parts the keys are cut.
     partitions: u32,
-    /// The names of all nodes, and behind them what a style marks its data with.
+    /// The founders' names, followed by the mode's mark if it has one. This form is stored.
     members: Vec<String>,
 }
 
-/// What a member of any style stands on. To drop it ends all that goes on in the background.
+/// What members of all modes share. Dropping it ends all background work.
 pub(crate) struct Foundation {
     /// The names of the founders, in order.
     pub(crate) members: Vec<String>,
     /// The other nodes that the plan names.
     pub(crate) seeds: Vec<String>,
-    /// Tells this life of a node that joined from earlier ones of its name; none for a founder.
+    /// Distinguishes a node that joined from earlier nodes of its name; none for a founder.
     pub(crate) nonce: Option<u64>,
     pub(crate) engine: Engine,
     pub(crate) shutdown: CancellationToken,
@@ -176,8 +173,7 @@ pub(crate) struct Foundation {
 }
 
 impl Foundation {
-    /// Opens the node's data, or makes a place for them. They must be of a store with so many `partitions`, and have
-    /// the style's `mark`, if it has one.
+    /// Opens or creates the node's data. Existing data must have this many `partitions`, and the mode's `mark`.
     pub(crate) async fn lay<O>(
         plan: &Plan<O>,
         deployment: &Deployment,
@@ -221,7 +217,7 @@ impl Foundation {
         Ok(Self { members, seeds, nonce, engine, shutdown, connector, world })
     }
 
-    /// Answers the other nodes from now on.
+    /// Starts serving peers.
     pub(crate) async fn answer(&self, address: &str, service: Arc<dyn Service>) -> Result<(), MemberError> {
         let listener = self.world.net.listen(address).await;
         let listener =
@@ -296,7 +292,7 @@ async fn open_engine(node: &str, has_peers: bool, bugs: Bugs, world: &World) -> 
         .ok_or(MemberError::GivenUp)??)
 }
 
-/// Checks that the data is of this layout; notes it in a new folder.
+/// Checks that the data has this layout, or records it in a new directory.
 async fn keep_layout(engine: &Engine, layout: &Layout, nonce: Option<u64>) -> Result<(), MemberError> {
     let Some(found) = engine.read(OWN_GROUP).meta(LAYOUT)? else {
         let bytes = postcard::to_stdvec(layout).map_err(io::Error::other)?;

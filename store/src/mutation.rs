@@ -1,9 +1,8 @@
 //! The one way a table changes: a mutation of one item, as it is logged and applied on every replica.
 //!
-//! [`apply`] is the whole transition function: from the item as it was to what becomes of it and what
-//! the client is told. It is pure, so that every replica that applies the same log holds the same
-//! items and the same answers; a refusal is a result like any other and leaves the item alone.
-//! Nothing here may look at a clock, at randomness or at another item.
+//! [`apply`] is the transition function, from the old item to the new one and the response. It is pure, so replicas that
+//! apply the same log hold the same items and give the same responses. A rejection is an ordinary result that leaves the
+//! item unchanged. Nothing here may read a clock, randomness or another item.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +19,7 @@ pub(crate) enum Semantics {
     Format1,
 }
 
-/// A change to one item, with the condition under which it takes place.
+/// A conditional change of one item.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Mutation {
     /// The table.
@@ -71,22 +70,22 @@ pub enum Action {
 pub struct Applied {
     /// What the replica has to do to the stored item.
     pub change: Change,
-    /// What the client is to be told.
+    /// The result for the client.
     pub reply: Result<MutationReply, MutationRefused>,
 }
 
-/// What becomes of the stored item.
+/// The effect on the stored item.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Change {
     /// It stays as it is, present or absent.
     Keep,
     /// It becomes this.
     Put(Item),
-    /// It goes.
+    /// It is deleted.
     Delete,
 }
 
-/// The answer to a mutation that took place.
+/// The result of a mutation that was applied.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct MutationReply {
     /// The item just before; `None` when there was none.
@@ -95,13 +94,13 @@ pub struct MutationReply {
     pub new: Option<Item>,
 }
 
-/// Why a mutation did not take place. The item is as it was.
+/// Why a mutation was rejected. The item is unchanged.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, thiserror::Error)]
 pub enum MutationRefused {
     /// The condition does not hold of the item.
     #[error("The conditional request failed")]
     ConditionalCheckFailed {
-        /// The item that the condition met; `None` when there was none.
+        /// The item on which the condition failed; `None` if there was none.
         item: Option<Item>,
     },
     /// The update does not fit the item as it is: a wrong type, a missing path, a number too large.
@@ -110,10 +109,10 @@ pub enum MutationRefused {
     /// The item would be above 400 KB.
     #[error("{}", match after_update { true => "Item size to update has exceeded the maximum allowed size", false => "Item size has exceeded the maximum allowed size" })]
     ItemTooLarge {
-        /// Whether it grew by an update, rather than came whole.
+        /// Whether an update made it too large, rather than a put.
         after_update: bool,
     },
-    /// A transaction holds the item.
+    /// A transaction has locked the item.
     #[error("Transaction is ongoing for the item")]
     Conflict,
     /// There is no capacity for it.
@@ -178,7 +177,7 @@ fn decide(
         Action::Put(item) => Ok((Change::Put(item.clone()), None)),
         Action::Delete if old.is_some() => Ok((Change::Delete, None)),
         Action::Delete | Action::Check => Ok((Change::Keep, None)),
-        // whatever the paths are: there is nothing that they could fail to fit
+        // Without an item, no path can be invalid.
         Action::Update(update) if old.is_none() && update.only_removes() && !is_format_1 => {
             Ok((Change::Keep, None))
         }
@@ -195,7 +194,7 @@ fn decide(
     }
 }
 
-/// An item that an index of its table could not hold is refused.
+/// An item that an index of its table could not hold is rejected.
 fn check_indexed(schema: &TableSchema, item: &Item) -> Result<(), MutationRefused> {
     schema.check_indexed(item).map_err(|error| MutationRefused::Validation(error.to_string()))
 }

@@ -1,8 +1,8 @@
-//! A node of the bundled store: its part in a cluster, its clients, status, shutdown.
+//! A node of the bundled store: its member, its clients, its status and its shutdown.
 //!
-//! [`run`] is a process of it, in this machine's world; a [`Node`] runs in any. It opens its data, starts its part in the cluster, answers its peers, and only then listens for
-//! clients: who can connect can be served. When it is told to stop it takes no more requests, answers
-//! those that it has, stops its part and makes its tables durable.
+//! [`run`] runs a node on this machine; a [`Node`] runs in any world. It opens its data, starts its member and serves peers
+//! before it listens for clients, so any client that connects can be served. On shutdown it stops accepting requests,
+//! completes those in progress, stops its member and takes a checkpoint.
 //!
 //! Logging goes through `tracing`; whoever owns the process decides where to. `info` is on by default, so it is for
 //! rare events (recovery, elections, membership), never for requests.
@@ -47,9 +47,9 @@ pub use crate::compat::deprecated::{Member, MemberPlan, Settings, check_settings
 pub struct NodeConfig {
     /// The node's name, such as `n1`.
     pub name: String,
-    /// How the store replicates. All nodes have the same style.
+    /// How the store replicates. All nodes have the same mode.
     pub style: Style,
-    /// The folder of its data; made if needed.
+    /// The directory of its data; made if needed.
     pub data_dir: PathBuf,
     /// Where it listens for clients.
     pub client_listen: SocketAddr,
@@ -57,11 +57,11 @@ pub struct NodeConfig {
     pub peer_listen: SocketAddr,
     /// The other nodes, and the addresses at which this one reaches them.
     pub peers: BTreeMap<String, SocketAddr>,
-    /// What the nodes of its cluster know and nobody else does.
+    /// The cluster's shared secret.
     pub secret: Secret,
-    /// Settings of the style by name: [`fn@settings`].
+    /// Settings of the mode by name: [`fn@settings`].
     pub settings: BTreeMap<String, String>,
-    /// The page that says how this node's clock is wrong.
+    /// The clock page, which sets this node's clock skew.
     pub clock_page: Option<PathBuf>,
     /// Whether unsynced bytes stay in the process, so that its death is a power loss.
     pub volatile_disk: bool,
@@ -83,23 +83,20 @@ pub enum NodeError {
     /// The clock page cannot be used.
     #[error(transparent)]
     ClockPage(#[from] ClockPageError),
-    /// The data folder cannot be made or used.
+    /// The data directory cannot be made or used.
     #[error("cannot use the data directory {folder}: {source}; check that it is a writable directory")]
     Folder {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The node's part in its cluster cannot start or go on, or its clients' address is taken.
+    /// The member cannot start or continue, or the client address is taken.
     #[error(transparent)]
     Member(#[from] MemberError),
 }
 
-/// Runs a node of this machine until `shutdown` is ready.
-///
-/// # Errors
-/// See [`NodeError`]. Once it serves, it ends with an error only when its data let it down.
+/// Runs a node on this machine until `shutdown` is ready. Once it serves, it fails only if its storage does.
 pub async fn run(
     config: NodeConfig,
     shutdown: impl Future<Output = ()> + Send + 'static,
@@ -109,9 +106,6 @@ pub async fn run(
 }
 
 /// Like [`run`], in a deployment that began as [`fn@deployment`] of the same settings.
-///
-/// # Errors
-/// See [`run`].
 pub async fn run_in(
     config: NodeConfig,
     deployment: Deployment,
@@ -120,7 +114,7 @@ pub async fn run_in(
     run_boxed(config, deployment, Box::pin(shutdown)).await
 }
 
-/// Boxed, so that a node is built with this crate, and not once more with whoever runs it.
+/// Boxed, so that the node's code is compiled in this crate and not again in each caller.
 fn run_boxed(
     config: NodeConfig,
     deployment: Deployment,
@@ -168,11 +162,11 @@ async fn run_as<M: member::Member>(
 pub struct Clients {
     /// Where it listens for them.
     pub listen: String,
-    /// What they may hold of it.
+    /// The limits on them.
     pub bounds: api::Bounds,
 }
 
-/// A node that can serve, in whatever world it was started.
+/// A started node, in any world.
 pub struct Node<M> {
     name: String,
     member: Arc<M>,
@@ -184,17 +178,11 @@ pub struct Node<M> {
 
 impl<M: member::Member> Node<M> {
     /// Starts a node's part in its cluster, then listens for clients.
-    ///
-    /// # Errors
-    /// See [`MemberError`].
     pub async fn start(plan: Plan<M::Options>, clients: Clients, world: World) -> Result<Self, MemberError> {
         Self::start_in(plan, Deployment::default(), clients, world).await
     }
 
     /// Like [`start`](Self::start), in a deployment.
-    ///
-    /// # Errors
-    /// See [`MemberError`].
     pub async fn start_in(
         plan: Plan<M::Options>,
         deployment: Deployment,
@@ -222,10 +210,7 @@ impl<M: member::Member> Node<M> {
         &self.member
     }
 
-    /// Serves clients until `shutdown` is ready, then stops with everything on disk.
-    ///
-    /// # Errors
-    /// The node's data let it down.
+    /// Serves clients until `shutdown` is ready, then shuts down cleanly. Fails if the node's storage does.
     pub async fn serve(self, shutdown: impl Future<Output = ()>) -> Result<(), MemberError> {
         let Self { name, member, listener, bounds, cells, world } = self;
         let stop = CancellationToken::new();
@@ -257,7 +242,7 @@ impl<M: member::Member> Node<M> {
     }
 }
 
-/// What `GET /growler/status` answers: the clocks, and what the style says of its part.
+/// The body of `GET /growler/status`: the clocks, and the member's status.
 fn status_of(name: &str, member: Weak<impl member::Member>, clock: Arc<dyn Clock>) -> api::Status {
     let name = name.to_owned();
     Arc::new(move || {

@@ -1,14 +1,13 @@
-//! PartiQL, the way to DynamoDB that looks like SQL.
+//! PartiQL, DynamoDB's SQL-like language.
 //!
 //! ```text
 //! text ─ lexer ─► tokens ─ parser ─► Statement ─ keys ─► a Mutation, or a key condition with a filter
 //! ```
 //!
-//! A statement is translated into the trees that expressions are parsed into ([`crate::expression`]) and, once the table
-//! is known, into the mutations and ranges of the ordinary calls. Nothing here reads or writes items, and nothing
-//! evaluates a condition a second way: what a statement does is what PutItem, UpdateItem, DeleteItem, Query and Scan do.
+//! A statement is translated into expression trees ([`crate::expression`]) and, once its table is known, into the mutations
+//! and ranges of the ordinary operations. Nothing here reads or writes items or evaluates conditions.
 //!
-//! Text comes from clients. How deep it nests is counted, and refused before the stack could overflow.
+//! Nesting depth is limited, so that a client's statement cannot overflow the stack.
 
 mod condition;
 mod error;

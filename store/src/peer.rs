@@ -1,20 +1,17 @@
-//! Links between the nodes of one cluster: requests and answers over our own framing.
+//! Links between the nodes of one cluster: requests and responses over the store's own framing.
 //!
-//! Each node keeps one outgoing connection per peer and [`Lane`] and multiplexes all its calls on it;
-//! answers come back on the same connection in any order. Bodies are opaque here: what is asked and
-//! answered is the business of the store's style, which gives a [`Service`].
+//! Each node keeps one outgoing connection per peer and [`Lane`], and multiplexes its calls on it; responses return in any
+//! order. Bodies are opaque here: the replication mode supplies a [`Service`].
 //!
-//! Strangers can connect too. Before anything else is said, both sides prove that they know the cluster's secret
-//! ([`handshake`]); nothing that comes before is decoded, and it holds next to nothing.
+//! Anybody can connect, so both sides first prove that they know the cluster's secret ([`handshake`]). Until then no request
+//! is decoded, and a connection holds almost no memory.
 //!
-//! The network may be cut at any moment in a way that swallows bytes silently, so a connection that
-//! looks alive proves nothing. While calls are open a link wants to hear something, if only the
-//! answer to a ping; after [`SILENCE`] without a byte it drops the connection and dials again. A
-//! dial and its handshake have a deadline too, because they also may hang.
+//! A partition may drop bytes silently, so an open connection proves nothing. While calls are pending, a link expects some
+//! response, if only a pong. After [`SILENCE`] without a byte it drops the connection and dials again. Dialling and the
+//! handshake have a deadline too.
 //!
-//! A failed call says whether the request can have reached the peer ([`CallError`]): callers decide
-//! by it whether a write may be sent elsewhere, so `NotSent` must never be claimed wrongly. Nothing
-//! is sent twice.
+//! A failed call reports whether the request may have reached the peer ([`CallError`]). Callers use that to decide whether a
+//! write may be retried elsewhere, so `NotSent` must be certain. Nothing is sent twice.
 
 mod frame;
 mod handshake;
@@ -38,11 +35,11 @@ pub use {
     listener::serve,
 };
 
-/// The version of framing, handshake and bodies. A node refuses peers of another version.
+/// The version of framing, handshake and bodies. A node rejects peers of another version.
 #[doc(hidden)]
 pub const PROTOCOL: u16 = 6;
 
-/// How long a link with open calls may hear nothing before its connection counts as dead.
+/// How long a link with pending calls may receive nothing before its connection counts as dead.
 #[doc(hidden)]
 pub const SILENCE: Duration = Duration::from_millis(500);
 
@@ -52,7 +49,7 @@ const DIAL: Duration = Duration::from_millis(300);
 /// How long a link stays down after a failed dial, and calls fail at once.
 const RETRY: Duration = Duration::from_millis(60);
 
-/// Why a connection is separate from the others to the same peer.
+/// The purpose of a connection. Each lane to a peer has its own.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Lane {
@@ -62,32 +59,22 @@ pub enum Lane {
     Bulk,
 }
 
-/// Why a call has no answer.
+/// Why a call failed.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
-    /// The peer certainly did not get the request: there was no connection to send it on.
+    /// The peer definitely did not get the request: there was no connection to send it on.
     #[error("node {peer} cannot be reached: {reason}")]
-    NotSent {
-        /// The peer.
-        peer: String,
-        /// Why.
-        reason: String,
-    },
+    NotSent { peer: String, reason: String },
     /// The peer may or may not have got the request, and may still act on it.
     #[error("no answer from node {peer}: {reason}")]
-    Lost {
-        /// The peer.
-        peer: String,
-        /// Why.
-        reason: String,
-    },
+    Lost { peer: String, reason: String },
 }
 
-/// What a node answers its peers.
+/// Serves a node's peers.
 #[doc(hidden)]
 #[async_trait]
 pub trait Service: Send + Sync + 'static {
-    /// Answers one request of the peer called `from`. `None` leaves it without an answer.
+    /// Responds to one request of the peer called `from`. `None` sends no response.
     async fn answer(&self, from: &str, request: Bytes) -> Option<Bytes>;
 }

@@ -1,7 +1,7 @@
-//! What is remembered of a change of an item: for streams, and for indexes that follow their table.
+//! Change records, for streams and global indexes.
 //!
-//! A record stands at a place of its partition's log, its sequence number: the order of the records is that in which the
-//! changes were made. A partition's part of a stream is a *shard*.
+//! A record's sequence number is its position in its partition's log, so records are in the order of the changes. A
+//! partition's part of a stream is a *shard*.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,13 +11,13 @@ use crate::item::extras::StreamId;
 /// A change of an item. Before and after differ.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Record {
-    /// When it was asked for, by the wall clock of the node that took the request: milliseconds since 1970. Only shown.
+    /// When it was requested, in milliseconds since 1970 by the receiving node's wall clock. For display only.
     pub at_ms: u64,
     /// The item before; `None` when there was none.
     pub old: Option<Item>,
-    /// The item after; `None` when it went.
+    /// The item after; `None` if it was deleted.
     pub new: Option<Item>,
-    /// Whether it went because its time was over, and nobody asked for it.
+    /// Whether TTL deleted it.
     pub has_expired: bool,
 }
 
@@ -43,7 +43,7 @@ pub struct ShardPart {
     pub last: Option<u64>,
     /// The highest sequence number that was trimmed; 0 when none was.
     pub trimmed: u64,
-    /// Where the next record will stand, or behind it.
+    /// The next record will be at or after this position.
     pub end: u64,
     /// The records, in order.
     pub records: Vec<(u64, Record)>,

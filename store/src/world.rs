@@ -1,14 +1,11 @@
-//! The world as a node sees it: clock, disk, network, randomness and tasks, all as parameters.
+//! A node's environment: clock, disk, network, randomness and tasks, all injected.
 //!
-//! The store's core never asks the host for the time, opens a file, dials a socket, draws a random
-//! number or starts a task by itself. It asks the [`World`] that it was given. A process on a real
-//! machine gets the host's parts ([`HostClock`], [`HostDisk`] or [`VolatileDisk`], [`TokioNet`],
-//! [`TokioSpawn`]); a test gets parts that it can turn by hand ([`ManualClock`], [`SimDisk`],
-//! [`SimNet`], [`OneThread`]), and a whole cluster runs in one process, on time that passes when nothing else is to be
-//! done. What a seed does not repeat of such a run is in ARCHITECTURE.md.
+//! The store reads the time, opens files, dials sockets, draws random numbers and starts tasks only through its [`World`]. A
+//! real process gets the host's parts ([`HostClock`], [`HostDisk`] or [`VolatileDisk`], [`TokioNet`], [`TokioSpawn`]). A
+//! test gets simulated ones ([`ManualClock`], [`SimDisk`], [`SimNet`], [`OneThread`]), so a whole cluster runs in one
+//! process, in virtual time. ARCHITECTURE.md lists what a seed does not repeat.
 //!
-//! What a part must never do: keep global state, or reach around another part (a disk that asks the
-//! host for the time, a clock that draws randomness).
+//! A part must not keep global state or bypass another part, as a disk that read the host's clock would.
 
 mod clock;
 mod clock_page;
@@ -47,7 +44,7 @@ pub use volatile_disk::VolatileDisk;
 pub struct World {
     /// Monotonic and wall-clock time, and sleeping.
     pub clock: Arc<dyn Clock>,
-    /// The node's data folder.
+    /// The node's data directory.
     pub disk: Arc<dyn Disk>,
     /// Connections to peers, and listening for them and for clients.
     pub net: Arc<dyn Net>,

@@ -1,7 +1,6 @@
 //! Error responses, and their shape on the wire.
 //!
-//! Which exception an outcome becomes is decided here alone. What matters most: a write whose fate is
-//! unknown must be a 500, and nothing that may have happened may look like a refusal.
+//! A write whose outcome is indeterminate must get a 500: nothing that may have been applied may look like a rejection.
 
 use serde::Serialize;
 use serde::ser::{SerializeMap, Serializer};
@@ -15,34 +14,30 @@ use crate::item::{Item, SchemaMismatch};
 use crate::mutation::{MutationRefused, Throttled};
 use crate::partiql::StatementError;
 
-/// An error answer.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[error("{exception:?}: {message}")]
 pub(crate) struct ApiError {
-    /// Which exception.
     pub(crate) exception: Exception,
-    /// What the client is told.
     pub(crate) message: String,
-    /// The item that a failed condition met, when the client asked for it.
+    /// The item on which a condition failed, if the client requested it.
     pub(crate) item: Option<Item>,
-    /// The partition that answered, for the response header.
+    /// The partition that served the request, for the response header.
     pub(crate) partition: Option<String>,
-    /// What a store with versions says besides: a condition that failed has seen the item.
+    /// The version headers: a failed condition has read the item.
     pub(crate) extension: Option<Box<Extension>>,
-    /// What only some exceptions say.
+    /// Details that only some exceptions have.
     pub(crate) reason: Option<Box<Reason>>,
 }
 
-/// Why something did not take place.
+/// Why a request was rejected.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Reason {
-    /// What there was against each part of a transaction.
+    /// The error of each part of a transaction.
     Parts(Vec<Option<ApiError>>),
-    /// What has no capacity left.
     Capacity(Limit, Throttled),
 }
 
-/// Why there is no capacity, as the client sees it.
+/// An element of `ThrottlingReasons`.
 #[derive(Serialize)]
 struct ThrottlingReason {
     reason: String,
@@ -67,7 +62,7 @@ impl ThrottlingReason {
     }
 }
 
-/// One of [`Reason::Parts`] as the client sees it.
+/// An element of `CancellationReasons`.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct PartReason<'a> {
@@ -87,7 +82,6 @@ impl<'a> PartReason<'a> {
 }
 
 impl ApiError {
-    /// An error with a message.
     pub(crate) fn new(exception: Exception, message: impl Into<String>) -> Self {
         Self {
             exception,
@@ -99,7 +93,7 @@ impl ApiError {
         }
     }
 
-    /// The error of a request that met a limit.
+    /// The error of a throttled request.
     fn throttled(limit: Limit, what: Throttled) -> Self {
         let error = match limit {
             Limit::Provisioned => Self::new(Exception::ProvisionedThroughputExceeded, what.to_string()),
@@ -123,12 +117,11 @@ impl ApiError {
         )
     }
 
-    /// A ValidationException.
     pub(crate) fn validation(message: impl Into<String>) -> Self {
         Self::new(Exception::Validation, message)
     }
 
-    /// What a refused mutation becomes. The item goes along when it was asked for.
+    /// The error of a rejected mutation. `with_item` includes the item on which its condition failed.
     pub(crate) fn refused(refused: MutationRefused, partition: String, with_item: bool) -> Self {
         let message = refused.to_string();
         let (exception, item) = match refused {
@@ -146,7 +139,7 @@ impl ApiError {
         Self { item, partition: Some(partition), ..Self::new(exception, message) }
     }
 
-    /// A transaction that did not take place, for what there was against each of its parts.
+    /// The error of a cancelled transaction, from those of its parts.
     pub(crate) fn cancelled(reasons: Vec<Option<Self>>) -> Self {
         let codes: Vec<_> = reasons.iter().map(|reason| PartReason::new(reason.as_ref()).code).collect();
         let message = format!(
@@ -157,7 +150,7 @@ impl ApiError {
         Self { reason, ..Self::new(Exception::TransactionCanceled, message) }
     }
 
-    /// The same error; that of an insertion where there is such an item has a name of its own.
+    /// Turns the failed condition of a PartiQL `INSERT` into a DuplicateItemException.
     pub(crate) fn of_insertion(self, inserts: bool) -> Self {
         if !inserts || self.exception != Exception::ConditionalCheckFailed {
             return self;
@@ -166,12 +159,12 @@ impl ApiError {
         Self { exception: Exception::DuplicateItem, message, ..self }
     }
 
-    /// The same error, with what the store says besides.
+    /// Sets the version headers.
     pub(crate) fn with(self, extension: Option<Box<Extension>>) -> Self {
         Self { extension, ..self }
     }
 
-    /// The partition that the request was for.
+    /// Sets the partition, unless it is known.
     pub(crate) fn at(mut self, partition: Option<String>) -> Self {
         self.partition = self.partition.or(partition);
         self

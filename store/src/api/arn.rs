@@ -1,4 +1,4 @@
-//! The names that AWS gives to tables, indexes and streams: `arn:aws:dynamodb:REGION:ACCOUNT:table/NAME…`.
+//! The ARNs of tables, indexes and streams: `arn:aws:dynamodb:REGION:ACCOUNT:table/NAME…`.
 
 use std::sync::Arc;
 
@@ -9,37 +9,28 @@ tokio::task_local! {
     pub(crate) static REGION: Option<Arc<str>>;
 }
 
-/// The region that the store says it is in.
+/// The region in ARNs and stream records.
 pub(crate) fn region() -> Arc<str> {
     REGION.try_with(Clone::clone).ok().flatten().unwrap_or_else(|| Arc::from("us-east-1"))
 }
-/// The account to which all that is in the store belongs.
+/// The account that owns all resources.
 const ACCOUNT: &str = "123456789012";
 
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
-/// The shortest name that a table can have.
 pub(crate) const SHORTEST_TABLE_NAME: usize = 3;
 
-/// A name that says nothing to this store.
+/// An ARN that names no table of this store.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ArnError {
-    /// It is no name of a table.
     #[error("Invalid TableArn: Invalid ResourceArn provided as input {0}")]
     NoTable(String),
-    /// It is one in another account, to which nobody here has access.
     #[error(
         "User: arn:aws:iam::{ACCOUNT}:user/growler is not authorized to perform: dynamodb:{operation} on resource: {arn}"
     )]
-    OtherAccount {
-        /// The name.
-        arn: String,
-        /// What was asked for.
-        operation: String,
-    },
+    OtherAccount { arn: String, operation: String },
 }
 
-/// The name of a table.
 pub(crate) fn of_table(table: &str) -> String {
     format!("arn:aws:dynamodb:{}:{ACCOUNT}:table/{table}", region())
 }
@@ -48,12 +39,12 @@ pub(crate) fn of_backup(table: &str, id: &str) -> String {
     format!("{}/backup/{id}", of_table(table))
 }
 
-/// The name of a stream, which is told from others of its table by the time when it began.
+/// The ARN of a stream, which includes its creation time.
 pub(crate) fn of_stream(table: &str, stream: &Stream) -> String {
     format!("{}/stream/{}", of_table(table), label(stream))
 }
 
-/// What tells a stream from others of its table: `2026-12-19T23:54:39.123`.
+/// A stream's label: its creation time, as in `2026-12-19T23:54:39.123`.
 pub(crate) fn label(stream: &Stream) -> String {
     let (days, ms) = (stream.created_ms / DAY_MS, stream.created_ms % DAY_MS);
     // Civil days from a number of days, by H. Hinnant: years begin in March, so that the odd day is the last one.
@@ -68,10 +59,7 @@ pub(crate) fn label(stream: &Stream) -> String {
     format!("{year:04}-{month:02}-{day:02}T{hours:02}:{minutes:02}:{seconds:02}.{:03}", ms % 1000)
 }
 
-/// The table, and what follows it, that a name is for.
-///
-/// # Errors
-/// See [`ArnError`].
+/// The table in an ARN, and the rest of its path.
 pub(crate) fn read<'a>(arn: &'a str, operation: &str) -> Result<(&'a str, Option<&'a str>), ArnError> {
     let wrong = || ArnError::NoTable(arn.to_owned());
     let mut parts = arn.strip_prefix("arn:aws:dynamodb:").ok_or_else(wrong)?.splitn(3, ':').skip(1);
@@ -90,7 +78,7 @@ pub(crate) fn read<'a>(arn: &'a str, operation: &str) -> Result<(&'a str, Option
 /// The table that a `TableName` parameter means, which is a name or a table's ARN.
 ///
 /// # Errors
-/// See [`ArnError`]. The ARN of an index or a stream names no table.
+/// The ARN of an index or a stream names no table.
 pub(crate) fn table_name(given: &str) -> Result<&str, ArnError> {
     if !given.starts_with("arn:") {
         return Ok(given);

@@ -1,16 +1,13 @@
-//! What the protocol needs of a store: the seam between the API and a replication style.
+//! The interface between the API and a replication mode.
 //!
-//! A backend keeps items and nothing else. It must never report [`BackendError::Unavailable`] for a
-//! write that may have reached a log: that is what [`BackendError::Unknown`] is for, and clients
-//! count on the difference only as far as it is true. Every answer names the partition that gave
-//! it, for the response header that test harnesses read.
+//! A backend must never return [`BackendError::Unavailable`] for a write that may have reached a log. That is
+//! [`BackendError::Unknown`], and clients rely on the difference. Every result names the partition that served it, for the
+//! response header that test harnesses read.
 //!
-//! A style that keeps several versions of an item shows them through the protocol's extension: what a
-//! request may ask for beyond DynamoDB's API is [`Ask`], what an answer may say is [`Extension`]. Both
-//! are strings and numbers to the API: only the style knows what a version means.
+//! A mode that keeps several versions of an item exposes them through the protocol's extension: [`Ask`] in requests,
+//! [`Extension`] in responses. Versions are opaque to the API.
 //!
-//! A call's future may be dropped at any moment, when its client goes away: what it had begun may
-//! then happen or not, but must not stay half done.
+//! A call's future is dropped when its client disconnects. The operation may then be applied or not, but never in part.
 
 mod error;
 mod item_store;
@@ -31,7 +28,7 @@ use crate::item::{Item, KeyValue, PrimaryKey, SortCondition, TableSchema, key};
 use crate::mutation::{Mutation, MutationRefused, MutationReply};
 use crate::record::{ShardPart, ShardRead};
 
-/// A replicated (or not) store of tables.
+/// A store of tables. Any read fails if it cannot return data of the requested consistency.
 #[async_trait]
 pub trait Backend: Send + Sync {
     /// Creates a table.
@@ -48,18 +45,12 @@ pub trait Backend: Send + Sync {
 
     /// Describes a table before an operation on its items, also one that is then throttled. It should cost no more than a
     /// look into a local map, and may leave out the counts, except the size of a table with a local index.
-    ///
-    /// # Errors
-    /// As for [`Backend::describe_table`].
     async fn describe_for_items(&self, table: &str) -> Result<TableDescription, BackendError> {
         self.describe_table(table).await
     }
 
     /// Up to `limit` table names in order, those after `start` when it is given, and whether there
     /// are more.
-    ///
-    /// # Errors
-    /// When no current list can be had.
     async fn list_tables(
         &self,
         start: Option<&str>,
@@ -69,15 +60,14 @@ pub trait Backend: Send + Sync {
     /// Deletes a table with its items and returns its last description.
     ///
     /// # Errors
-    /// [`BackendError::TableNotFound`] when there is none, [`BackendError::TableBeingCreated`] when it is to be asked for
-    /// again.
+    /// [`BackendError::TableNotFound`], or [`BackendError::TableBeingCreated`] if the client should retry.
     async fn delete_table(&self, table: &str) -> Result<TableDescription, BackendError>;
 
-    /// Makes a table what `change` makes of it, as one step: what others change at the same time is not lost.
+    /// Replaces a table's schema by the result of `change`, atomically with respect to concurrent changes.
     ///
     /// # Errors
-    /// [`BackendError::TableNotFound`] when there is none, what `change` says, and [`BackendError::NotOffered`] when tables
-    /// of this style stay as they were made.
+    /// [`BackendError::TableNotFound`], the error of `change`, or [`BackendError::NotOffered`] if this mode's tables cannot
+    /// change.
     async fn alter_table(
         &self,
         _table: &str,
@@ -89,7 +79,7 @@ pub trait Backend: Send + Sync {
     /// Reads the next entries of an index, in the order of their storage keys.
     ///
     /// # Errors
-    /// When no answer of this consistency can be given; [`BackendError::NotOffered`] when this style has no indexes.
+    /// [`BackendError::NotOffered`] if this mode has no indexes.
     async fn index(&self, _range: IndexRange, _consistency: Consistency) -> Result<Page, BackendError> {
         Err(BackendError::NotOffered)
     }
@@ -105,9 +95,6 @@ pub trait Backend: Send + Sync {
     }
 
     /// Whether a shard number is in use, even if this node had not heard of it yet.
-    ///
-    /// # Errors
-    /// When no current answer can be given.
     async fn has_shard(&self, shard: u32) -> Result<bool, BackendError> {
         Ok(shard < self.shards())
     }
@@ -115,7 +102,7 @@ pub trait Backend: Send + Sync {
     /// Reads a part of a shard of a table's stream; none when there is no such stream.
     ///
     /// # Errors
-    /// When no current answer can be given; [`BackendError::NotOffered`] when this style has no streams.
+    /// [`BackendError::NotOffered`] if this mode has no streams.
     async fn shard(
         &self,
         _table: &str,
@@ -131,35 +118,33 @@ pub trait Backend: Send + Sync {
         None
     }
 
-    /// Changes one item, at most once. A style without versions does not look at `ask`.
+    /// Changes one item, at most once. A mode without versions ignores `ask`.
     ///
     /// # Errors
-    /// [`BackendError::Validation`] when `ask` is not possible in this style,
-    /// [`BackendError::Unavailable`] when the write certainly did not and will not happen,
-    /// [`BackendError::Unknown`] when it may have happened or may yet.
+    /// [`BackendError::Validation`] if this mode cannot satisfy `ask`, [`BackendError::Unavailable`] if the write definitely
+    /// was not and will not be applied, [`BackendError::Unknown`] if it is indeterminate.
     async fn write(&self, mutation: Mutation, ask: &Ask) -> Result<Written, BackendError>;
 
-    /// Makes several changes that take place together, or not at all.
+    /// Applies several mutations atomically.
     ///
     /// # Errors
-    /// As for [`Backend::write`]; [`BackendError::NotOffered`] when this style has no transactions.
+    /// As for [`Backend::write`]; [`BackendError::NotOffered`] when this mode has no transactions.
     async fn transact(&self, _transaction: Transaction) -> Result<Transacted, BackendError> {
         Err(BackendError::NotOffered)
     }
 
-    /// Reads several items as of one moment. No key comes twice.
+    /// Reads several items atomically. The keys are distinct.
     ///
     /// # Errors
-    /// When no current answer can be given; [`BackendError::NotOffered`] when this style has no transactions.
+    /// [`BackendError::NotOffered`] if this mode has no transactions.
     async fn get_together(&self, _keys: &[(String, PrimaryKey)]) -> Result<Together, BackendError> {
         Err(BackendError::NotOffered)
     }
 
-    /// Reads one item. A style without versions does not look at `ask`.
+    /// Reads one item. A mode without versions ignores `ask`.
     ///
     /// # Errors
-    /// [`BackendError::Validation`] when `ask` is not possible in this style; else when no answer of
-    /// this consistency can be given.
+    /// [`BackendError::Validation`] if this mode cannot satisfy `ask`.
     async fn get(
         &self,
         table: &str,
@@ -169,15 +154,9 @@ pub trait Backend: Send + Sync {
     ) -> Result<Got, BackendError>;
 
     /// Reads the next items of one hash key, in the order of the sort key.
-    ///
-    /// # Errors
-    /// When no answer of this consistency can be given.
     async fn query(&self, range: QueryRange, consistency: Consistency) -> Result<Page, BackendError>;
 
     /// Reads the next items of a table, in the order of storage keys.
-    ///
-    /// # Errors
-    /// When no answer of this consistency can be given.
     async fn scan(&self, range: ScanRange, consistency: Consistency) -> Result<Page, BackendError>;
 
     /// The item operations with the errors that [`BackendError`] lacks. Only the store's own backends have them.
@@ -187,10 +166,10 @@ pub trait Backend: Send + Sync {
     }
 }
 
-/// What a request makes of a table. It may be asked again when the table has changed meanwhile.
+/// Maps a table's schema to its new one. It is called again if the table changed concurrently.
 pub type Alteration<'a> = dyn Fn(&TableSchema) -> Result<TableSchema, BackendError> + Send + Sync + 'a;
 
-/// What a read promises.
+/// The consistency of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Consistency {
     /// `ConsistentRead: true`: every write that was acknowledged before is seen.
@@ -199,38 +178,38 @@ pub enum Consistency {
     Eventual,
 }
 
-/// What a request asks for beyond DynamoDB's API. The default asks for nothing.
+/// A request's options beyond DynamoDB's API. The default has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ask {
-    /// How many replicas must answer a read, instead of what the settings say. At least 1.
+    /// Overrides the read quorum. At least 1.
     pub r: Option<u32>,
-    /// How many replicas must have a write, instead of what the settings say. At least 1.
+    /// Overrides the write quorum. At least 1.
     pub w: Option<u32>,
-    /// What the client has seen: a token that an earlier answer gave it, not yet decoded.
+    /// The client's causal context: a token from an earlier response, not yet decoded.
     pub context: Option<String>,
     /// List all versions in [`Extension::versions`].
     pub siblings: bool,
     /// Read this node's own row and ask no other node. Always with `siblings`.
     pub local: bool,
-    /// The client wants the item as it was before the write, so that a blind write is none.
+    /// The client requested the old image, so the write cannot be blind.
     pub old_image: bool,
 }
 
-/// What an answer says beyond DynamoDB's API.
+/// A response's version data, beyond DynamoDB's API.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Extension {
-    /// What the client has now seen, to be sent back with a later write: URL-safe base64, opaque.
+    /// The causal context to send with a later write: opaque, URL-safe base64.
     pub context: String,
-    /// The same to be read: the highest counter seen of each actor.
+    /// The context in readable form: the highest counter seen of each actor.
     pub clock: BTreeMap<String, u64>,
     /// A read's versions, sorted and joined with `|`, empty when there are none; a write's own version.
     pub version: String,
     /// When the item that is shown was written, or this write's own time. None when nothing was ever
     /// written.
     pub timestamp: Option<Timestamp>,
-    /// How many versions there are side by side, deletions among them.
+    /// The number of siblings, including tombstones.
     pub siblings: u64,
-    /// These versions, if they were asked for.
+    /// The siblings, if they were requested.
     pub versions: Option<Vec<SiblingVersion>>,
 }
 
@@ -243,7 +222,7 @@ pub struct Timestamp {
     pub node: String,
 }
 
-/// One of the versions that an item has side by side.
+/// One of an item's concurrent versions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SiblingVersion {
     /// The item; `None` is a deletion.
@@ -254,29 +233,29 @@ pub struct SiblingVersion {
     pub timestamp: Timestamp,
 }
 
-/// The state of a table's life.
+/// A table's lifecycle state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableStatus {
     /// Not usable yet.
     Creating,
     /// Usable.
     Active,
-    /// Usable, and about to become something else.
+    /// Usable, and being changed.
     Updating,
-    /// Going away.
+    /// Being deleted.
     Deleting,
 }
 
 /// A table as DescribeTable shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableDescription {
-    /// What it is. Shared, since every request asks for it.
+    /// Its schema. Shared, since every request needs it.
     pub schema: Arc<TableSchema>,
     /// Its state.
     pub status: TableStatus,
     /// When it was created: wall-clock milliseconds since 1970, only for display.
     pub created_ms: u64,
-    /// Tells it from other tables of the same name.
+    /// Distinguishes it from other tables of the same name.
     pub id: u128,
     /// Its number of items; may lag behind, as DynamoDB's does by hours.
     pub item_count: u64,
@@ -286,30 +265,30 @@ pub struct TableDescription {
     pub index_sizes: BTreeMap<IndexId, (u64, u64)>,
 }
 
-/// The answer to a write that was decided.
+/// The result of a write that was applied or rejected.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Written {
-    /// What became of it.
+    /// The images, or why it was rejected.
     pub reply: Result<MutationReply, MutationRefused>,
     /// The partition that holds the item.
     pub partition: String,
-    /// What a style with versions says besides.
+    /// Version data, in a mode that has it.
     pub extension: Option<Box<Extension>>,
 }
 
-/// Changes that take place together, or not at all.
+/// Mutations that are applied atomically.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Transaction {
     /// The changes and checks, each of another item.
     pub mutations: Vec<Mutation>,
-    /// Makes all requests that carry it one transaction, for a time.
+    /// The `ClientRequestToken`, which makes retries idempotent for a time.
     pub token: Option<String>,
-    /// Whether the answer is to say what the items were and are.
+    /// Whether to return the old and new images.
     pub with_images: bool,
 }
 
 impl Transaction {
-    /// A hash of the changes: what a token stands for.
+    /// A hash of the mutations, to detect a token that is reused for others.
     #[must_use]
     pub fn fingerprint(&self) -> u128 {
         let bytes = postcard::to_stdvec(&self.mutations).unwrap_or_default();
@@ -318,38 +297,38 @@ impl Transaction {
     }
 }
 
-/// What became of a transaction.
+/// The outcome of a transaction.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Transacted {
-    /// It took place. What each item was and is, if that was asked for.
+    /// It committed. The images of each item, if they were requested.
     Done(Vec<MutationReply>),
-    /// An earlier request with its token had made it take place.
+    /// An earlier request with its token committed it.
     Repeated,
-    /// It did not take place, for what there was against each change.
+    /// It aborted, with the reason for each mutation that has one.
     Cancelled(Vec<Option<MutationRefused>>),
     /// An earlier request with its token has not ended.
     InProgress,
-    /// Its token stands for another request. Nothing happened.
+    /// Its token was used for another request. Nothing was applied.
     Mismatch,
 }
 
-/// Several items as of one moment.
+/// The result of an atomic read of several items.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Together {
     /// The items, in the order of the keys.
     Items(Vec<Option<Item>>),
-    /// There was no such moment: which items others were changing.
+    /// The read conflicted with writes. True for each item that was being changed.
     Conflicts(Vec<bool>),
 }
 
-/// The answer to a read of one item.
+/// The result of a read of one item.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Got {
     /// The item, if there is one.
     pub item: Option<Item>,
     /// The partition that holds it.
     pub partition: String,
-    /// What a style with versions says besides.
+    /// Version data, in a mode that has it.
     pub extension: Option<Box<Extension>>,
 }
 

@@ -1,32 +1,29 @@
 //! The protocol's extension: headers beside DynamoDB's API, for stores that keep versions of an item.
 //!
-//! A request may ask for other numbers of replicas than the settings say, give the context that it writes
-//! in, ask for all versions, or read one node's own row. An answer tells what was seen or written. Headers
-//! rather than parameters, so that any DynamoDB client can use them with a hook that adds a header, and none
-//! stumbles over an unknown parameter.
+//! A request may override the quorum, give the causal context of a write, list all siblings, or read one node's own row. A
+//! response reports the versions read or written. These are headers so that any DynamoDB client can add them with a hook.
 //!
-//! What a header means is up to the backend, and one without versions passes over them; that a header is
-//! well-formed, and belongs to the operation, is checked here, whatever the backend: to pass over a
-//! misspelt quorum would be worse than to refuse it. `docs/quorum.md` is the page for users.
+//! The backend interprets them, and one without versions ignores them. This module rejects a header that is malformed or
+//! does not belong to the operation, since ignoring a misspelt quorum would be worse. See `docs/quorum.md`.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 
 use super::api_error::ApiError;
 use super::backend::{Ask, Extension};
 
-/// Asks for other numbers of replicas: `r=2`, `w=1`, or both with a comma.
+/// Overrides the quorum: `r=2`, `w=1`, or both with a comma.
 pub const QUORUM_HEADER: HeaderName = HeaderName::from_static("x-growler-quorum");
-/// The context: of a write in a request, of what is now seen in an answer.
+/// The causal context: that of a write in a request, the client's new one in a response.
 pub const CONTEXT_HEADER: HeaderName = HeaderName::from_static("x-growler-context");
-/// `all` in a request of GetItem; in an answer, how many versions there are.
+/// `all` in a request of GetItem; in a response, how many versions there are.
 pub const SIBLINGS_HEADER: HeaderName = HeaderName::from_static("x-growler-siblings");
 /// `local` in a request of GetItem: this node's own row.
 pub const REPLICA_HEADER: HeaderName = HeaderName::from_static("x-growler-replica");
-/// In an answer: the context, to be read by people and checkers.
+/// In a response: the context, to be read by people and checkers.
 pub const CLOCK_HEADER: HeaderName = HeaderName::from_static("x-growler-clock");
-/// In an answer: the versions read, or the one written.
+/// In a response: the versions read, or the one written.
 pub const VERSION_HEADER: HeaderName = HeaderName::from_static("x-growler-version");
-/// In an answer: the time of what is shown or written, `nanoseconds,node`.
+/// In a response: the time of what is shown or written, `nanoseconds,node`.
 pub const TIMESTAMP_HEADER: HeaderName = HeaderName::from_static("x-growler-timestamp");
 
 /// The extension's headers of one request, each well-formed.
@@ -34,10 +31,6 @@ pub const TIMESTAMP_HEADER: HeaderName = HeaderName::from_static("x-growler-time
 pub(crate) struct ExtensionHeaders(Ask);
 
 impl ExtensionHeaders {
-    /// Reads the headers of a request.
-    ///
-    /// # Errors
-    /// A ValidationException that names the header which is not as it must be.
     pub(crate) fn read(headers: &HeaderMap) -> Result<Self, ApiError> {
         let mut asked = Self::default();
         if let Some(quorum) = text(headers, &QUORUM_HEADER)? {
@@ -73,7 +66,7 @@ impl ExtensionHeaders {
         Ok(())
     }
 
-    /// What a GetItem asks for.
+    /// The options of a GetItem.
     pub(crate) fn of_read(self) -> Result<Ask, ApiError> {
         if self.0.context.is_some() {
             return Err(misplaced(&CONTEXT_HEADER, "PutItem, DeleteItem and UpdateItem"));
@@ -81,7 +74,7 @@ impl ExtensionHeaders {
         Ok(Ask { siblings: self.0.siblings || self.0.local, ..self.0 })
     }
 
-    /// What a write asks for; `old_image`: its answer shows the item as it was.
+    /// The options of a write. `old_image`: its response includes the old item.
     pub(crate) fn of_write(self, old_image: bool) -> Result<Ask, ApiError> {
         self.refuse_flags()?;
         Ok(Ask { old_image, ..self.0 })
@@ -107,7 +100,7 @@ impl ExtensionHeaders {
     }
 }
 
-/// The one value of a header, where there is one.
+/// A header's value, if present. It must not be repeated.
 fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Result<Option<&'a str>, ApiError> {
     let mut values = headers.get_all(name).iter();
     let Some(value) = values.next() else { return Ok(None) };
@@ -120,7 +113,7 @@ fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Result<Option<&'a str>
     }
 }
 
-/// Whether a header is there, which has but one value.
+/// Whether a header is present whose value must be `only`.
 fn flag(headers: &HeaderMap, name: &HeaderName, only: &str) -> Result<bool, ApiError> {
     match text(headers, name)? {
         None => Ok(false),
@@ -137,7 +130,7 @@ fn misplaced(name: &HeaderName, operations: &str) -> ApiError {
     ApiError::validation(format!("The header {name} belongs to {operations}, not to this operation"))
 }
 
-/// Puts what an answer says into its headers.
+/// Writes the version headers of a response.
 pub(crate) fn write(extension: &Extension, headers: &mut HeaderMap) {
     // a map of strings and numbers always has a JSON form
     let clock = serde_json::to_string(&extension.clock).unwrap_or_default();

@@ -1,9 +1,7 @@
 //! A backend in this process's memory: no replication, no durability.
 //!
-//! It is the simplest thing that keeps the trait's promises, for tests of the protocol and for trying
-//! a client against it. A lock over ordered maps makes every operation atomic, so it is linearizable.
-//! An index is worked out when it is read. There is no clock: every change is of the same moment, and no item's time is
-//! ever over.
+//! It serves tests of the protocol and of clients. A lock makes every operation atomic, so it is linearizable. Indexes are
+//! computed when they are read. There is no clock, so items never expire.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -23,23 +21,23 @@ use crate::item::{Item, PrimaryKey, TableSchema};
 use crate::mutation::{Applied, Change, Mutation, apply};
 use crate::record::{Record, ShardPart, ShardRead};
 
-/// What the partition header says of everything here.
+/// The value of the partition header.
 const PARTITION: &str = "memory";
 
 /// Tables in memory.
 #[derive(Default)]
 pub struct MemoryBackend {
     tables: Mutex<BTreeMap<String, Table>>,
-    /// The transactions that took place, by their tokens. Without a clock they stay for ever.
+    /// The fingerprints of committed transactions, by token. Without a clock they never expire.
     requests: Mutex<BTreeMap<String, u128>>,
-    /// How often a table was created or altered: the next number for what they bring.
+    /// Counts creations and changes of tables, to number their indexes and streams.
     moment: AtomicU64,
 }
 
 struct Table {
     description: TableDescription,
     items: BTreeMap<Vec<u8>, Item>,
-    /// Every change there was, with the number of the stream that has it, in order.
+    /// All changes in order, each with the number of its stream.
     records: Vec<(u64, Record)>,
 }
 
@@ -67,12 +65,12 @@ impl MemoryBackend {
         tables.get_mut(name).map(act).ok_or_else(|| BackendError::TableNotFound(name.to_owned()))
     }
 
-    /// The schema with numbers for what is new in it, and the moment from which these are.
+    /// Numbers the schema's new indexes and streams, and returns the counter that was used.
     fn numbered(&self, mut schema: TableSchema) -> (Arc<TableSchema>, u64) {
         let moment = self.moment.fetch_add(1, Ordering::Relaxed) + 1;
         schema.extras.date(moment);
         schema.extras.number(moment);
-        // What is worked out when it is read is always ready.
+        // Indexes are computed on each read, so they need no backfill.
         schema.extras.global.iter_mut().for_each(|index| index.is_ready = true);
         (Arc::new(schema), moment)
     }

@@ -1,4 +1,4 @@
-//! Which operation a request names, and its body as that operation's parameters.
+//! Dispatches a request to the handler of its operation.
 
 use http::HeaderMap;
 use serde::Deserialize;
@@ -19,7 +19,7 @@ use super::response::reply::Reply;
 
 /// What every `X-Amz-Target` starts with: the API's version.
 const TARGET_PREFIX: &str = "DynamoDB_20120810.";
-/// The same of those that read streams, which are an API of their own.
+/// The prefix of the Streams API.
 const STREAMS_PREFIX: &str = "DynamoDBStreams_20120810.";
 
 /// The operations of the store, under their names on the wire.
@@ -128,7 +128,7 @@ impl Operation {
         }
     }
 
-    /// Whether several items may be meant, so that the extension's headers could not say which.
+    /// Whether it may touch several items, so that the extension's headers do not apply.
     fn is_on_several(self) -> bool {
         matches!(
             self,

@@ -1,10 +1,8 @@
 //! DynamoDB's protocol as an HTTP/1.1 server.
 //!
-//! `POST /` with an `X-Amz-Target` is an operation; `GET /` says that the process is alive;
-//! `GET /growler/status` shows what the node says of itself, and `GET /growler/conflicts/TABLE` a conflict log.
-//! Every answer to an operation carries
-//! DynamoDB's headers (a request id, the CRC-32 of the body) and `x-growler-partition`, the partition
-//! that decided it; a store with versions adds the headers of [`extension`].
+//! `POST /` with an `X-Amz-Target` is an operation. `GET /` is a health check, `GET /growler/status` returns the node's
+//! status, and `GET /growler/conflicts/TABLE` a conflict log. The response to an operation has DynamoDB's headers (a request
+//! id, the CRC-32 of the body) and `x-growler-partition`. A store with versions adds the headers of [`extension`].
 //!
 //! Connections come from any listener, so that a simulation can bring its own. [`serve`] owns their tasks: when it ends
 //! or is dropped, so do they.
@@ -55,17 +53,16 @@ pub const PARTITION_HEADER: &str = "x-growler-partition";
 const CONFLICTS: &str = "/growler/conflicts/";
 
 const JSON: &str = "application/x-amz-json-1.0";
-/// The other type that requests may have, and then their answers.
+/// The other accepted content type. The response then has it too.
 const PLAIN_JSON: &str = "application/json";
 
-/// How long a server that stops waits for the requests that it has: more than any takes that has come whole.
+/// How long a stopping server waits for requests in progress. Any fully received request takes less.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(3);
 
 /// The longest head of a request, in bytes.
 const MAX_HEAD: usize = 32 * 1024;
 
-/// What a node says of itself at `GET /growler/status`. Must return at once, whatever the node is
-/// busy with.
+/// Produces the body of `GET /growler/status`. It must not block.
 pub type Status = Arc<dyn Fn() -> serde_json::Value + Send + Sync>;
 
 /// Decides where operations run, if not all of them are for this node's backend.
@@ -106,7 +103,7 @@ impl Service {
         }
     }
 
-    /// The same with other bounds for its clients.
+    /// Sets the limits on its clients.
     #[must_use]
     pub fn within(self, bounds: Bounds) -> Self {
         Self { bounds, bodies: BodyPool::new(&bounds, self.clock.clone()), ..self }
@@ -120,7 +117,7 @@ impl Service {
         Self { features, ..self }
     }
 
-    /// Answers one request.
+    /// Serves one request.
     pub async fn respond(&self, request: Request<impl Body>) -> Response<Full<Bytes>> {
         let response = match (request.method(), request.uri().path()) {
             (&Method::GET, "/growler/status") => {
@@ -187,7 +184,7 @@ impl Service {
         self.json(StatusCode::OK, body, None, None)
     }
 
-    /// Runs what the head asks for. Of several mistakes a body that is no JSON is told first, then an operation that is none.
+    /// Runs the operation. A body that is not JSON is reported before an unknown operation or a bad signature.
     async fn outcome(&self, head: &Parts, body: &[u8]) -> Result<Reply, ApiError> {
         let target = head.headers.get("x-amz-target").and_then(|value| value.to_str().ok());
         let asked = Operation::from_target(target.unwrap_or_default())
@@ -199,7 +196,7 @@ impl Service {
         }
     }
 
-    /// What AWS says of a request that is for another service.
+    /// AWS's response to a request for another service.
     fn not_found(&self) -> Response<Bytes> {
         let body = b"<UnknownOperationException/>\n".to_vec();
         let mut response = self.json(StatusCode::NOT_FOUND, body, None, None);
@@ -207,7 +204,7 @@ impl Service {
         response
     }
 
-    /// The answer to a request without a body that could be kept.
+    /// The response to a request whose body could not be received.
     fn refuse(&self, no_body: BodyError) -> Response<Bytes> {
         let status = match no_body {
             BodyError::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
@@ -264,8 +261,7 @@ fn plain(status: StatusCode, kind: &'static str, body: impl Into<Bytes>) -> Resp
     response
 }
 
-/// Serves connections from a listener until `stop` is cancelled; requests in progress are answered. To drop this ends
-/// all connections.
+/// Serves connections until `stop` is cancelled, and completes requests in progress. Dropping the future closes them all.
 pub async fn serve(
     mut listener: Box<dyn Listener>,
     service: Arc<Service>,
@@ -313,7 +309,7 @@ pub(crate) async fn serve_stream(stream: BoxStream, service: Arc<Service>, stop:
         ended = connection.as_mut() => ended,
         () = stop.cancelled() => {
             connection.as_mut().graceful_shutdown();
-            // Who has sent only half of a request by now is not waited for.
+            // A client that has sent only part of a request must not delay the shutdown.
             tokio::select! {
                 biased;
                 ended = connection => ended,

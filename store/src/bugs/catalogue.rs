@@ -1,11 +1,9 @@
-//! What there is to know of each planted bug, as data.
+//! The descriptions of the planted bugs.
 //!
-//! `options` isolate a bug: what would mend its damage before anybody sees it is switched off, where the
-//! healthy store passes without it. Where the damage is to what is done for nodes that are away, `quiet` is
-//! without faults and switches nothing off: on a busy machine a node may be taken to be away without any fault,
-//! and then such a bug shows rightly where nothing mends it. A bug that breaks nothing but a guarantee of
-//! sessions is held to `sessions`, and what a healthy store does not promise of that under the same settings
-//! is allowed.
+//! `options` isolate a bug: they turn off what would repair its damage, if the healthy store passes without that. For bugs
+//! in the handling of unreachable nodes, `quiet` has no faults and turns nothing off: on a busy machine a node may be
+//! suspected without a fault, and the bug would then rightly appear. A bug that breaks only a session guarantee is checked
+//! against `sessions`, allowing what a healthy store does not guarantee under the same settings.
 
 mod backups;
 mod capacity;

@@ -1,91 +1,44 @@
-//! What can go wrong with a data folder, in words that say what to do next.
+//! The errors of a data directory.
 
 use std::io;
 use std::path::PathBuf;
 
-/// Why a data folder cannot be opened or used.
+/// Why a data directory cannot be opened or used.
 #[derive(Debug, thiserror::Error)]
 pub enum EngineError {
-    /// Another process has the folder open.
     #[error(
         "the data directory is used by another node process; stop that process or choose another directory"
     )]
     InUse,
-    /// The folder belongs to another node.
     #[error("the data directory belongs to node {found}, not to {wanted}; give each node its own directory")]
-    OtherNode {
-        /// The node that made the folder.
-        found: String,
-        /// The node that tried to open it.
-        wanted: String,
-    },
-    /// A newer version of the store wrote the folder.
+    OtherNode { found: String, wanted: String },
     #[error(
         "{file} was written by a newer version of the store (format {found}; this version reads up to {known}); upgrade growler, or use an empty directory"
     )]
-    Newer {
-        /// The file that says so.
-        file: PathBuf,
-        /// Its format.
-        found: u32,
-        /// The newest format that this build reads.
-        known: u32,
-    },
-    /// An older version of the store wrote the folder, in a format that this one does not read.
+    Newer { file: PathBuf, found: u32, known: u32 },
     #[error(
         "{file} was written by an older version of the store (format {found}) and was not migrated to format {known}; use that version, or an empty directory"
     )]
-    Older {
-        /// The file that says so.
-        file: PathBuf,
-        /// Its format.
-        found: u32,
-        /// The format that this build reads.
-        known: u32,
-    },
+    Older { file: PathBuf, found: u32, known: u32 },
     /// Bytes that were once durable have changed or are missing.
     #[error(
         "{file} is damaged at byte {offset}: {what}; a crash cannot cause this: restore the directory, or empty it and let the node catch up from its peers"
     )]
-    Damaged {
-        /// The damaged file.
-        file: PathBuf,
-        /// Where.
-        offset: u64,
-        /// What was found there.
-        what: String,
-    },
-    /// The table file cannot be used.
+    Damaged { file: PathBuf, offset: u64, what: String },
     #[error("the tables in {file} cannot be used: {what}")]
-    Tables {
-        /// The table file.
-        file: PathBuf,
-        /// What the table engine said.
-        what: String,
-    },
+    Tables { file: PathBuf, what: String },
     /// A purge would forget entries that are nowhere else. This is a defect of the caller.
     #[error("cannot purge group {group} up to entry {through}: the tables have {applied:?}")]
     NotApplied {
-        /// The group.
         group: u32,
-        /// The last entry to be purged.
         through: u64,
         /// The last entry that the tables on disk cover.
         applied: Option<u64>,
     },
-    /// A snapshot from another node cannot be installed.
     #[error("snapshot rejected: {0}; the sender must create a new one")]
     Snapshot(String),
-    /// The system refused.
     #[error("cannot {doing} {file}: {source}")]
-    Io {
-        /// What was being done.
-        doing: &'static str,
-        /// To which file.
-        file: PathBuf,
-        /// What the system said.
-        source: io::Error,
-    },
+    Io { doing: &'static str, file: PathBuf, source: io::Error },
 }
 
 impl EngineError {

@@ -1,7 +1,7 @@
-//! The data folder of a node: whose it is, which version wrote it, and that one process uses it.
+//! A node's data directory: its owner, its format and its lock.
 //!
-//! `LOCK` is locked while a process has the folder open; the lock goes with the process, however that
-//! ends. `VERSION` names the format and the node, and is the first thing that a new folder gets.
+//! `LOCK` is locked while a process has the directory open, and released however that process ends. `VERSION` names the
+//! format and the node, and is written first in a new directory.
 
 use std::io;
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::world::{Disk, DiskLock, OpenMode};
 const LOCK: &str = "LOCK";
 const VERSION_FILE: &str = "VERSION";
 const TEMPORARY: &str = "VERSION.unborn";
-/// The format of the folder as a whole: 4 since clusters change shape. [`crate::migration`] describes it.
+/// The format of the directory as a whole: 4 since clusters change shape. [`crate::migration`] describes it.
 const VERSION: u32 = 4;
 const NAME: &str = "growler-store";
 const STAGED: &str = " staged";
@@ -38,7 +38,7 @@ impl Format {
     }
 }
 
-/// Takes the folder for `node`; it is this process's alone until the guard is dropped.
+/// Locks the directory for `node` until the guard is dropped, and initialises an empty one.
 pub(super) fn take(disk: &dyn Disk, node: &str) -> Result<(Box<dyn DiskLock>, Format), EngineError> {
     let lock = disk.lock(Path::new(LOCK)).map_err(|error| match error.kind() {
         io::ErrorKind::WouldBlock => EngineError::InUse,

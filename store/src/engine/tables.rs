@@ -1,16 +1,15 @@
 //! The state of all replica groups of a node, as ordered rows in one redb database.
 //!
-//! A row is an item: group, table, encoded key, and opaque bytes. Beside the rows each group has named
-//! metadata (catalogue entries, membership) and the position up to which its log is applied. A change
-//! to a group is one step, the applied position included, so that a group is always exactly the
-//! sum of its log up to there.
+//! A row has a group, a table, an encoded key and an opaque value. Each group also has named metadata (catalogue entries,
+//! membership) and its applied log position. A change is atomic and includes that position, so a group always equals its log
+//! applied up to there.
 //!
 //! Changes stay in memory ([`buffer`]): the write-ahead log has them. A *checkpoint* writes them to the file in one
 //! transaction; after a crash the tables are those of the last checkpoint and the log brings them up to date. The log may
 //! therefore be purged only up to what a checkpoint covers ([`Tables::durable_index`]).
 //!
-//! There is one writer at a time, and one checkpoint, which runs as a blocking job. Neither waits for the other's disk, and
-//! readers wait for nobody.
+//! There is one writer at a time, and one checkpoint, which runs as a blocking job. Neither waits for the other's I/O, and
+//! readers never wait.
 
 mod backend;
 mod buffer;
@@ -40,9 +39,9 @@ use super::spool::Chunks;
 use super::{EngineError, GroupId};
 use crate::world::{Disk, OpenMode, Spawn};
 
-/// The table file, inside the data folder.
+/// The table file, inside the data directory.
 const FILE: &str = "tables.redb";
-/// What it is called before it is whole.
+/// Its name while it is being created.
 const TEMPORARY: &str = "tables.unborn";
 
 /// The tables of a node. Clones share them.
@@ -56,10 +55,10 @@ struct Inner {
     latest: RwLock<Arc<Moment>>,
     /// As of the last checkpoint.
     durable: Mutex<Moment>,
-    /// Whose turn it is to take a checkpoint.
+    /// Serialises checkpoints.
     turn: Arc<tokio::sync::Mutex<()>>,
     spawn: Arc<dyn Spawn>,
-    /// Last, so that it outlives those who read it.
+    /// Last, so that it outlives its readers.
     database: Database,
 }
 
@@ -72,7 +71,7 @@ pub(super) struct Frozen {
 /// Rewrites a group within a checkpoint's transaction. redb spills a large one to the file, so its cache bounds the memory.
 type Rewrite = Box<dyn FnOnce(&mut FileTables<'_>) -> Result<(), EngineError> + Send>;
 
-/// What takes the place of a group.
+/// The new contents of a group.
 pub(super) struct Replacement {
     group: GroupId,
     rewrite: Rewrite,
@@ -92,16 +91,13 @@ impl Replacement {
     }
 }
 
-/// For `map_err`: the table engine refused.
+/// Converts an error of redb.
 fn refused(error: impl Into<redb::Error>) -> EngineError {
     EngineError::Tables { file: FILE.into(), what: error.into().to_string() }
 }
 
 impl Tables {
-    /// Opens the tables in the folder of `disk`, or makes empty ones.
-    ///
-    /// # Errors
-    /// The table file is damaged, or the system refuses.
+    /// Opens the tables in the directory of `disk`, or makes empty ones.
     pub(super) fn open(
         disk: &dyn Disk,
         spawn: Arc<dyn Spawn>,
@@ -120,13 +116,12 @@ impl Tables {
         Ok(Tables { inner: Arc::new(inner) })
     }
 
-    /// Whether there are tables in the folder of `disk`.
     pub(super) fn exist(disk: &dyn Disk) -> Result<bool, EngineError> {
         let names = disk.list(Path::new("")).map_err(EngineError::io("list", "."))?;
         Ok(names.iter().any(|name| name == FILE))
     }
 
-    /// Makes an empty table file: whole and durable before it gets its name.
+    /// Creates an empty table file, which is durable before it gets its name.
     fn create(disk: &dyn Disk) -> Result<(), EngineError> {
         let file = disk
             .open(Path::new(TEMPORARY), OpenMode::Create)
@@ -146,13 +141,12 @@ impl Tables {
         named().map_err(EngineError::io("create", FILE))
     }
 
-    /// A consistent look at one group.
+    /// A consistent view of one group.
     pub(super) fn read(&self, group: GroupId) -> GroupRead {
         GroupRead { group, moment: self.inner.latest.read().clone() }
     }
 
-    /// Changes one group in one step, which counts when `change` succeeds and is forgotten otherwise. It survives a crash
-    /// once a checkpoint has followed.
+    /// Changes one group atomically, if `change` succeeds. The change survives a crash once a checkpoint has followed.
     pub(super) fn write<T, E>(
         &self,
         group: GroupId,
@@ -187,7 +181,7 @@ impl Tables {
         self.inner.spawn.blocking(Box::new(move || {
             let outcome = inner.save(&frozen.moment, replacement);
             drop((frozen, inner));
-            // Nobody listens when the caller has given up; the work is done all the same.
+            // The caller may have been cancelled; the checkpoint is complete anyway.
             sender.send(outcome).ok();
         }));
         let stopped =

@@ -1,20 +1,17 @@
 //! The write-ahead log of a node: one stream of records for all its replica groups.
 //!
-//! Every group appends to the same segment files, so that one fsync serves whatever all groups have
-//! queued (group commit). A caller changes the group's state in memory and queues a record, in one
-//! step under one lock; a flush job takes everything queued, writes it, syncs once, and tells the
-//! callers. While a flush runs, the next batch gathers. Those who were told together soon ask again, so after a
-//! batch of many the next one may gather a moment longer (PostgreSQL's `commit_delay`); who writes alone never waits.
-//! The job ends when nothing is queued and is started by the next caller.
+//! All groups append to the same segment files, so one fsync serves them all (group commit). A caller changes its group's
+//! state in memory and queues a record, under one lock. A flush job takes the whole queue, writes it, syncs once and
+//! notifies the callers, while the next batch gathers. Callers that were notified together soon write again, so after a
+//! large batch the next one may wait briefly (PostgreSQL's `commit_delay`); a single writer never waits. The job ends when
+//! the queue is empty, and the next caller restarts it.
 //!
-//! A segment that has reached its size is synced and followed by a new one, which begins with the
-//! state of every group (vote, committed, purged) and with the entries of those that have few, or that
-//! hold on to an old segment. A segment goes when every group has purged, or carried along, what it
-//! holds, so that one group at rest does not keep all.
+//! A full segment is synced and followed by a new one. That begins with the state of every group (vote, committed, purged),
+//! and with the entries of groups that have few or that pin an old segment. A segment is removed once every group has purged
+//! or copied its entries, so an idle group does not retain the whole log.
 //!
-//! What the log must never do: report something durable before the sync that made it so; go on after a
-//! failed write or sync (what the disk holds is then unknown, so the log is *poisoned* and every later
-//! call fails until the node restarts); cut off what had been durable.
+//! The log never reports a record durable before its sync, and never truncates durable records. After a failed write or sync
+//! the disk's contents are unknown, so the log is *poisoned*: every later call fails until the node restarts.
 
 mod group;
 mod record;
@@ -48,11 +45,9 @@ const GATHERING_EACH: Duration = Duration::from_micros(150);
 /// With the planted bug `no-fsync`: one batch in so many reaches the disk.
 const WRITE_BACK: u64 = 512;
 
-/// Called once with the outcome when a step is durable, or certainly will not be. May run on any
-/// thread and must not block.
+/// Called once with the outcome when a step is durable, or definitely will not be. May run on any thread and must not block.
 pub type Flushed = Box<dyn FnOnce(io::Result<()>) + Send + 'static>;
 
-/// How the log is kept.
 #[derive(Clone, Debug)]
 pub struct WalOptions {
     /// A segment that has reached this many bytes is followed by a new one.
@@ -96,7 +91,6 @@ pub struct Wal {
 
 struct Inner {
     options: WalOptions,
-    /// How many batches were flushed.
     flushes: AtomicU64,
     spawn: Arc<dyn Spawn>,
     shared: Mutex<Shared>,
@@ -120,11 +114,7 @@ impl std::fmt::Debug for Wal {
 }
 
 impl Wal {
-    /// Opens the log in the folder of `disk`: replays what is there, cuts a torn tail, and is ready to
-    /// append.
-    ///
-    /// # Errors
-    /// The segments are damaged, of a newer version, or the system refuses.
+    /// Opens the log in the directory of `disk`: replays what is there, cuts a torn tail, and is ready to append.
     pub fn open(
         disk: Arc<dyn Disk>,
         spawn: Arc<dyn Spawn>,
@@ -146,7 +136,7 @@ impl Wal {
         })
     }
 
-    /// Whether there is a log in the folder of `disk`.
+    /// Whether there is a log in the directory of `disk`.
     pub(super) fn exists(disk: &dyn Disk) -> Result<bool, EngineError> {
         disk.create_dir(Path::new(segment::FOLDER)).map_err(EngineError::io("create", segment::FOLDER))?;
         Ok(!segment::list(disk)?.is_empty())
@@ -167,7 +157,7 @@ impl Wal {
         self.enqueue(change, done);
     }
 
-    /// Changes state and queue under the lock and sees to it that a flush follows.
+    /// Changes the state and the queue under the lock, and ensures that a flush follows.
     fn enqueue(&self, change: impl FnOnce(&mut Shared) -> io::Result<()>, done: Flushed) {
         let mut shared = self.inner.shared.lock();
         let outcome = match &shared.poisoned {
@@ -252,23 +242,22 @@ pub struct GroupWal {
 }
 
 impl GroupWal {
-    /// The group's id.
     pub fn group(&self) -> GroupId {
         self.group
     }
 
-    /// Saves the vote; `done` hears when it is durable.
+    /// Saves the vote, and calls `done` when it is durable.
     pub fn save_vote(&self, vote: Bytes, done: Flushed) {
         self.step([Record::Vote(vote)], done);
     }
 
-    /// Appends encoded entries from index `first` on; they are readable when this returns, and `done`
-    /// hears when they are durable. Fails, with nothing appended, when `first` does not follow.
+    /// Appends encoded entries from index `first` on. They are readable on return, and `done` is called when they are
+    /// durable. Fails without appending if `first` is not the next index.
     pub fn append(&self, first: u64, entries: Vec<Bytes>, done: Flushed) {
         self.step((first..).zip(entries).map(|(index, body)| Record::Entry { index, body }), done);
     }
 
-    /// Removes the entries from index `next` on; `done` hears when that is durable.
+    /// Removes the entries from index `next` on, and calls `done` when that is durable.
     pub fn truncate(&self, next: u64, done: Flushed) {
         self.step([Record::Truncate { next }], done);
     }
@@ -298,7 +287,6 @@ impl GroupWal {
         });
     }
 
-    /// The vote that was saved last.
     pub fn vote(&self) -> Option<Bytes> {
         self.with(|log| log.vote.clone())
     }
@@ -308,7 +296,6 @@ impl GroupWal {
         self.with(|log| log.committed.clone())
     }
 
-    /// What the log holds.
     pub fn bounds(&self) -> LogBounds {
         self.with(|log| LogBounds {
             purged: log.purged.clone(),
@@ -317,8 +304,7 @@ impl GroupWal {
         })
     }
 
-    /// The entries of `range` that there are, in order and without holes, as one look at the log; not
-    /// more than `bytes` of them, but one at least.
+    /// The existing entries of `range`, read atomically and without gaps: at least one, and otherwise at most `bytes`.
     pub fn read(&self, range: Range<u64>, bytes: usize) -> Vec<(u64, Bytes)> {
         self.with(|log| {
             let mut room = bytes;

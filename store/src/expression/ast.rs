@@ -14,16 +14,13 @@ use crate::item::nesting::nested;
 /// A document path: `a.b[3].c`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Path {
-    /// The top-level attribute.
     pub root: String,
-    /// The steps below it.
     pub steps: Vec<Step>,
 }
 
 /// One step of a document path below the top level.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Step {
-    /// A map's member.
     Name(String),
     /// A list's element, from 0.
     Index(u32),
@@ -34,47 +31,33 @@ pub enum Step {
 pub enum Operand {
     /// What the item has at this path.
     Path(Path),
-    /// A constant.
     Value(AttributeValue),
     /// The size of what the item has at this path.
     Size(Path),
 }
 
-/// The six comparators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Comparator {
-    /// `=`
     Equal,
-    /// `<>`
     NotEqual,
-    /// `<`
     Less,
-    /// `<=`
     LessOrEqual,
-    /// `>`
     Greater,
-    /// `>=`
     GreaterOrEqual,
 }
 
 /// A condition or filter expression.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
-    /// All hold.
     And(#[serde(deserialize_with = "nested")] Vec<Self>),
-    /// At least one holds.
     Or(#[serde(deserialize_with = "nested")] Vec<Self>),
-    /// It does not hold.
     Not(#[serde(deserialize_with = "nested")] Box<Self>),
-    /// Two operands compare so.
     Compare(Comparator, Operand, Operand),
     /// The first is between the other two, both included.
     Between(Operand, Operand, Operand),
     /// The first equals one of the others.
     In(Operand, Vec<Operand>),
-    /// The path has a value.
     AttributeExists(Path),
-    /// The path has no value.
     AttributeNotExists(Path),
     /// The path has a value of the type with this name.
     AttributeType(Path, String),
@@ -86,7 +69,6 @@ pub enum Condition {
     Constant(bool),
 }
 
-/// An update expression.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Update {
     /// `SET path = value`.
@@ -102,11 +84,8 @@ pub struct Update {
 /// The right-hand side of a `SET`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SetValue {
-    /// One operand.
     Operand(SetOperand),
-    /// `a + b`.
     Plus(SetOperand, SetOperand),
-    /// `a - b`.
     Minus(SetOperand, SetOperand),
 }
 
@@ -115,7 +94,6 @@ pub enum SetValue {
 pub enum SetOperand {
     /// What the item had at this path.
     Path(Path),
-    /// A constant.
     Value(AttributeValue),
     /// What the item had at this path, or else the operand.
     IfNotExists(Path, #[serde(deserialize_with = "nested")] Box<Self>),

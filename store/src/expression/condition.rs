@@ -8,8 +8,7 @@
 //! atom       := ( or ) | function ( atom, … ) | :value | path
 //! ```
 //!
-//! A parenthesis may hold a condition or an operand, so both are a [`Node`] at first, and the place that uses
-//! it says which it needs.
+//! Parentheses may hold a condition or an operand, so both are parsed as a [`Node`], which its context then converts.
 
 use super::ast::{Comparator, Condition, Operand};
 use super::error::{ExpressionError, Reason};
@@ -19,15 +18,11 @@ use super::parser::{Parsed, Parser, parse_whole};
 use super::placeholders::Placeholders;
 use crate::item::AttributeValue;
 
-/// The most operands of `IN`.
 const MAX_IN: usize = 100;
 /// The types that have an order.
 const ORDERED: [&str; 3] = ["S", "N", "B"];
 
 /// Parses a condition or filter expression; `parameter` names it in messages.
-///
-/// # Errors
-/// What DynamoDB would say of it.
 pub fn parse_condition(
     parameter: &'static str,
     source: &str,
@@ -39,19 +34,18 @@ pub fn parse_condition(
     })
 }
 
-/// What an atom turned out to be.
+/// A parsed atom.
 enum Node {
     Condition(Box<Condition>),
     Operand(Box<Operand>),
-    /// A function that is a condition, which is no operand of another.
+    /// A function that is a condition, and so cannot be an operand.
     Function(String, Box<Condition>),
-    /// Stands where a mistake was noted, so that no second one follows from the first; it is never
-    /// evaluated.
+    /// Replaces a node for which an error was recorded, to avoid follow-on errors. It is never evaluated.
     Mistake,
 }
 
 impl Node {
-    /// Stands for a function with a mistake in it, which may be in a wrong place besides.
+    /// Replaces an invalid function call, which may also be misplaced.
     fn unusable(name: &str) -> Self {
         match name {
             "size" => Self::Mistake,
@@ -60,7 +54,7 @@ impl Node {
     }
 }
 
-/// What stands so far within a pair of parentheses, or outside all of them.
+/// The conditions parsed so far in one level of parentheses.
 #[derive(Default)]
 struct Group {
     /// The first token within.
@@ -78,7 +72,7 @@ impl Group {
         Self { start, ..Self::default() }
     }
 
-    /// Adds a condition with the `NOT`s before it, of which two are none.
+    /// Adds a condition under its pending `NOT`s, which cancel in pairs.
     fn add(&mut self, condition: Condition) {
         let denied = std::mem::take(&mut self.nots) % 2 == 1;
         self.all.push(match condition {
@@ -184,7 +178,7 @@ impl Parser<'_> {
         self.count_operator()
     }
 
-    /// What a group is with its last part.
+    /// Completes a group with its last node.
     fn whole(&mut self, mut group: Group, last: Node) -> Parsed<Node> {
         if group.nots == 0 && group.all.is_empty() && group.any.is_empty() {
             return Ok(last);
@@ -274,8 +268,7 @@ impl Parser<'_> {
         Ok(self.applied(name, operands))
     }
 
-    /// What a function is with its operands. Apart from [`Self::function`], whose frame stays small so: it is on the
-    /// stack once for each function around another.
+    /// Builds a function's node. This is separate from [`Self::function`] to keep that recursive frame small.
     fn applied(&mut self, name: &str, operands: Vec<Operand>) -> Node {
         let wanted = match name {
             "attribute_exists" | "attribute_not_exists" | "size" => 1,
@@ -369,7 +362,7 @@ impl Parser<'_> {
         }
     }
 
-    /// Notes a path that is held against itself.
+    /// Records an error if a path is compared with itself.
     fn check_distinct<'a>(
         &mut self,
         name: &str,
@@ -381,8 +374,8 @@ impl Parser<'_> {
         }
     }
 
-    /// Notes the first operand that is known to be of a type that the operator or function does not take.
-    /// What an item has under a path is another matter: there the comparison is false.
+    /// Records an error for the first operand whose static type the operator does not take. A path has no static type: a
+    /// mismatch there makes the comparison false.
     fn check_types(&mut self, name: &str, operands: &[&Operand], taken: &[&str]) {
         let mut types = operands.iter().filter_map(|operand| static_type(operand));
         if let Some(found) = types.find(|found| !taken.contains(found)) {

@@ -1,7 +1,7 @@
 //! Key conditions: which hash key, and which of its sort keys.
 //!
-//! They are written in the grammar of conditions, so they are parsed as one, read as one on keys ([`KeyCondition::of`]),
-//! and then held against the table's schema: one equality on the hash key, and at most one condition on the sort key.
+//! A key condition is parsed as an ordinary condition, converted ([`KeyCondition::of`]), and then checked against the
+//! table's schema: one equality on the hash key, and at most one condition on the sort key.
 
 use super::ast::{Comparator, Condition, Operand, Path};
 use super::error::ExpressionError;
@@ -11,11 +11,10 @@ use crate::item::{AttributeValue, KeyAttribute, KeyValue, SortCondition, TableSc
 #[allow(deprecated)]
 pub use crate::compat::deprecated::parse_key_condition;
 
-/// The key conditions of a query, not yet held against a table.
+/// The key conditions of a query, not yet checked against a table.
 #[derive(Clone, Debug, PartialEq)]
 pub struct KeyCondition(Vec<OneKey>);
 
-/// A condition on one attribute.
 #[derive(Clone, Debug, PartialEq)]
 struct OneKey {
     name: String,
@@ -27,60 +26,49 @@ enum Test {
     Compare(Comparator, AttributeValue),
     Between(AttributeValue, AttributeValue),
     BeginsWith(AttributeValue),
-    /// What no key can answer, from before expressions.
+    /// A legacy operator that keys do not support.
     Other,
 }
 
-/// A condition that is none on a key. The texts are DynamoDB's.
+/// Why a condition is not a key condition. The messages are DynamoDB's.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum KeyConditionError {
-    /// It is no expression.
     #[error(transparent)]
     Expression(#[from] ExpressionError),
-    /// An operator that keys do not have.
     #[error("Invalid operator used in KeyConditionExpression: {0}")]
     Operator(&'static str),
     /// A function or path within a function.
     #[error("KeyConditionExpressions cannot contain nested operations")]
     NestedOperation,
-    /// A path below the top level.
     #[error("KeyConditionExpressions cannot have conditions on nested attributes")]
     NestedAttribute,
-    /// Two attributes in one comparison.
     #[error("Invalid condition in KeyConditionExpression: Multiple attribute names used in one condition")]
     SeveralNames,
-    /// No attribute in a comparison.
     #[error("Invalid condition in KeyConditionExpression: No key attribute specified")]
     NoName,
-    /// `BETWEEN` or `begins_with` of something else than an attribute.
     #[error(
         "Invalid condition in KeyConditionExpression: {0} operator must have the key attribute as its first operand"
     )]
     NameNotFirst(&'static str),
-    /// Two conditions on one attribute.
     #[error("KeyConditionExpressions must only contain one condition per key")]
     SeveralPerKey,
-    /// None, or more than two.
     #[error("Conditions can be of length 1 or 2 only")]
     TooMany,
     /// Nothing about a key attribute, or something about another one.
     #[error("Query condition missed key schema element: {0}")]
     MissedKey(String),
-    /// Something that no key can answer, from before expressions.
+    /// A legacy operator that keys do not support.
     #[error("Attempted conditional constraint is not an indexable operation")]
     NotIndexable,
     /// Not an equality on the hash key, or `<>` on the sort key.
     #[error("Query key condition not supported")]
     NotSupported,
-    /// A value of another type than the key's.
     #[error("One or more parameter values were invalid: Condition parameter type does not match schema type")]
     TypeMismatch,
-    /// An empty key value.
     #[error(
         "One or more parameter values are not valid. The AttributeValue for a key attribute cannot contain an empty {what} value. Key: {name}"
     )]
     EmptyKey {
-        /// The attribute.
         name: String,
         /// `string` or `binary`.
         what: &'static str,
@@ -148,10 +136,7 @@ fn constant(operand: Operand) -> Result<AttributeValue, KeyConditionError> {
 }
 
 impl KeyCondition {
-    /// Reads a condition as one on keys, wherever it came from.
-    ///
-    /// # Errors
-    /// It is none: what DynamoDB would say of the expression.
+    /// Converts a condition into a key condition.
     pub fn of(condition: Condition) -> Result<Self, KeyConditionError> {
         Self::of_query(condition, false)
     }

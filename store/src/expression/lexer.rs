@@ -1,5 +1,4 @@
-//! Expressions as tokens. White space only separates; what is no token of the grammar becomes one all
-//! the same, so that the parser can name it in its message.
+//! Splits expressions into tokens. An invalid character becomes a token too, so that the parser's message can name it.
 
 /// A piece of an expression and where it stands, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -9,7 +8,6 @@ pub(super) struct Token<'a> {
     pub(super) start: usize,
 }
 
-/// What a token is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TokenKind {
     /// A keyword, function name or attribute name.
@@ -22,9 +20,7 @@ pub(super) enum TokenKind {
     Digits,
     /// An operator or punctuation.
     Symbol,
-    /// Anything else.
     Unknown,
-    /// The end of the expression.
     End,
 }
 

@@ -1,12 +1,10 @@
-//! What the grammars of all expressions share: the walk over tokens, document paths, placeholders,
-//! limits, and how mistakes are told.
+//! What all expression grammars share: the token cursor, document paths, placeholders, limits and error reporting.
 //!
-//! A syntax error ends the parse at once. Every other mistake is noted, and the parse goes on, since
-//! DynamoDB tells a syntax error rather than a mistake in meaning that stands before it; in the end
-//! the most urgent of the noted ones is told.
+//! A syntax error ends the parse at once. Other errors are recorded and parsing continues, since DynamoDB reports a syntax
+//! error in preference to an earlier semantic one. At the end, the recorded error with the lowest rank is reported.
 //!
-//! No text may overflow the stack. The grammars therefore recurse for functions only, which are counted as
-//! operators, and the parse ends at the first operator too many; parentheses and `NOT`s are taken in loops.
+//! No input may overflow the stack. The grammars recurse only for functions, which count as operators, and parsing stops
+//! when the operator limit is exceeded. Parentheses and `NOT`s are handled in loops.
 
 use super::ast::{Path, Step};
 use super::error::{ExpressionError, Reason};
@@ -23,11 +21,10 @@ const MAX_OPERATORS: usize = 300;
 /// The last position that a list can have for DynamoDB, whose positions are 32-bit integers with a sign.
 const MAX_INDEX: u32 = i32::MAX.unsigned_abs();
 
-/// A syntax error or a breached limit: the parse cannot go on. Boxed, as are the trees on their way
-/// up, to keep the frames of the recursion small.
+/// Fails on a syntax error or an exceeded limit, which ends the parse. The error is boxed to keep recursive frames small.
 pub(super) type Parsed<T> = Result<T, Box<Reason>>;
 
-/// A walk over the tokens of one expression.
+/// A cursor over the tokens of one expression.
 pub(super) struct Parser<'a> {
     source: &'a str,
     tokens: Vec<Token<'a>>,
@@ -35,7 +32,7 @@ pub(super) struct Parser<'a> {
     operators: usize,
     placeholders: &'a mut Placeholders,
     noted: Option<Reason>,
-    /// Whether what was noted came from a condition that has ended.
+    /// Whether the recorded error belongs to a condition that has ended.
     settled: bool,
 }
 
@@ -67,17 +64,14 @@ pub(super) fn parse_whole<'a, T>(
 }
 
 impl<'a> Parser<'a> {
-    /// The next token, which stays.
     pub(super) fn peek(&self) -> Token<'a> {
         self.tokens[self.position]
     }
 
-    /// The token after the next one.
     pub(super) fn peek_second(&self) -> Token<'a> {
         self.tokens[(self.position + 1).min(self.tokens.len() - 1)]
     }
 
-    /// Where the walk is, to tell places apart.
     pub(super) fn position(&self) -> usize {
         self.position
     }
@@ -109,17 +103,14 @@ impl<'a> Parser<'a> {
         found
     }
 
-    /// Takes this symbol, which must be next.
     pub(super) fn expect_symbol(&mut self, symbol: &str) -> Parsed<()> {
         if self.take_symbol(symbol) { Ok(()) } else { Err(self.syntax_error()) }
     }
 
-    /// Takes this keyword, which must be next.
     pub(super) fn expect_word(&mut self, keyword: &str) -> Parsed<()> {
         if self.take_word(keyword) { Ok(()) } else { Err(self.syntax_error()) }
     }
 
-    /// That the next token does not fit.
     pub(super) fn syntax_error(&self) -> Box<Reason> {
         let token = self.peek();
         let from = self.tokens[self.position.saturating_sub(1)].start;
@@ -129,7 +120,7 @@ impl<'a> Parser<'a> {
         Box::new(Reason::Syntax { token: shown.to_owned(), near })
     }
 
-    /// Notes a mistake that does not end the parse; the most urgent one is kept.
+    /// Records an error that does not end the parse. The one with the lowest rank is kept.
     pub(super) fn note(&mut self, reason: Reason) {
         if self.settled && reason.is_of_one_condition() {
             return;
@@ -139,7 +130,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Ends a condition: of the mistakes that are a condition's own, those of the first that has any are told.
+    /// Ends a condition. Of errors within conditions, only those of the first invalid condition are reported.
     pub(super) fn settle(&mut self) {
         self.settled = self.noted.as_ref().is_some_and(Reason::is_of_one_condition);
     }
@@ -169,7 +160,6 @@ impl<'a> Parser<'a> {
         Ok(list)
     }
 
-    /// A document path.
     pub(super) fn path(&mut self) -> Parsed<Path> {
         let root = self.attribute_name()?;
         let mut steps = Vec::new();
@@ -246,8 +236,8 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// The first two paths of which one leads to or through the other, else the first two that take a value for a map and
-/// for a list.
+/// The first two paths of which one is a prefix of the other, or else the first two that use a value as both a map and a
+/// list.
 pub(crate) fn clash(paths: &[&Path]) -> Option<Reason> {
     let mut conflict = None;
     for (index, second) in paths.iter().enumerate() {
@@ -262,7 +252,6 @@ pub(crate) fn clash(paths: &[&Path]) -> Option<Reason> {
     conflict.map(|(first, second)| Reason::Conflict((*first).clone(), (*second).clone()))
 }
 
-/// What two paths have to do with each other.
 enum Relation {
     None,
     Conflict,

@@ -1,5 +1,5 @@
-//! `ExpressionAttributeNames` and `ExpressionAttributeValues`: what the `#` and `:` placeholders of a
-//! request stand for, and which of them no expression used, which is an error in DynamoDB.
+//! `ExpressionAttributeNames` and `ExpressionAttributeValues`. Their use is tracked, since DynamoDB rejects an unused
+//! placeholder.
 
 use std::collections::BTreeMap;
 
@@ -16,54 +16,23 @@ pub struct Placeholders {
     values: BTreeMap<String, (AttributeValue, bool)>,
 }
 
-/// Placeholders that make no sense. The texts are DynamoDB's.
+/// Invalid placeholders. The messages are DynamoDB's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlaceholderError {
-    /// A map without entries.
     #[error("{0} must not be empty")]
     Empty(&'static str),
-    /// A key that is not `#` or `:` and then letters, digits or underscores.
     #[error("{parameter} contains invalid key: Syntax error; key: \"{key}\"")]
-    Key {
-        /// The parameter.
-        parameter: &'static str,
-        /// The key.
-        key: String,
-    },
-    /// A key of more than 255 bytes.
+    Key { parameter: &'static str, key: String },
     #[error(
         "{parameter} contains invalid key: The expression attribute map contains a key that is too long; size of key: {size}"
     )]
-    KeyTooLong {
-        /// The parameter.
-        parameter: &'static str,
-        /// The key's size in bytes.
-        size: usize,
-    },
-    /// A name that no attribute can have.
+    KeyTooLong { parameter: &'static str, size: usize },
     #[error("ExpressionAttributeNames contains invalid value: {error} for key {key}")]
-    Name {
-        /// The placeholder.
-        key: String,
-        /// What is wrong with the name.
-        error: ValueError,
-    },
-    /// A value that makes no sense.
+    Name { key: String, error: ValueError },
     #[error("ExpressionAttributeValues contains invalid value: {error} for key {key}")]
-    Value {
-        /// The placeholder.
-        key: String,
-        /// What is wrong with the value.
-        error: ValueError,
-    },
-    /// Entries that no expression uses.
+    Value { key: String, error: ValueError },
     #[error("Value provided in {parameter} unused in expressions: keys: {{{}}}", .keys.join(", "))]
-    Unused {
-        /// The parameter.
-        parameter: &'static str,
-        /// The keys.
-        keys: Vec<String>,
-    },
+    Unused { parameter: &'static str, keys: Vec<String> },
 }
 
 const NAMES: &str = "ExpressionAttributeNames";
@@ -71,9 +40,6 @@ const VALUES: &str = "ExpressionAttributeValues";
 
 impl Placeholders {
     /// Takes a request's two maps; `None` where it has none.
-    ///
-    /// # Errors
-    /// When a map is there but empty, a key is malformed, or no attribute can have a name or value.
     pub fn new(
         names: Option<BTreeMap<String, String>>,
         values: Option<RawItem>,
@@ -104,10 +70,7 @@ impl Placeholders {
         Some(value.clone())
     }
 
-    /// To be asked when every expression of the request is parsed.
-    ///
-    /// # Errors
-    /// When some placeholders were never used.
+    /// Fails if a placeholder was never used. Call it after all expressions of the request are parsed.
     pub fn all_used(&self) -> Result<(), PlaceholderError> {
         unused(NAMES, &self.names)?;
         unused(VALUES, &self.values)

@@ -7,9 +7,6 @@ use super::parser::{Parser, parse_whole};
 use super::placeholders::Placeholders;
 
 /// Parses a projection expression.
-///
-/// # Errors
-/// What DynamoDB would say of it.
 pub fn parse_projection(
     source: &str,
     placeholders: &mut Placeholders,

@@ -10,22 +10,18 @@ use super::ast::{Path, SetOperand, SetValue, Step, Update};
 use crate::item::value::MAX_DEPTH;
 use crate::item::{AttributeValue, Item, NumberError};
 
-/// Why an update does not fit the item as it is. The texts are DynamoDB's.
+/// Why an update does not fit the item as it is. The messages are DynamoDB's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UpdateError {
-    /// A right-hand side names something that the item does not have.
     #[error("The provided expression refers to an attribute that does not exist in the item")]
     MissingAttribute,
-    /// An operand's type does not fit its operator or function.
     #[error("An operand in the update expression has an incorrect data type")]
     WrongType,
     /// A path leads through something that is not there, or not a map or list.
     #[error("The document path provided in the update expression is invalid for update")]
     InvalidPath,
-    /// Arithmetic left the range or the precision of numbers.
     #[error(transparent)]
     Number(#[from] NumberError),
-    /// Lists and maps nest deeper than 32 levels.
     #[error(
         "Nesting Levels have exceeded supported limits: Attributes in the item have nested levels beyond supported limit"
     )]
@@ -34,9 +30,6 @@ pub enum UpdateError {
 
 impl Update {
     /// The item after this update of `old`.
-    ///
-    /// # Errors
-    /// When the update does not fit the item; nothing is to be changed then.
     pub fn apply(&self, old: &Item) -> Result<Item, UpdateError> {
         self.apply_within(old, MAX_DEPTH)
     }
@@ -113,7 +106,7 @@ impl SetOperand {
     }
 }
 
-/// `ADD`: what `value` makes of what was there.
+/// The result of `ADD`.
 fn added(before: Option<&AttributeValue>, value: &AttributeValue) -> Result<AttributeValue, UpdateError> {
     use AttributeValue::{Bs, N, Ns, Ss};
     match (before, value) {

@@ -16,9 +16,6 @@ use super::placeholders::Placeholders;
 use crate::item::AttributeValue;
 
 /// Parses an update expression.
-///
-/// # Errors
-/// What DynamoDB would say of it.
 pub fn parse_update(source: &str, placeholders: &mut Placeholders) -> Result<Update, ExpressionError> {
     parse_whole("UpdateExpression", source, placeholders, |parser| {
         let update = parser.update()?;
@@ -145,13 +142,13 @@ impl Parser<'_> {
         self.expect_symbol("(")?;
         let operands = self.list(Self::set_operand)?;
         self.expect_symbol(")")?;
-        // `unusable` stands where a mistake was noted, and is never evaluated
+        // `unusable` replaces a call for which an error was recorded, and is never evaluated.
         let unusable = SetOperand::Value(AttributeValue::Null);
         Ok(self.applied_in_set(name, operands).unwrap_or(unusable))
     }
 
-    /// What a function is with its operands, unless a mistake was noted. Apart from [`Self::set_function`], whose
-    /// frame stays small so: it is on the stack once for each function around another.
+    /// Builds a function's operand, or records an error. This is separate from [`Self::set_function`] to keep that recursive
+    /// frame small.
     fn applied_in_set(&mut self, name: &str, mut operands: Vec<SetOperand>) -> Option<SetOperand> {
         match name {
             "if_not_exists" | "list_append" => {}

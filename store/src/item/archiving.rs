@@ -45,7 +45,7 @@ pub(crate) struct Snapshot {
     pub(crate) first: u64,
     pub(crate) ready: u64,
     pub(crate) since_ms: u64,
-    /// Tells its files from those of another attempt.
+    /// Distinguishes its files from those of another attempt.
     pub(crate) nonce: u64,
     pub(crate) files: u32,
     pub(crate) items: u64,

@@ -1,8 +1,7 @@
 //! The entries that an item has in the indexes of its table.
 //!
-//! An index is a function of the table: what it shows of an item, and under which key, follows from the item alone. Who
-//! keeps an index up to date takes the differences from [`TableSchema::entry_changes`]; who has no need to keep one takes
-//! the entries themselves.
+//! An index entry, both its key and its attributes, depends only on the item. A backend that maintains an index applies
+//! [`TableSchema::entry_changes`]; others compute the entries when they are read.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,12 +10,12 @@ use super::key::{END, KeyAttribute, KeyValue, MAX_HASH_KEY, MAX_SORT_KEY};
 use super::schema::{SchemaMismatch, TableSchema};
 use super::value::Item;
 
-/// What becomes of one entry of an index.
+/// A change of one index entry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct EntryChange {
     /// Its storage key.
     pub key: Vec<u8>,
-    /// What it shows from now on; `None`: it goes.
+    /// Its new attributes; `None` removes it.
     pub item: Option<Item>,
 }
 
@@ -70,10 +69,7 @@ impl TableSchema {
         gone.into_iter().chain(put).collect()
     }
 
-    /// Checks that the attributes which are keys of an index can be such; an item may lack them.
-    ///
-    /// # Errors
-    /// What DynamoDB would say of the first that cannot.
+    /// Checks that the item's index key attributes, which may be absent, are valid keys.
     pub fn check_indexed(&self, item: &Item) -> Result<(), SchemaMismatch> {
         for index in self.extras.indexes() {
             let limits =

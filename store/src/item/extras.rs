@@ -1,7 +1,7 @@
-//! What a table has beside its items: indexes, a stream, an attribute that says when items end, tags.
+//! A table's indexes, streams, TTL attribute and tags.
 //!
-//! Local indexes are there from the beginning or never; all else may come and go while the table lives. Indexes and
-//! streams have numbers, which [`Extras::number`] gives: a new one never finds what an old one of its name left behind.
+//! Local indexes are fixed at creation; everything else can change. [`Extras::number`] numbers indexes and streams, so a new
+//! one never sees the data of an old one with the same name.
 
 use std::collections::BTreeMap;
 
@@ -15,19 +15,19 @@ pub type StreamId = u64;
 /// How many streams of a table are remembered, that which takes records included.
 const MAX_STREAMS: usize = 8;
 
-/// The bits of a number that say when it was given: an index's place among those made at that moment stands above them.
+/// The low bits of an index's number identify the change that created it. The high bits count the indexes of that change.
 const MOMENT_BITS: u32 = 48;
 
-/// What a table has beside its items.
+/// A table's indexes, streams, TTL attribute and tags.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Extras {
     /// Indexes that are written with their item, and have its hash key.
     pub local: Vec<Index>,
-    /// Indexes that follow, with keys of their own.
+    /// Global indexes, which are updated asynchronously and have their own keys.
     pub global: Vec<Index>,
     /// Its streams, the oldest first. Only the last one may be on.
     pub streams: Vec<Stream>,
-    /// The attribute that says when an item ends, in seconds since 1970.
+    /// The TTL attribute, whose value is in seconds since 1970.
     pub expiry: Option<String>,
     /// Its tags.
     pub tags: BTreeMap<String, String>,
@@ -40,7 +40,7 @@ pub struct Extras {
 pub struct Stream {
     /// Its number; 0 until the table gave it one.
     pub id: StreamId,
-    /// When it was asked for: wall-clock milliseconds since 1970. Its label, and only shown.
+    /// Its creation time, in wall-clock milliseconds since 1970. It serves only as its label.
     pub created_ms: u64,
     /// What its records show.
     pub view: View,
@@ -85,7 +85,7 @@ impl Extras {
         self.streams.last().filter(|stream| stream.is_on)
     }
 
-    /// Says of streams that have no number yet when they were made, in milliseconds since 1970.
+    /// Sets the creation time of streams that have no number yet, in milliseconds since 1970.
     pub fn date(&mut self, now_ms: u64) {
         self.streams.iter_mut().filter(|stream| stream.id == 0).for_each(|stream| stream.created_ms = now_ms);
     }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// A global table, as one region knows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GlobalTable {
-    /// Tells it from an earlier global table of the same name.
+    /// Distinguishes it from an earlier global table of the same name.
     pub(crate) id: u64,
     /// The region that holds this copy.
     pub(crate) region: String,

@@ -1,8 +1,7 @@
-//! A secondary index: by which attributes it orders the items of its table, and what it shows of them.
+//! A secondary index: its keys and its projection.
 //!
-//! The storage key of an entry is `the index's hash key · its sort key · the item's own storage key`, the sort key
-//! escaped and ended like the hash key, so that entries of equal keys stand side by side. Like that of items it is on
-//! disk.
+//! The storage key of an entry is `the index's hash key · its sort key · the item's own storage key`, the sort key escaped
+//! and ended like the hash key, so that entries of equal keys are adjacent. Like that of items it is on disk.
 
 use std::ops::Bound;
 
@@ -10,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::key::{END, KeyAttribute, KeyRange, KeyValue, SortCondition, after_prefix};
 
-/// The number of an index. No two that there ever were have the same, and no table has it.
+/// The number of an index. It is never reused, and differs from every table's.
 pub type IndexId = u64;
 
 /// A secondary index of a table.
@@ -28,7 +27,7 @@ pub struct Index {
     pub projected: Projected,
     /// Read and write capacity units, of a global index that was given some. Enforced with `capacity=table`.
     pub throughput: Option<(u64, u64)>,
-    /// Whether it has all that there was when it was made.
+    /// Whether its backfill is complete.
     pub is_ready: bool,
 }
 

@@ -1,9 +1,8 @@
 //! DynamoDB's JSON for attribute values: `{"S": "text"}`, `{"N": "1.5"}`, `{"M": {…}}`.
 //!
-//! Writing is [`Wire`], a view that serialises a value or an item in that form. Reading happens in
-//! two steps, because DynamoDB tells two kinds of mistake apart: [`RawValue`] accepts what has the
-//! right JSON types (else it is a SerializationException), and [`RawValue::check`] turns it into an
-//! [`AttributeValue`] or says in DynamoDB's words what is wrong (a ValidationException).
+//! [`Wire`] serialises a value or an item in that form. Reading has two steps, because DynamoDB distinguishes two kinds of
+//! error. [`RawValue`] accepts anything with the right JSON types (otherwise a SerializationException), and
+//! [`RawValue::check`] validates it as an [`AttributeValue`] (otherwise a ValidationException).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -83,10 +82,9 @@ impl<I: Iterator<Item: Serialize> + Clone> Serialize for Each<I> {
     }
 }
 
-/// A value as it came: members of the right JSON types, not yet known to make sense.
+/// An unvalidated value, whose members have the right JSON types.
 ///
-/// A client can put millions of them into one request, so a value takes little room: of several members, which are an
-/// error, only the last is kept.
+/// A request can hold millions of values, so this type is small: several members are an error, and only the last is kept.
 #[derive(Clone, Debug, Default)]
 pub struct RawValue {
     last: Option<Raw>,
@@ -138,7 +136,7 @@ impl<'de> Deserialize<'de> for RawValue {
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<RawValue, A::Error> {
                 let mut raw = RawValue::default();
                 while let Some(member) = map.next_key()? {
-                    // A member that is null is none.
+                    // A null member counts as absent.
                     let given = match member {
                         Member::S => map.next_value::<Option<_>>()?.map(Raw::S),
                         Member::N => map.next_value::<Option<_>>()?.map(Raw::N),
@@ -165,10 +163,10 @@ impl<'de> Deserialize<'de> for RawValue {
     }
 }
 
-/// An item, key or map of placeholders as it came.
+/// An unvalidated item, key or map of placeholders.
 pub type RawItem = BTreeMap<String, RawValue>;
 
-/// What is wrong with a value as it came. The texts are DynamoDB's.
+/// Why a value is invalid. The messages are DynamoDB's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ValueError {
     /// No member of a known type.
@@ -210,10 +208,7 @@ pub enum ValueError {
 }
 
 impl RawValue {
-    /// The value, when it makes sense.
-    ///
-    /// # Errors
-    /// What DynamoDB would say of it.
+    /// Validates the value.
     pub fn check(self) -> Result<AttributeValue, ValueError> {
         self.check_at(0)
     }
@@ -249,9 +244,6 @@ impl Raw {
 }
 
 /// Checks every name and value of an item or key.
-///
-/// # Errors
-/// What DynamoDB would say of the first wrong one.
 pub fn check_item(raw: RawItem) -> Result<Item, ValueError> {
     check_members(raw, 0)
 }
@@ -264,10 +256,7 @@ fn check_members(raw: RawItem, depth: usize) -> Result<Item, ValueError> {
     checked.collect()
 }
 
-/// Checks the name of an attribute, wherever it comes from.
-///
-/// # Errors
-/// It is empty or too long.
+/// Checks that an attribute's name is neither empty nor too long.
 pub fn check_name(name: &str) -> Result<(), ValueError> {
     match name.len() {
         0 => Err(ValueError::EmptyName),

@@ -1,16 +1,14 @@
 //! How deep a tree may nest when it is decoded.
 //!
-//! Values, conditions and updates are trees, and whoever decodes one calls itself for every level. What clients
-//! send is held to DynamoDB's limits where it is parsed. Bytes from a peer, a log or a disk have no parser before
-//! them, and a value of ten thousand levels would overflow the stack: that ends the process, where any other
-//! mistake in the bytes ends a request. So each place in which a type holds itself is decoded with [`nested`]:
+//! Decoding a value, condition or update recurses once per level. Clients' input is limited by its parser, but bytes from a
+//! peer or a disk are not, and a stack overflow would end the process instead of one request. So every recursive field is
+//! decoded with [`nested`]:
 //!
 //! ```text
 //! L(#[serde(deserialize_with = "nested")] Vec<AttributeValue>),
 //! ```
 //!
-//! Levels are counted for the whole tree, whatever it is made of, in a variable of the thread: a decoder of serde's
-//! neither waits nor changes threads.
+//! A thread-local counts the levels of the whole tree: serde's decoders neither suspend nor change threads.
 
 use std::cell::Cell;
 
@@ -45,10 +43,7 @@ impl Drop for Level {
     }
 }
 
-/// Decodes a part that may hold the like of its whole, one level further down.
-///
-/// # Errors
-/// There are more than [`MAX_LEVELS`], or the part itself is wrong.
+/// Decodes a recursive field one level down. Fails beyond [`MAX_LEVELS`].
 pub(crate) fn nested<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<T, D::Error> {
     let Some(_level) = Level::enter() else {
         return Err(D::Error::custom(format_args!("more than {MAX_LEVELS} levels")));

@@ -1,10 +1,10 @@
 //! DynamoDB's numbers: exact decimals of up to 38 significant digits, 1E-130 to 9.99…E+125 in
 //! magnitude, positive or negative, and zero.
 //!
-//! A number is kept in lowest terms (no trailing zeros in the coefficient, one zero), so that equal
-//! numbers are equal bytes and `1`, `1.0` and `10E-1` are the same set member and the same key.
-//! Addition and subtraction are exact: a result that needs more digits than fit is refused, never
-//! rounded. [`Number::write_ordered`] gives bytes whose order is the numeric order, for sort keys.
+//! A number is kept in lowest terms (no trailing zeros in the coefficient, one zero), so that equal numbers are equal bytes
+//! and `1`, `1.0` and `10E-1` are the same set member and the same key. Addition and subtraction are exact: a result that
+//! needs more digits than fit is rejected, never rounded. [`Number::write_ordered`] gives bytes whose order is the numeric
+//! order, for sort keys.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -30,7 +30,7 @@ pub struct Number {
     exponent: i16,
 }
 
-/// Why a text or a sum is not a number that DynamoDB can hold. The texts are DynamoDB's.
+/// Why a text or a sum is not a number that DynamoDB can hold. The messages are DynamoDB's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NumberError {
     /// The text is empty.

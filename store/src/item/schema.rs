@@ -1,7 +1,6 @@
-//! What a table is: its name and its key attributes, which stay as they are, and what may change.
+//! A table's schema: its name and keys, which are fixed, and its billing and extras.
 //!
-//! A schema takes the key out of an item or out of a request's key map, and says in DynamoDB's own
-//! words what is wrong when it cannot.
+//! A schema extracts the key from an item or a request, with DynamoDB's messages for mismatches.
 
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +23,7 @@ pub enum Billing {
     },
 }
 
-/// What a table is.
+/// A table's schema.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableSchema {
     /// The table's name.
@@ -35,11 +34,11 @@ pub struct TableSchema {
     pub range: Option<KeyAttribute>,
     /// The billing mode that was asked for.
     pub billing: Billing,
-    /// What it has beside its items.
+    /// Its indexes, streams, TTL attribute and tags.
     pub extras: Extras,
 }
 
-/// Why a map of attributes does not give a key of this table. The texts are DynamoDB's.
+/// Why a map of attributes does not give a key of this table. The messages are DynamoDB's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SchemaMismatch {
     /// An item without a key attribute.
@@ -54,7 +53,7 @@ pub enum SchemaMismatch {
         name: String,
         /// The table's type for it.
         expected: &'static str,
-        /// The type that came.
+        /// The actual type.
         actual: &'static str,
     },
     /// A key map with too few, too many or other attributes, or other types.
@@ -81,7 +80,7 @@ pub enum SchemaMismatch {
         index: String,
         /// The index's type for it.
         expected: &'static str,
-        /// The type that came.
+        /// The actual type.
         actual: &'static str,
     },
     /// An attribute of zero length that is the key of an index.

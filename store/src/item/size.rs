@@ -1,9 +1,9 @@
-//! Sizes as DynamoDB counts them, for the 400 KB limit on items, the 1 MB limit on pages and the
-//! capacity units in answers.
+//! Sizes as DynamoDB counts them, for the 400 KB limit on items, the 1 MB limit on pages and the capacity units in
+//! responses.
 //!
-//! An item is the UTF-8 bytes of its names plus its values. A number costs one byte per two
-//! significant digits and one more, plus one when negative; a list or map costs three bytes and one
-//! more per element. AWS documents the numbers as approximate, so these are what its answers show.
+//! An item is the UTF-8 bytes of its names plus its values. A number costs one byte per two significant digits and one more,
+//! plus one when negative; a list or map costs three bytes and one more per element. AWS documents the numbers as
+//! approximate, so these are what its responses show.
 
 use super::number::Number;
 use super::value::{AttributeValue, Item};
@@ -35,13 +35,13 @@ pub fn value_size(value: &AttributeValue) -> usize {
     }
 }
 
-/// The capacity units of a strong read of so many bytes: one per 4 KB begun, one at least.
+/// The capacity units of a strong read of this many bytes: one per 4 KB begun, one at least.
 #[must_use]
 pub fn read_units(bytes: usize) -> f64 {
     units(bytes, 4096)
 }
 
-/// The capacity units of a write of so many bytes: one per KB begun, one at least.
+/// The capacity units of a write of this many bytes: one per KB begun, one at least.
 #[must_use]
 pub fn write_units(bytes: usize) -> f64 {
     units(bytes, 1024)

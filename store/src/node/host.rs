@@ -1,4 +1,4 @@
-//! The machine that a node's process runs on: what it is made of, as the node's world, and the memory that it takes.
+//! A node's process on the host: its world, its memory use and its budget of file descriptors.
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ pub(super) fn world(config: NodeConfig, deployment: &Deployment) -> Result<World
     })
 }
 
-/// The memory that this process holds, where the system says.
+/// The resident memory of this process, if the system reports it.
 pub(super) fn resident_bytes() -> Option<u64> {
     let pages: u64 = std::fs::read_to_string("/proc/self/statm").ok()?.split(' ').nth(1)?.parse().ok()?;
     let page = nix::unistd::sysconf(nix::unistd::SysconfVar::PAGE_SIZE).ok()??;
@@ -44,10 +44,10 @@ const PROCESS_FILES: u64 = 32;
 const DATA_FILES: u64 = 24;
 /// Two nodes keep two connections in each direction, and dial a new one before the old one has ended.
 const FILES_PER_PEER: u64 = 8;
-/// Few clients are better than none, where there is less than all that may be needed.
+/// Admitted even if the limit does not cover the node's own worst case.
 const MIN_CLIENTS: usize = 8;
 
-/// The most files that a node with so many peers has open beside its clients' connections.
+/// The most files that a node with this many peers has open beside its clients' connections.
 #[must_use]
 pub fn besides_clients(peers: usize) -> u64 {
     PROCESS_FILES + DATA_FILES + MAX_HANDSHAKES as u64 + FILES_PER_PEER * peers as u64

@@ -1,8 +1,7 @@
-//! What can be set about a node, by name: `--set KEY=VALUE`.
+//! A node's settings by name: `--set KEY=VALUE`.
 //!
-//! Each style of the store has settings of its own; two styles may have one of the same name with other
-//! values. A setting that a node cannot run with is refused before anything starts, by its name and with
-//! what to do.
+//! Each replication mode has its own settings, and both may use a name with different values. An invalid setting is rejected
+//! before anything starts, with its name and a remedy.
 
 mod deployment;
 mod leader;
@@ -27,12 +26,12 @@ pub enum Style {
     /// Each partition has a leader, chosen by consensus.
     #[default]
     Leader,
-    /// Every owner of a key takes writes, and they agree later.
+    /// Every replica of a key accepts writes, and they converge later.
     Quorum,
 }
 
 impl Style {
-    /// All styles, in the order in which they are listed.
+    /// All modes, in the order in which they are listed.
     pub const ALL: [Self; 2] = [Self::Leader, Self::Quorum];
 
     /// Its name on the command line.
@@ -44,8 +43,7 @@ impl Style {
         }
     }
 
-    /// How many nodes a store of this style has when nobody says: enough for a majority of three, or for
-    /// three owners of a key and two that stand in.
+    /// The default number of nodes: three for a majority, or three replicas of a key and two fallback nodes.
     #[must_use]
     pub const fn default_nodes(self) -> usize {
         match self {
@@ -54,7 +52,6 @@ impl Style {
         }
     }
 
-    /// The settings that it has.
     fn settings(self) -> impl Iterator<Item = &'static SettingInfo> {
         let catalogues: &[&[SettingInfo]] = match self {
             Self::Leader => &[leader::CATALOGUE, deployment::CATALOGUE],
@@ -63,7 +60,6 @@ impl Style {
         catalogues.iter().copied().flatten()
     }
 
-    /// The setting of this name.
     fn setting(self, name: &str) -> Option<&'static SettingInfo> {
         self.settings().find(|info| info.name == name)
     }
@@ -75,7 +71,7 @@ impl fmt::Display for Style {
     }
 }
 
-/// There is no such style.
+/// There is no such mode.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown store `{0}`; available: {names}", names = Style::ALL.map(Style::name).join(", "))]
 pub struct UnknownStyle(String);
@@ -96,15 +92,15 @@ pub struct SettingInfo {
     pub name: &'static str,
     /// What it does.
     pub about: &'static str,
-    /// Its value when nobody sets it.
+    /// Its default value.
     pub default: &'static str,
     /// The values that it may have, in words.
     pub values: &'static str,
-    /// The styles of the store that have it.
+    /// The replication modes that have it.
     pub stores: &'static [&'static str],
 }
 
-/// All settings of all styles, in the order in which they are listed.
+/// All settings of all modes, in the order in which they are listed.
 #[must_use]
 pub fn settings() -> Vec<SettingInfo> {
     Style::ALL.into_iter().flat_map(Style::settings).copied().collect()
@@ -116,7 +112,7 @@ pub enum SettingError {
     /// There is no setting of this name.
     #[error("unknown setting `{0}`; see `growler list settings`")]
     Unknown(String),
-    /// Another style has it.
+    /// Another mode has it.
     #[error(
         "the {style} store has no setting `{name}`, which belongs to the {other} store: use --store \
          {other}, or leave it out"
@@ -124,12 +120,12 @@ pub enum SettingError {
     OtherStyle {
         /// The setting.
         name: String,
-        /// The style that was to run with it.
+        /// The mode that was to run with it.
         style: Style,
-        /// A style that has it.
+        /// A mode that has it.
         other: Style,
     },
-    /// The value is none of those allowed.
+    /// The value is not allowed.
     #[error("{name}={value} is invalid; allowed values: {values}")]
     Value {
         /// The setting.
@@ -158,7 +154,7 @@ pub enum SettingError {
         /// The nodes.
         nodes: usize,
     },
-    /// Fewer parts of the ring than nodes: some node would have none, and some key too few owners.
+    /// Fewer parts of the ring than nodes: some node would have none, and some key too few replicas.
     #[error("partitions={partitions} is less than the {nodes} nodes: set partitions={nodes} or more")]
     TooFewPartitions {
         /// Parts of the ring.
@@ -166,7 +162,7 @@ pub enum SettingError {
         /// The nodes.
         nodes: usize,
     },
-    /// A read or write that waits for more answers than there are copies.
+    /// A read or write that waits for more responses than there are copies.
     #[error("{name}={value} exceeds the n={n} replicas of each key: set {name}={n} or less, or raise n")]
     MoreThanCopies {
         /// `r` or `w`.
@@ -178,11 +174,7 @@ pub enum SettingError {
     },
 }
 
-/// All settings of a store of this style with this many nodes: those that are given, and the others as they are when
-/// nobody sets them.
-///
-/// # Errors
-/// A name is unknown, or a value is not possible.
+/// Validates the given settings for this mode and number of nodes, and adds the defaults of the others.
 pub fn complete_settings(
     style: Style,
     nodes: usize,
@@ -198,9 +190,6 @@ pub fn complete_settings(
 }
 
 /// The deployment of a founder with these settings. Those that a mode's `Options` hold are ignored.
-///
-/// # Errors
-/// A name is unknown, or a value is not possible.
 pub fn deployment(style: Style, given: &BTreeMap<String, String>) -> Result<Deployment, SettingError> {
     let (given, mut deployment) = (Given::new(style, given)?, Deployment::default());
     if style == Style::Leader {
@@ -214,19 +203,16 @@ pub fn deployment(style: Style, given: &BTreeMap<String, String>) -> Result<Depl
     Ok(deployment)
 }
 
-/// What a store does when nodes cannot reach each other, as far as its settings say.
+/// How a store tolerates unreachable nodes, according to its settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// It takes at most so long until a node that is gone is known to be, and others do its work.
+    /// The longest time until a failed node is detected and others take over.
     pub detection: Duration,
-    /// With so many nodes that reach each other, every item can be written.
+    /// With this many nodes that reach each other, every item can be written.
     pub writable: usize,
 }
 
-/// The limits of a store of this style with this many nodes and these settings.
-///
-/// # Errors
-/// Those of [`complete_settings`].
+/// The limits of a store of this mode with this many nodes and these settings.
 pub fn limits(style: Style, nodes: usize, given: &BTreeMap<String, String>) -> Result<Limits, SettingError> {
     match style {
         Style::Leader => {
@@ -245,14 +231,14 @@ pub fn limits(style: Style, nodes: usize, given: &BTreeMap<String, String>) -> R
     }
 }
 
-/// The settings that were given to a store of one style.
+/// The settings that were given to a store of one mode.
 struct Given<'a> {
     style: Style,
     values: &'a BTreeMap<String, String>,
 }
 
 impl<'a> Given<'a> {
-    /// Takes settings of which the style has every one.
+    /// Rejects settings that the mode does not have.
     fn new(style: Style, values: &'a BTreeMap<String, String>) -> Result<Self, SettingError> {
         for name in values.keys() {
             if style.setting(name).is_some() {
@@ -281,7 +267,7 @@ impl<'a> Given<'a> {
         Ok(u32::try_from(number).unwrap_or(high))
     }
 
-    /// A time in whole seconds, minutes or hours, such as `90s`, `10m` or `1h`; at least and at most so many seconds.
+    /// A time in whole seconds, minutes or hours, such as `90s`, `10m` or `1h`; at least and at most this many seconds.
     fn seconds(&self, name: &str, low: u64, high: u64) -> Result<Duration, SettingError> {
         let (info, text) = self.value(name)?;
         let unit = [("s", 1), ("m", 60), ("h", 3600)].into_iter();
@@ -291,7 +277,7 @@ impl<'a> Given<'a> {
         seconds.map(Duration::from_secs).ok_or_else(|| impossible(info, text))
     }
 
-    /// One of several words, each of which stands for something.
+    /// A setting whose value is one of several words.
     fn word<T: Copy>(&self, name: &str, words: &[(&str, T)]) -> Result<T, SettingError> {
         let (info, text) = self.value(name)?;
         let found = words.iter().find(|(word, _)| *word == text);

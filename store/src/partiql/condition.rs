@@ -13,7 +13,6 @@ use super::parser::Parser;
 use crate::expression::{Comparator, Condition, Operand};
 use crate::item::AttributeValue;
 
-/// The most operands of `IN`.
 const MAX_IN: usize = 100;
 
 const COMPARATORS: [(&str, Comparator); 7] = [

@@ -1,8 +1,7 @@
-//! What a statement says about keys, once its table is known.
+//! Extracts keys from a statement, once its table is known.
 //!
-//! `WHERE` is one condition, where the ordinary calls have two: on the key, and on the rest. Of the conditions that
-//! must all hold, those that a key can answer are taken out; a statement without any on the hash key reads the
-//! whole table.
+//! `WHERE` combines what the ordinary operations separate into a key condition and a filter. The conjuncts on keys are taken
+//! out; a statement with none on the hash key scans the table.
 
 use super::error::StatementError;
 use super::statement::{Change, Select, Write};
@@ -10,7 +9,6 @@ use crate::expression::{Comparator, Condition, KeyCondition, Operand, Path};
 use crate::item::{Item, PrimaryKey, TableSchema};
 use crate::mutation::{Action, Mutation};
 
-/// The most values that `IN` takes for a partition key.
 const MAX_HASH_VALUES: usize = 50;
 
 impl Select {
@@ -53,10 +51,7 @@ impl Select {
         Ok((Some(KeyCondition::of_query(Condition::And(keys), self.index.is_some())?), joined(rest)))
     }
 
-    /// The key of the one item that is meant, and what else is asked of it.
-    ///
-    /// # Errors
-    /// It does not say which item.
+    /// The key of the one item that the statement selects, and the remaining condition.
     pub fn one_item(&self, schema: &TableSchema) -> Result<(PrimaryKey, Option<Condition>), StatementError> {
         let mut conditions = self.conditions.clone();
         let key = take_key(&mut conditions, schema)?;
@@ -73,9 +68,6 @@ impl Select {
 impl Write {
     /// The change as it is logged. Unlike UpdateItem, an update creates nothing; an insertion replaces nothing; and a
     /// deletion of what is not there succeeds.
-    ///
-    /// # Errors
-    /// It does not say of which item, changes the key, or has an invalid index key.
     pub fn mutation(self, schema: &TableSchema) -> Result<Mutation, StatementError> {
         let (table, mut conditions) = (self.table, self.conditions);
         let exists = Path::attribute(&schema.hash.name);
@@ -145,13 +137,13 @@ fn take_key(conditions: &mut Vec<Condition>, schema: &TableSchema) -> Result<Pri
     Ok(schema.key_of_map(&key)?)
 }
 
-/// Takes out the first condition that a key of this name can answer.
+/// Removes the first condition that can be a key condition on this attribute.
 fn take(conditions: &mut Vec<Condition>, name: &str, must_equal: bool) -> Option<Condition> {
     let at = conditions.iter().position(|condition| is_on_key(condition, name, must_equal))?;
     Some(conditions.remove(at))
 }
 
-/// Whether a condition holds an attribute of this name against constants, in a way that a key can answer.
+/// Whether a condition compares this attribute with constants, in a way that keys support.
 fn is_on_key(condition: &Condition, name: &str, must_equal: bool) -> bool {
     let is_it = |operand: &Operand| matches!(operand, Operand::Path(path) if path.root == name && path.steps.is_empty());
     let is_value = |operand: &Operand| matches!(operand, Operand::Value(_));

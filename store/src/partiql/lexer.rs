@@ -4,7 +4,6 @@ use std::borrow::Cow;
 
 use super::error::StatementError;
 
-/// A piece of a statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Token<'a> {
     /// A keyword, or a name without quotes.
@@ -17,7 +16,6 @@ pub(super) enum Token<'a> {
     Digits(&'a str),
     /// An operator, punctuation, or `?`.
     Symbol(&'static str),
-    /// The end of the statement.
     End,
 }
 
@@ -74,7 +72,7 @@ fn number_length(text: &str) -> usize {
     length
 }
 
-/// What stands in quotes, in which a quote is written twice.
+/// A quoted name or string, in which a quote is escaped by doubling it.
 fn quoted(text: &str, quote: char) -> Result<(Token<'_>, usize), StatementError> {
     let (mut end, mut doubled) = (1, false);
     loop {

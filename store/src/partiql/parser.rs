@@ -19,7 +19,7 @@ use crate::item::value::MAX_DEPTH;
 /// The deepest that values and parentheses nest: deeper than any item, and far from the end of the stack.
 const MAX_LEVELS: usize = 2 * MAX_DEPTH;
 
-/// Names that must stand in quotes, since a statement goes on with them.
+/// Reserved words, which must be quoted when used as names.
 const KEYWORDS: [&str; 21] = [
     "SELECT",
     "FROM",
@@ -44,7 +44,7 @@ const KEYWORDS: [&str; 21] = [
     "VALUES",
 ];
 
-/// A walk over the tokens of one statement.
+/// A cursor over the tokens of one statement.
 pub(super) struct Parser<'a> {
     tokens: Vec<Token<'a>>,
     position: usize,
@@ -53,9 +53,6 @@ pub(super) struct Parser<'a> {
 }
 
 /// Parses a statement; each `?` stands for the next parameter.
-///
-/// # Errors
-/// What DynamoDB would say of it.
 pub fn parse_statement(source: &str, parameters: Vec<AttributeValue>) -> Result<Statement, StatementError> {
     let mut parser =
         Parser { tokens: tokens(source)?, position: 0, levels: 0, parameters: parameters.into_iter() };
@@ -115,7 +112,6 @@ impl<'a> Parser<'a> {
         if self.take_word(keyword) { Ok(()) } else { Err(self.unexpected()) }
     }
 
-    /// That the next token does not fit.
     pub(super) fn unexpected(&self) -> StatementError {
         let shown = match self.peek() {
             Token::Word(text) | Token::Digits(text) => (*text).to_owned(),
@@ -170,7 +166,6 @@ impl<'a> Parser<'a> {
         Ok(name)
     }
 
-    /// A document path.
     pub(super) fn path(&mut self) -> Result<Path, StatementError> {
         let root = self.name()?;
         let mut steps = Vec::new();

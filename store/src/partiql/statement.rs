@@ -1,4 +1,4 @@
-//! What a statement says, before anything is known of its table.
+//! The syntax tree of a statement, before its table is known.
 
 use crate::expression::{Condition, Path, Update};
 use crate::item::{AttributeValue, Item};
@@ -6,7 +6,6 @@ use crate::item::{AttributeValue, Item};
 /// A statement with its parameters in place.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Statement {
-    /// `SELECT`.
     Select(Select),
     /// `INSERT`, `UPDATE` or `DELETE`.
     Write(Write),
@@ -15,13 +14,12 @@ pub enum Statement {
 /// `SELECT columns FROM table.index WHERE … ORDER BY …`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Select {
-    /// The table.
     pub table: String,
     /// The index, if one is read.
     pub index: Option<String>,
     /// What to show; none for whole items.
     pub columns: Option<Vec<Column>>,
-    /// What must all hold.
+    /// The conjuncts of `WHERE`.
     pub conditions: Vec<Condition>,
     /// The attribute to order by, and whether downwards.
     pub order: Option<(String, bool)>,
@@ -30,35 +28,31 @@ pub struct Select {
 /// One column: a path, under the last of its names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
-    /// The name that it has in answers.
+    /// The name that it has in responses.
     pub name: String,
-    /// Where it comes from.
     pub path: Path,
 }
 
 /// A change of one item.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Write {
-    /// The table.
     pub table: String,
-    /// What becomes of the item.
     pub change: Change,
-    /// What must all hold; which item is meant is among it, but for an insertion.
+    /// The conjuncts of `WHERE`. They include the item's key, except for an insertion.
     pub conditions: Vec<Condition>,
-    /// What to show of the item.
+    /// The `RETURNING` clause.
     pub returning: Option<Image>,
 }
 
-/// What becomes of an item.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Change {
-    /// It is new.
+    /// `INSERT`.
     Insert(Item),
-    /// It is there, and changes.
+    /// `UPDATE`, of an item that must exist.
     Update(Update),
-    /// It goes.
+    /// `DELETE`.
     Delete,
-    /// It stays, and must be there: `EXISTS`, in transactions.
+    /// `EXISTS`, a condition check in a transaction.
     Check,
 }
 

@@ -10,23 +10,19 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 /// The longest frame between nodes that know each other, in bytes.
 pub(super) const MAX_FRAME: usize = 64 << 20;
-/// FrameKind and call.
+/// The bytes of the kind and the call number.
 const HEAD: usize = 1 + 8;
 
-/// What a frame is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FrameKind {
-    /// A greeting.
     Hello = 0,
-    /// A request; its answer carries the same call.
+    /// A request; its response carries the same call.
     Request = 1,
-    /// An answer.
     Answer = 2,
     /// Wants a pong at once.
     Ping = 3,
-    /// The answer to a ping.
     Pong = 4,
-    /// That the speaker knows the cluster's secret.
+    /// Proves that the sender knows the cluster's secret.
     Proof = 5,
 }
 
@@ -38,7 +34,6 @@ impl FrameKind {
     }
 }
 
-/// One frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Frame {
     pub(super) kind: FrameKind,
@@ -70,7 +65,7 @@ impl Frame {
         HEAD + self.body.len() <= MAX_FRAME
     }
 
-    /// Reads the next frame, which may have so many bytes at most.
+    /// Reads the next frame, which may have this many bytes at most.
     pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), longest: usize) -> io::Result<Self> {
         let length = stream.read_u32().await? as usize;
         let expected = stream.read_u32().await?;

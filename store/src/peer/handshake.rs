@@ -1,22 +1,20 @@
-//! How two nodes make sure of each other before they say anything else.
+//! Mutual authentication of two nodes.
 //!
-//! Anybody on the machine can connect to a node's port, and a port can be taken by somebody else while its node is
-//! down. So each side draws a challenge, and proves that it knows the cluster's secret without showing it:
+//! Any local process can connect to a node's port, or take that port while the node is down. So each side draws a challenge,
+//! and proves that it knows the cluster's secret without revealing it:
 //!
 //! ```text
-//! who dials                        who listens
+//! dialler                          listener
 //!     greeting, challenge   ─────▶
 //!                           ◀─────  greeting, challenge, proof
 //!     proof, first requests ─────▶
 //! ```
 //!
-//! A proof is an HMAC over both greetings, byte for byte, and over which side gives it: it fits this connection and no
-//! other, and cannot be sent back to its giver. The way takes one turn more than none at all would, since requests
-//! follow the second proof at once. Until it is right nothing is decoded but a [`Hello`], and no more than
-//! [`LONGEST`] bytes are taken.
+//! A proof is an HMAC over the bytes of both greetings and the prover's side, so it can be neither replayed nor reflected.
+//! The handshake costs one round trip, since requests follow the second proof at once. Until the proof is verified, only a
+//! [`Hello`] is decoded, and no frame may exceed [`LONGEST`] bytes.
 //!
-//! What this does not do: what follows is neither encrypted nor signed. Somebody through whose hands the connection
-//! goes, as it goes through the harness's proxies, can read and change it.
+//! Later traffic is neither encrypted nor signed. An intermediary, such as the harness's proxies, can read and change it.
 
 use std::io;
 
@@ -39,11 +37,11 @@ pub struct Identity {
     pub cluster: String,
     /// Its name. A node that joined appends `#` and a number, so that it is never taken for an earlier node of its name.
     pub node: String,
-    /// What the nodes of the cluster know and nobody else does.
+    /// The cluster's shared secret.
     pub secret: Secret,
 }
 
-/// Who speaks: the first frame in each direction.
+/// The first frame in each direction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Hello {
     /// [`PROTOCOL`] of the speaker. It is the first member in every version.
@@ -80,7 +78,7 @@ pub(super) async fn greet(me: &Identity, lane: Lane, peer: &str, stream: &mut Bo
     send(stream, vec![Frame::new(FrameKind::Proof, 0, Bytes::copy_from_slice(&proof))]).await
 }
 
-/// Answers the greeting of who dialled, and returns its name once that is proven.
+/// Performs the listener's side, and returns the dialler's name once it is authenticated.
 pub(super) async fn answer(me: &Identity, stream: &mut BoxStream) -> io::Result<String> {
     let theirs = read_greeting(stream).await?;
     let mine = me.greeting(theirs.hello.lane)?;
@@ -118,7 +116,7 @@ impl Identity {
         Ok(Greeting { hello, bytes })
     }
 
-    /// Whether the two may talk, as far as they say themselves.
+    /// Checks that both claim the same cluster, unless one claims none.
     fn accepts(&self, other: &Hello) -> io::Result<()> {
         if self.cluster == other.cluster || self.cluster.is_empty() || other.cluster.is_empty() {
             return Ok(());

@@ -23,7 +23,7 @@ const QUEUE: usize = 4096;
 /// How many calls one write takes at most.
 const BATCH: usize = 256;
 
-/// The way to one peer. Clones share it.
+/// A connection to one peer. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Link {
     pub(crate) peer: Arc<str>,
@@ -34,12 +34,12 @@ pub struct Link {
     world: World,
 }
 
-/// The ways to one peer, by [`Lane`].
+/// The links to one peer, by [`Lane`].
 #[derive(Clone, Debug)]
 pub struct Links {
-    /// For what others wait for.
+    /// For latency-sensitive calls.
     pub main: Link,
-    /// For what may be long.
+    /// For bulk transfers.
     pub bulk: Link,
 }
 
@@ -91,10 +91,10 @@ impl Link {
         self.world.clock.now() - *self.heard.lock()
     }
 
-    /// Sends a request and waits for its answer, at most for `deadline` of the node's clock.
+    /// Sends a request and waits for its response, at most for `deadline` of the node's clock.
     ///
     /// # Errors
-    /// [`CallError::NotSent`] when the peer certainly did not get it, [`CallError::Lost`] otherwise.
+    /// [`CallError::NotSent`] when the peer definitely did not get it, [`CallError::Lost`] otherwise.
     pub async fn call(&self, request: Bytes, deadline: Duration) -> Result<Bytes, CallError> {
         let (answer, answered) = oneshot::channel();
         if self.calls.try_send(Call { request, answer }).is_err() {
@@ -172,7 +172,7 @@ impl Dialler {
     }
 
     fn refuse(&self, call: Call, reason: &str) {
-        // Who no longer waits has given up already.
+        // The caller may have given up.
         let _ = call
             .answer
             .send(Err(CallError::NotSent { peer: self.peer.to_string(), reason: reason.to_owned() }));
@@ -233,7 +233,7 @@ struct Shared {
 }
 
 impl Shared {
-    /// Who waits for the answer with this number.
+    /// Takes the pending call with this number.
     fn take(&self, call: u64) -> Option<(Mono, oneshot::Sender<Result<Bytes, CallError>>)> {
         self.kept.lock().remove(&call).or_else(|| self.waiting.lock().remove(&call))
     }
@@ -256,7 +256,7 @@ impl<'a> Connection<'a> {
         Self { world, read: BufReader::new(read), write, shared: Arc::new(shared) }
     }
 
-    /// Serves calls until the connection fails: why, and the calls that have no answer then.
+    /// Serves calls until the connection fails: why, and the calls that have no response then.
     async fn run(self, first: Call, queue: &mut mpsc::Receiver<Call>, bugs: Bugs) -> (io::Error, Waiting) {
         let Self { world, mut read, mut write, shared } = self;
         let error = tokio::select! {
@@ -270,7 +270,7 @@ impl<'a> Connection<'a> {
     }
 }
 
-/// Hands answers to their callers.
+/// Hands responses to their callers.
 async fn receive(world: &World, read: &mut BufReader<ReadHalf<BoxStream>>, shared: &Shared) -> io::Error {
     loop {
         let frame = match Frame::read(read, MAX_FRAME).await {

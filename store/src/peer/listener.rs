@@ -1,4 +1,4 @@
-//! The answering side of links: accepts connections and hands requests to the service.
+//! The serving side of links: accepts connections and hands requests to the service.
 
 use std::io;
 use std::sync::Arc;
@@ -14,15 +14,15 @@ use super::handshake::{self, Identity};
 use super::{DIAL, Service};
 use crate::world::{BoxStream, Listener, Seldom, World};
 
-/// How many answers may wait to be written before requests are read no further.
+/// How many responses may wait to be written before requests are read no further.
 const QUEUE: usize = 4096;
 
-/// How many connections may be in their greeting at a time. More wait until one of these is known, or gone.
+/// The most concurrent handshakes. Further connections wait.
 pub(crate) const MAX_HANDSHAKES: usize = 32;
 
-/// Answers peers until `shutdown`.
+/// Serves peers until `shutdown`.
 ///
-/// Requests of one connection are begun in their order, and answered side by side in any.
+/// The requests of one connection start in order, and complete in any order.
 pub async fn serve(
     world: World,
     mut listener: Box<dyn Listener>,
@@ -57,8 +57,8 @@ pub async fn serve(
     }
 }
 
-/// Learns who dialled. Who does not prove it soon is gone. The other side may take [`DIAL`] until it has heard this
-/// one, and then its proof is still on the way.
+/// Authenticates the dialler within a deadline. It may take [`DIAL`] to receive this side's proof, and its own is then still
+/// in flight.
 async fn authenticate(
     world: &World,
     mut stream: BoxStream,

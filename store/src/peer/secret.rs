@@ -1,7 +1,7 @@
-//! What the nodes of one cluster know and nobody else does.
+//! A cluster's shared secret.
 //!
-//! Whoever starts a cluster draws a secret and gives it to each node in a file that only this user may read. It is
-//! on no command line and in no environment, where a list of processes would show it, and no log has it.
+//! Whoever starts a cluster generates a secret, and gives it to each node in a file that only this user may read. It never
+//! appears in a command line, an environment or a log.
 
 use std::fmt;
 use std::fs::OpenOptions;
@@ -30,7 +30,7 @@ pub enum SecretError {
     Unreadable {
         /// The file.
         file: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
     /// The file has next to nothing in it.
@@ -84,17 +84,17 @@ impl Secret {
         Self(Sha256::digest(bytes).into())
     }
 
-    /// Proves knowledge of the secret to who knows all of `parts`.
+    /// Proves knowledge of the secret, bound to `parts`.
     pub(super) fn prove(&self, parts: &[&[u8]]) -> Proof {
         self.over(parts).finalize().into_bytes().into()
     }
 
-    /// Whether a proof is right. Takes the same time wherever it is wrong.
+    /// Verifies a proof in constant time.
     pub(super) fn is_proven(&self, proof: &[u8], parts: &[&[u8]]) -> bool {
         self.over(parts).verify_slice(proof).is_ok()
     }
 
-    /// Each part counts with its length, so that no other parts give the same.
+    /// Each part is prefixed with its length, so that the encoding is unambiguous.
     fn over(&self, parts: &[&[u8]]) -> Hmac<Sha256> {
         // HMAC fills a key up with zeros to the length of a block.
         let mut key = [0; 64];

@@ -1,13 +1,12 @@
-//! Time as a node believes it.
+//! A node's clock.
 //!
 //! Two times: [`Clock::now`], monotonic, for timers, leases and latencies; and [`Clock::wall`], for
 //! named decisions only (timestamps, expiry). A nemesis may make both run fast or slow (drift) and
 //! may make the wall clock jump; the monotonic time never jumps and never goes back.
 //!
-//! [`HostClock`] is the clock of a real process: the host's clocks, bent by the clock page when one is
-//! configured. It remembers the highest value that it ever handed out, so that a change of drift seen
-//! late (the page is read at most once in [`PAGE_MAX_AGE`]) shows as a clock that stands still for a
-//! few microseconds, not as one that goes back.
+//! [`HostClock`] is the host's clock, skewed by the clock page if there is one. The page is read at most once per
+//! [`PAGE_MAX_AGE`], so a change of drift may be seen late. The clock therefore keeps its highest reading, and briefly
+//! stands still instead of going back.
 
 use std::fmt::Debug;
 use std::io;
@@ -26,7 +25,7 @@ use super::clock_page::{ClockPage, ClockPageError, PageFile};
 /// How old a reading of the clock page may be.
 const PAGE_MAX_AGE: Duration = Duration::from_micros(200);
 
-/// The longest single host sleep while a clock page is in force: the drift may change meanwhile.
+/// The longest single host sleep while a clock page is active: the drift may change meanwhile.
 const SLEEP_SLICE: Duration = Duration::from_millis(50);
 
 /// Nanoseconds since the Unix epoch, by a node's wall clock.
@@ -141,8 +140,8 @@ impl HostClock {
 }
 
 impl CachedPage {
-    /// The page, read again when the last reading is too old. A page that cannot be read while the
-    /// node runs leaves the last one in force.
+    /// The page, read again when the last reading is too old. A page that cannot be read while the node runs leaves the last
+    /// one active.
     fn fresh(&mut self) -> ClockPage {
         let now = host_mono();
         if now.saturating_sub(self.read_at) > nanos(PAGE_MAX_AGE) {

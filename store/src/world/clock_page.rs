@@ -1,4 +1,4 @@
-//! The clock page: 64 bytes in a file, written by a nemesis, that say how a node's clock is wrong.
+//! The clock page: a file of 64 bytes, written by the nemesis, that sets a node's clock skew.
 //!
 //! Layout, little endian: `[0]` u64 magic and version, `[8]` u64 sequence (odd while the page is being
 //! written), `[16]` i64 wall-clock offset in ns, `[24]` i64 drift in parts per million, `[32]` u64
@@ -29,7 +29,7 @@ pub enum ClockPageError {
     Io {
         /// The page's file.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
     /// The file is no clock page of this version.
@@ -48,7 +48,7 @@ pub enum ClockPageError {
     },
 }
 
-/// What the page says.
+/// The contents of the page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClockPage {
     /// Added to the wall clock, in ns.

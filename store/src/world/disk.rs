@@ -1,9 +1,8 @@
-//! A node's data folder.
+//! A node's data directory.
 //!
-//! Paths are relative to the folder. The promises are those of a careful reading of POSIX, no more:
-//! bytes written are durable once [`DiskFile::sync`] has returned, and a name (a file made, renamed
-//! or removed) once [`Disk::sync_dir`] of its folder has. Before that, a power loss may keep all, a
-//! part or nothing of it. Calls block.
+//! Paths are relative to the directory, and calls block. The guarantees are POSIX's: written bytes are durable once
+//! [`DiskFile::sync`] returns, and a created, renamed or removed name once [`Disk::sync_dir`] of its directory does. Before
+//! that, a power loss may keep all, part or none of a change.
 
 use std::fmt::Debug;
 use std::io;
@@ -21,42 +20,33 @@ pub enum OpenMode {
     Create,
 }
 
-/// The data folder of one node.
+/// The data directory of one node.
 pub trait Disk: Debug + Send + Sync + 'static {
     /// Opens a file for reading and writing.
     ///
     /// # Errors
-    /// As `mode` says (`NotFound`, `AlreadyExists`), or the system refused.
+    /// As `mode` says (`NotFound`, `AlreadyExists`), or I/O failed.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>>;
 
-    /// Makes a folder and its parents; it may exist. Durable when it returns.
-    ///
-    /// # Errors
-    /// The system refused.
+    /// Makes a directory and its parents; it may exist. Durable when it returns.
     fn create_dir(&self, path: &Path) -> io::Result<()>;
 
-    /// The names of the files in a folder, sorted.
-    ///
-    /// # Errors
-    /// The folder does not exist, or the system refused.
+    /// The names of the files in a directory, sorted.
     fn list(&self, path: &Path) -> io::Result<Vec<String>>;
 
-    /// Renames a file within its folder, over an existing one if there is one.
+    /// Renames a file within its directory, over an existing one if there is one.
     ///
     /// # Errors
-    /// There is no such file, the folders differ, or the system refused.
+    /// There is no such file, the directories differ, or I/O failed.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
-    /// Removes a file. Who has it open may go on using it.
-    ///
-    /// # Errors
-    /// There is no such file, or the system refused.
+    /// Removes a file. Open handles remain usable.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
-    /// Makes the names in a folder durable.
+    /// Makes the names in a directory durable.
     ///
     /// # Errors
-    /// The system refused: nothing is known about the names then.
+    /// I/O failed: nothing is known about the names then.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
 
     /// Takes the lock of the file `path`, which is made if needed. It is released when the guard is
@@ -74,34 +64,28 @@ pub trait DiskLock: Debug + Send + Sync {}
 #[allow(clippy::len_without_is_empty, reason = "a file's length, not a collection's")]
 pub trait DiskFile: Debug + Send + Sync + 'static {
     /// The length in bytes.
-    ///
-    /// # Errors
-    /// The system refused.
     fn len(&self) -> io::Result<u64>;
 
     /// Fills `out` from `offset`.
     ///
     /// # Errors
-    /// `UnexpectedEof` when the file ends before, or the system refused.
+    /// `UnexpectedEof` when the file ends before, or I/O failed.
     fn read_at(&self, offset: u64, out: &mut [u8]) -> io::Result<()>;
 
     /// Writes all of `data` at `offset`, growing the file as needed.
     ///
     /// # Errors
-    /// The system refused (a full disk); a part may have been written.
+    /// I/O failed (a full disk); a part may have been written.
     fn write_at(&self, offset: u64, data: &[u8]) -> io::Result<()>;
 
     /// Cuts the file or extends it by zeros.
-    ///
-    /// # Errors
-    /// The system refused.
     fn set_len(&self, len: u64) -> io::Result<()>;
 
     /// Makes everything written so far durable.
     ///
     /// # Errors
-    /// The system refused. What was written since the last success is then in an unknown state, and a
-    /// later success says nothing about it.
+    /// I/O failed. What was written since the last success is then in an unknown state, and a later success says nothing
+    /// about it.
     fn sync(&self) -> io::Result<()>;
 }
 

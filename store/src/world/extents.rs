@@ -36,7 +36,7 @@ impl Extents {
         self.absorb(start, end);
     }
 
-    /// Removes the extents behind `start` that begin before `end`; a rest beyond `end` joins `start`'s.
+    /// Removes the extents after `start` that begin before `end`; a rest beyond `end` joins `start`'s.
     fn absorb(&mut self, start: u64, end: u64) {
         while let Some((&next, _)) = self.parts.range(start + 1..end).next() {
             let part = self.parts.remove(&next).unwrap_or_default();

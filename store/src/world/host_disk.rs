@@ -1,4 +1,4 @@
-//! A folder on the host: real files, real fsync, and a lock that dies with the process (`flock`).
+//! A directory on the host: real files, real fsync, and a lock that dies with the process (`flock`).
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::disk::{Disk, DiskFile, DiskLock, OpenMode};
 
-/// A data folder on the host.
+/// A data directory on the host.
 #[derive(Debug)]
 pub struct HostDisk {
     root: PathBuf,
@@ -16,19 +16,16 @@ pub struct HostDisk {
 }
 
 impl HostDisk {
-    /// The folder `root`, made if needed.
-    ///
-    /// # Errors
-    /// The folder cannot be made or is no folder.
+    /// The directory `root`, made if needed.
     pub fn open(root: impl Into<PathBuf>) -> io::Result<Self> {
         let root = root.into();
         fs::create_dir_all(&root)?;
         Ok(HostDisk { root, fsync: true })
     }
 
-    /// The same folder without fsync: what is synced survives the process, but not a power loss of the
-    /// host. For tests in which a [`VolatileDisk`](super::VolatileDisk) above decides what survives, and
-    /// the host's own, very uneven, fsync would only add noise.
+    /// The same directory without fsync: what is synced survives the process, but not a power loss of the host. For tests in
+    /// which a [`VolatileDisk`](super::VolatileDisk) above decides what survives, and the host's own, very uneven, fsync
+    /// would only add noise.
     #[must_use]
     pub fn without_fsync(self) -> Self {
         HostDisk { fsync: false, ..self }
@@ -39,7 +36,6 @@ impl HostDisk {
     }
 }
 
-/// An open file on the host.
 #[derive(Debug)]
 struct HostFile {
     file: File,

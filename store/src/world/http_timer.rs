@@ -1,7 +1,7 @@
-//! The node's clock as hyper wants it.
+//! Adapts the node's clock to hyper's timer.
 //!
-//! hyper counts in the host's `Instant`, which nobody but the host can make. So one of them, taken when the timer is
-//! made, stands for that moment of the node's clock, and all others follow from it.
+//! hyper uses `Instant`, which only the host can create. So one is taken when the timer is made, and all others are offsets
+//! from it.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -44,7 +44,7 @@ impl Timer for HttpTimer {
     }
 }
 
-/// hyper wants to share what it waits for; the lock makes that possible and is never taken.
+/// hyper requires `Sync`. The mutex provides that, and is never locked.
 struct NodeSleep(Mutex<BoxFuture<'static, ()>>);
 
 impl Future for NodeSleep {

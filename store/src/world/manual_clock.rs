@@ -1,5 +1,5 @@
-//! A clock that a test turns: time passes only when [`ManualClock::advance`] says so, or, in a whole simulation, when
-//! nothing else is to be done ([`ManualClock::pass`]).
+//! A clock for tests. Time passes only on [`ManualClock::advance`] or, in a simulation, when all tasks are idle
+//! ([`ManualClock::pass`]).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,8 +13,8 @@ use tokio::task::yield_now;
 
 use super::clock::{Clock, Mono, WallNanos};
 
-/// So often in a row everybody else gets a turn before time passes. A turn ends when nobody has anything to do, or
-/// after 61 steps of them all.
+/// How often to yield before time advances. A yield returns when all other tasks are idle, or after the runtime has polled
+/// 61 of them.
 const TURNS: usize = 32;
 
 /// A clock for tests. Clones share one state.
@@ -53,13 +53,13 @@ impl ManualClock {
         let later = time.now + Duration::from_nanos(1);
         let later = time.sleepers.split_off(&later);
         for sleeper in std::mem::replace(&mut time.sleepers, later).into_values().flatten() {
-            // Who no longer sleeps does not hear it.
+            // The sleeper may have been dropped.
             let _ = sleeper.send(());
         }
     }
 
-    /// Lets time pass to the next moment that somebody waits for, again and again, but only when nobody on this thread
-    /// has anything else to do. On a runtime of one thread no machine is too slow for a simulation then.
+    /// Advances to the next deadline whenever all tasks on this thread are idle, for ever. On a single-threaded runtime, a
+    /// simulation is then independent of the machine's speed.
     pub async fn pass(self) {
         loop {
             for _ in 0..TURNS {

@@ -1,4 +1,4 @@
-//! A disk in memory that is durable at once: what lies under a simulated disk's cache.
+//! An in-memory disk on which every write is durable at once. It lies under a simulated disk's cache.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

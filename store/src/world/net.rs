@@ -1,8 +1,7 @@
 //! Connections between nodes, and those that clients make.
 //!
-//! Peers are known by name; where a name leads is the network's business, and may differ per
-//! observer (each node may reach a peer through a proxy of its own). A connection is an ordered
-//! byte stream that may stall for ever: whoever uses one sets deadlines by the node's clock.
+//! Peers are addressed by name, and each node may reach a peer at a different address, through its own proxy. A connection
+//! is an ordered byte stream that may stall for ever, so its users set deadlines by the node's clock.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -37,9 +36,6 @@ pub trait Net: Debug + Send + Sync + 'static {
     async fn connect(&self, peer: &str) -> io::Result<BoxStream>;
 
     /// Opens a connection to the client port of a node of another cell. Such a node is no peer, so its name leads there.
-    ///
-    /// # Errors
-    /// See [`connect`](Self::connect).
     async fn connect_as_client(&self, node: &str) -> io::Result<BoxStream> {
         self.connect(node).await
     }
@@ -59,13 +55,10 @@ pub trait Net: Debug + Send + Sync + 'static {
 /// Accepts connections.
 #[async_trait]
 pub trait Listener: Debug + Send + Sync + 'static {
-    /// The next connection. One that fails is passed over. Nothing is lost when this is given up and asked again.
+    /// The next connection, skipping those that fail. It is cancel-safe.
     async fn accept(&mut self) -> BoxStream;
 
     /// Where it listens.
-    ///
-    /// # Errors
-    /// The socket is gone.
     fn local_addr(&self) -> io::Result<SocketAddr>;
 }
 

@@ -4,12 +4,12 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// Lets something be said once a second, however often strangers make it happen.
+/// Allows a log message once a second, however often clients trigger it.
 #[derive(Debug, Default)]
 pub(crate) struct Seldom(Mutex<Option<Instant>>);
 
 impl Seldom {
-    /// Whether it may be said now; if so, it counts as said.
+    /// Whether a message is due. If so, it counts as logged.
     pub(crate) fn is_due(&self) -> bool {
         let mut last = self.0.lock();
         let is_due = last.is_none_or(|last| last.elapsed() >= Duration::from_secs(1));

@@ -1,10 +1,8 @@
 //! A disk in memory that loses power where a test says.
 //!
-//! It is the [`VolatileDisk`] over memory, with a counter of steps (each write, sync and change of a
-//! name is one). A test lets a workload run once to learn how many steps it takes, then again with a
-//! crash at each of them. After the crash every call fails, also those that destructors make, so that
-//! nothing can be flushed by dying politely; [`SimDisk::restart`] gives the disk that a new process
-//! would find.
+//! It is a [`VolatileDisk`] over memory that counts steps: each write, sync and change of a name. A test runs a workload
+//! once to count its steps, then again with a crash at each. After the crash every call fails, even from destructors, so
+//! nothing is flushed on the way out. [`SimDisk::restart`] returns the disk that a new process would find.
 
 use std::io;
 use std::path::Path;
@@ -65,7 +63,7 @@ impl SimDisk {
         self.life.power.lock().steps
     }
 
-    /// Lets the power go instead of step number `step`, counted from 0.
+    /// Cuts the power instead of taking step number `step`, counted from 0.
     pub fn crash_at(&self, step: u64) {
         self.life.power.lock().crash_at = Some(step);
     }
@@ -81,9 +79,6 @@ impl SimDisk {
     }
 
     /// Switches the power off (if it is not) and gives the disk that is found when it is back.
-    ///
-    /// # Panics
-    /// Never in practice: the memory underneath refuses nothing.
     pub fn restart(&self, crash: Crash) -> SimDisk {
         self.life.power.lock().off = true;
         if let Crash::Torn(seed) = crash {

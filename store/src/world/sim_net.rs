@@ -1,4 +1,4 @@
-//! A network in memory whose directions a test cuts, and whose nodes die.
+//! An in-memory network in which a test cuts links and kills nodes.
 //!
 //! A node is reached by its name: it listens there, or at its name with a colon and something behind it. While a
 //! direction is cut, its bytes vanish without a trace, and no connection can be made; one that lost bytes is reset when
@@ -28,9 +28,9 @@ pub struct SimNet {
 
 #[derive(Debug, Default)]
 struct Network {
-    /// Who listens, by address.
+    /// The listeners, by address.
     endpoints: Mutex<BTreeMap<String, Endpoint>>,
-    /// The nodes that live; each life ends once.
+    /// The running nodes, each with a token that is cancelled when it is killed.
     lives: Mutex<BTreeMap<String, CancellationToken>>,
     cuts: watch::Sender<BTreeSet<(String, String)>>,
 }
@@ -42,7 +42,7 @@ struct Endpoint {
 }
 
 impl SimNet {
-    /// The network as a node sees it that begins to live. A former life of it is over.
+    /// The network of a node that starts. Any earlier incarnation of it is killed.
     #[must_use]
     pub fn join(&self, node: &str) -> Arc<dyn Net> {
         self.kill(node);
@@ -155,7 +155,6 @@ async fn carry(
     }
 }
 
-/// The connections that come to a listener.
 #[derive(Debug)]
 struct SimListener(mpsc::UnboundedReceiver<BoxStream>);
 
@@ -164,7 +163,7 @@ impl Listener for SimListener {
     async fn accept(&mut self) -> BoxStream {
         match self.0.recv().await {
             Some(stream) => stream,
-            // Somebody else listens here now: nobody comes any more.
+            // Another listener has taken the address.
             None => std::future::pending().await,
         }
     }

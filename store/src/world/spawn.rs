@@ -1,4 +1,4 @@
-//! Starting work beside the caller.
+//! Starts tasks and blocking jobs.
 //!
 //! [`Spawn::task`] starts a future, [`Spawn::blocking`] a job that may block on the disk and must
 //! therefore never run on an async thread of a real process. In a simulation, and in unit tests, both
@@ -24,8 +24,7 @@ pub trait Spawn: Debug + Send + Sync + 'static {
     /// Runs `job`, which may block, off the async threads. It may run before this returns.
     fn blocking(&self, job: Job);
 
-    /// Lets a blocking job wait until others may have caught up with it. Where they cannot, since jobs take turns on one
-    /// thread, it goes on at once.
+    /// Pauses a blocking job so that other threads can add work. It returns at once where jobs share one thread.
     fn pause(&self, _time: Duration) {}
 }
 

@@ -5,8 +5,8 @@
 //! until [`DiskFile::sync`] hands them to the disk underneath, and new, renamed and removed names until
 //! [`Disk::sync_dir`]. What was not synced dies with the process.
 //!
-//! A file that was made but whose folder was not synced yet lives in memory as a whole; syncing it
-//! alone does not save it, as POSIX allows. Making a folder, and locks, go straight through.
+//! A file that was made but whose directory was not synced yet lives in memory as a whole; syncing it alone does not save
+//! it, as POSIX allows. Making a directory, and locks, go straight through.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -39,7 +39,7 @@ struct Inner {
 struct Names {
     /// The file of each name that was ever touched; none: the name is gone.
     current: BTreeMap<PathBuf, Option<Arc<CachedFile>>>,
-    /// What the disk underneath has not been told, in order.
+    /// The changes not yet applied to the disk underneath, in order.
     pending: Vec<NameChange>,
 }
 
@@ -72,8 +72,8 @@ impl VolatileDisk {
         VolatileDisk { inner: Arc::new(Inner { under, names: Mutex::default() }) }
     }
 
-    /// A power loss that `keep` lets parts of the cache survive: asked for each sector, and for each
-    /// change of a name until it says no.
+    /// Simulates a power loss. `keep` decides for each sector whether it survives, and for each name change until it returns
+    /// false.
     pub(super) fn spill(&self, keep: &mut dyn FnMut() -> bool) -> io::Result<()> {
         let names = self.inner.names.lock();
         for change in &names.pending {

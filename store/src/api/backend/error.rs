@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::api::exception::Exception;
 use crate::mutation::Throttled;
 
-/// Why a backend did not do what it was asked to.
+/// Why a backend's operation failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum BackendError {
     /// There is no such table.
@@ -14,25 +14,25 @@ pub enum BackendError {
     /// There is already such a table.
     #[error("Table already exists: {0}")]
     TableInUse(String),
-    /// There is no capacity for it. It did not happen. HTTP 400.
+    /// It was throttled, and not applied. HTTP 400.
     #[error(transparent)]
     Throttled(#[from] Throttled),
-    /// It did certainly not happen and will not. HTTP 503.
+    /// It definitely was not and will not be applied. HTTP 503.
     #[error("the store cannot serve this now: {0}")]
     Unavailable(String),
-    /// It may have happened, or may yet. HTTP 500.
+    /// It is indeterminate: it may have been applied, or may yet be. HTTP 500.
     #[error("the outcome is unknown: {0}")]
     Unknown(String),
-    /// The request makes no sense to the backend. HTTP 400.
+    /// The request is invalid. HTTP 400.
     #[error("{0}")]
     Validation(String),
     /// The table has no such index. HTTP 400.
     #[error("Requested resource not found")]
     IndexNotFound,
-    /// More than a table can have, or than can be done at once. HTTP 400.
+    /// A limit on a table, or on concurrent changes, is exceeded. HTTP 400.
     #[error("{0}")]
     LimitExceeded(String),
-    /// This style of the store does not have it. HTTP 400.
+    /// This replication mode lacks the operation. HTTP 400.
     #[error("The operation is not supported by this style of the store")]
     NotOffered,
     /// The table is not there yet, so it cannot be deleted.

@@ -1,7 +1,6 @@
-//! DescribeLimits and DescribeEndpoints: what an account may have, and where it is served.
+//! DescribeLimits and DescribeEndpoints.
 //!
-//! The store has no accounts. The limits are the defaults that DynamoDB gives to new ones, which nothing here holds
-//! anybody to; the endpoint is the one that was asked.
+//! The store has no accounts. It reports DynamoDB's default limits without enforcing them, and the endpoint that was called.
 
 use http::HeaderMap;
 use http::header::HOST;
@@ -10,11 +9,8 @@ use serde_json::json;
 use crate::api::api_error::ApiError;
 use crate::api::response::reply::{Reply, reply};
 
-/// The most capacity units of all tables together.
 const ACCOUNT_MAX_UNITS: u32 = 80_000;
-/// The most of one table.
 const TABLE_MAX_UNITS: u32 = 40_000;
-/// How long a client may remember an endpoint, in minutes.
 const CACHE_MINUTES: u32 = 1440;
 
 pub(crate) fn describe_limits() -> Result<Reply, ApiError> {

@@ -1,9 +1,7 @@
-//! BatchGetItem and BatchWriteItem: many requests for single items in one, and no transaction.
+//! BatchGetItem and BatchWriteItem, whose parts are independent single-item operations.
 //!
-//! Every part is what GetItem, PutItem or DeleteItem would do, and stands for itself. A part that certainly did not take
-//! place comes back as unprocessed, for the client to send again; so does what would make an answer larger than it
-//! may be. When nothing at all took place, the client is told why instead. And when the fate of a single write is
-//! unknown, so is that of the batch: a write that may have happened is never among the unprocessed ones.
+//! A part that definitely failed, or that would make the response too large, is returned as unprocessed. If all parts
+//! failed, the batch fails. If any write is indeterminate, so is the batch: such a write is never listed as unprocessed.
 
 mod get;
 mod write;
@@ -16,7 +14,7 @@ use std::collections::BTreeMap;
 use crate::api::api_error::ApiError;
 use crate::api::request::constraint::Constraints;
 
-/// The constraints on the map from tables to what is asked of them, which must be there.
+/// The constraints on `RequestItems`.
 fn constrain_tables<T>(constraints: &mut Constraints, tables: Option<&BTreeMap<String, T>>) {
     constraints.required("requestItems", tables);
     let Some(tables) = tables else { return };

@@ -14,7 +14,7 @@ use crate::api::response::reply::{Reply, reply};
 use crate::item::json::Wire;
 use crate::item::replicas::ReplicaChange;
 
-/// One of the three.
+/// Exactly one member must be set.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename = "ReplicationGroupUpdate", rename_all = "PascalCase", default)]
 pub(crate) struct ReplicaUpdate {

@@ -1,7 +1,7 @@
 //! PutItem, DeleteItem, UpdateItem and GetItem.
 //!
-//! Each request is checked in DynamoDB's order: single fields, which parameters go together, values,
-//! expressions, then the table and the key. Only then is the backend asked.
+//! Requests are validated in DynamoDB's order: single fields, combinations of parameters, values, expressions, then the
+//! table and the key. Only then is the backend called.
 
 use std::collections::BTreeMap;
 
@@ -43,12 +43,11 @@ pub(crate) struct WriteRequest {
     expected: Option<Expectations>,
     attribute_updates: Option<BTreeMap<String, AttributeUpdate>>,
     conditional_operator: Option<String>,
-    /// Whether `AttributeUpdates` was given, which is taken out on the way.
+    /// Whether `AttributeUpdates` was given. That field is consumed during parsing.
     #[serde(skip)]
     is_legacy_update: bool,
 }
 
-/// GetItem's parameters.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct GetRequest {
@@ -83,7 +82,7 @@ struct GetResponse<'a> {
     consumed_capacity: Option<ConsumedCapacity>,
 }
 
-/// One of the versions that an item has side by side; a null item is a deletion.
+/// One sibling. A null item is a tombstone.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct SiblingResponse<'a> {
@@ -93,7 +92,7 @@ struct SiblingResponse<'a> {
 }
 
 impl<'a> SiblingResponse<'a> {
-    /// The version, with as much of its item as was asked for.
+    /// Takes a sibling with its projected item.
     fn new((version, shown): &'a (&SiblingVersion, Option<Item>)) -> Self {
         let at = &version.timestamp;
         Self { item: shown.as_ref().map(Wire), version: &version.version, timestamp: (at.ns, &at.node) }
@@ -204,7 +203,7 @@ pub(crate) async fn get_item(
     Ok(reply(&answer, Some(got.partition))?.with(got.extension))
 }
 
-/// Has a mutation decided, whatever request it came from.
+/// Sends a mutation to the backend. An error names the item's partition.
 pub(crate) async fn decide(
     backend: &dyn Backend,
     mutation: Mutation,
@@ -219,7 +218,6 @@ impl WriteRequest {
         self.table_name.as_deref().unwrap_or_default()
     }
 
-    /// Has the write decided, and answers.
     async fn write(&self, backend: &dyn Backend, draft: Draft, ask: &Ask) -> Result<Reply, ApiError> {
         let table = description(backend, self.table()).await?;
         let mutation = draft.mutation(&table.schema)?;
@@ -247,7 +245,7 @@ impl WriteRequest {
             }
         };
         let asked = self.return_consumed_capacity.as_deref();
-        // to measure the items is for nothing if nobody asks
+        // Measure the items only if the client requested capacity.
         let used = asked.map(|_| Usage::by_write(&table.schema, &done, put.as_ref()));
         let consumed_capacity = used.and_then(|used| used.shown(asked, self.table()));
         let item_collection_metrics = collection.as_ref().map(Collection::metrics);
@@ -287,7 +285,7 @@ impl WriteRequest {
         constraints.finish()
     }
 
-    /// Checks which parameters go together; `own` are the legacy ones that not every write has.
+    /// Checks the combination of parameters. `own` are the legacy ones that only this operation has.
     fn check_given(
         &self,
         expressions: &[(&'static str, bool)],
@@ -327,7 +325,7 @@ impl WriteRequest {
         matches!(self.return_values.as_deref(), Some("UPDATED_OLD" | "UPDATED_NEW"))
     }
 
-    /// Whether the answer shows the item as it was.
+    /// Whether the response includes the old image.
     fn returns_old(&self) -> bool {
         matches!(self.return_values.as_deref(), Some("ALL_OLD" | "UPDATED_OLD"))
     }

@@ -1,7 +1,7 @@
 //! Query and Scan: pages of at most 1 MB, filtered and projected after they are read.
 //!
-//! A page ends by its size, by `Limit`, or because nothing is left; filters do not make it longer, so
-//! that a page may be empty and still have a `LastEvaluatedKey`.
+//! A page ends at its size limit, at `Limit`, or at the end of the range. Filters apply afterwards, so a page may be empty
+//! and still have a `LastEvaluatedKey`.
 
 mod composite;
 mod index;
@@ -32,7 +32,7 @@ const MAX_SEGMENTS: i64 = 1_000_000;
 
 const SELECTS: [&str; 4] = ["SPECIFIC_ATTRIBUTES", "COUNT", "ALL_ATTRIBUTES", "ALL_PROJECTED_ATTRIBUTES"];
 
-/// The parameters of both operations; each refuses those of the other by not having them.
+/// The parameters of both operations. Each ignores those of the other.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct PageRequest {
@@ -71,24 +71,23 @@ struct PageResponse<'a> {
     consumed_capacity: Option<ConsumedCapacity>,
 }
 
-/// What is done with the items of a page.
+/// The filter and projection that are applied to a page.
 #[derive(Default)]
 pub(crate) struct PageFilter {
     pub(crate) filter: Option<Condition>,
-    /// What a query's filter is called that may not be about keys, since those have a condition of their own.
+    /// The filter's name in the error for naming a key attribute; none if it may do so.
     pub(crate) filter_name: Option<&'static str>,
     pub(crate) projection: Option<Projection>,
     pub(crate) count_only: bool,
 }
 
-/// What a page came to.
+/// A page after its filter and projection.
 pub(crate) struct PageResult {
     pub(crate) items: Vec<Item>,
     /// How many there were before the filter.
     scanned_count: usize,
     /// Where the next page begins, if there may be one.
     pub(crate) last_key: Option<Item>,
-    /// The capacity that it used.
     pub(crate) used: Usage,
     pub(crate) partition: String,
 }
@@ -135,7 +134,7 @@ pub(crate) async fn scan(backend: &dyn Backend, mut request: PageRequest) -> Res
 }
 
 impl PageRequest {
-    /// Reads a page of a query, however it was written.
+    /// Reads a page of a Query, or of a PartiQL `SELECT`.
     pub(crate) async fn query(
         &self,
         backend: &dyn Backend,
@@ -165,12 +164,12 @@ impl PageRequest {
         let partition =
             backend.partition_of(&range.table, &PrimaryKey { hash: range.hash.clone(), range: None });
         let mut page = call_items!(backend.query(range, consistency)).map_err(|error| error.at(partition))?;
-        // without a sort key there is one item, and nothing to go on with
+        // Without a sort key there is at most one item, and so no next page.
         page.more = schema.range.is_some() && self.has_more(&page);
         PageResult::new(self, page, schema, shape, consistency)
     }
 
-    /// Reads a page of a scan, however it was written.
+    /// Reads a page of a Scan, or of a PartiQL `SELECT`.
     pub(crate) async fn scan(
         &self,
         backend: &dyn Backend,
@@ -212,7 +211,7 @@ impl PageRequest {
             ("AttributesToGet", self.attributes_to_get.is_some()),
             ("QueryFilter", self.query_filter.is_some()),
             ("ConditionalOperator", self.conditional_operator.is_some()),
-            // the only one that goes with expressions, unless with its own
+            // `KeyConditions` may be mixed with expressions, except `KeyConditionExpression`.
             ("KeyConditions", self.key_conditions.is_some() && self.key_condition_expression.is_some()),
         ];
         let expressions = [
@@ -263,7 +262,7 @@ impl PageRequest {
         self.check_select()
     }
 
-    /// What is shown of items is said once: by `Select`, or by the attributes.
+    /// Checks that `Select` agrees with the projection parameters.
     fn check_select(&self) -> Result<(), ApiError> {
         let by = match (&self.projection_expression, &self.attributes_to_get) {
             (Some(_), _) => Some("ProjectionExpression"),
@@ -312,7 +311,7 @@ impl PageRequest {
         Ok(u32::try_from(segment).ok().zip(u32::try_from(total).ok()))
     }
 
-    /// What becomes of the items, as far as it is said without expressions.
+    /// The filter and projection from the legacy parameters.
     fn shape(&self, filter: Option<Condition>) -> Result<PageFilter, ApiError> {
         let projection = self.attributes_to_get.as_deref().map(legacy::projection).transpose()?;
         let count_only = self.select.as_deref() == Some("COUNT");
@@ -325,7 +324,7 @@ impl PageRequest {
         Ok(Placeholders::new(names, values)?)
     }
 
-    /// Adds what expressions say becomes of the items. They are the last that placeholders are for.
+    /// Parses the filter and projection expressions, which are the last to use placeholders.
     fn read_expressions(
         &self,
         shape: &mut PageFilter,
@@ -345,7 +344,7 @@ impl PageRequest {
         self.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)
     }
 
-    /// Whether there may be another page: as with DynamoDB also when `Limit` ends this one with the last item.
+    /// Whether there may be another page. As in DynamoDB, that holds even if `Limit` ends this one at the last item.
     fn has_more(&self, page: &Page) -> bool {
         page.more || page.items.len() == self.max_items()
     }

@@ -1,10 +1,9 @@
 //! ExecuteStatement and BatchExecuteStatement: PartiQL, through the paths of the ordinary calls.
 //!
-//! [`crate::partiql`] says what a statement means; here it becomes one mutation, or one page of a query or scan.
-//! A batch is up to 25 statements that stand for themselves: each has an answer or an error of its own, in their order.
+//! [`crate::partiql`] parses a statement; here it becomes one mutation, or one page of a query or scan. A batch has up to 25
+//! independent statements, each with its own result or error.
 //!
-//! A statement whose answer goes on gives a token: the key after which it does, and a checksum of the statement, so
-//! that it cannot be taken to another one.
+//! `NextToken` holds the last key and a checksum of the statement, so that it cannot be used with another statement.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -28,10 +27,9 @@ use crate::partiql::{Change, Select, Statement, Write, parse_statement};
 
 /// The longest statement, in bytes.
 const MAX_STATEMENT: usize = 8192;
-/// The most statements in a batch.
 const MAX_STATEMENTS: usize = 25;
 
-/// The parameters of ExecuteStatement. A statement of a batch has but the first four of them.
+/// The parameters of ExecuteStatement. A statement of a batch has only the first four.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct StatementRequest {
@@ -90,7 +88,6 @@ struct StatementFailure<'a> {
     item: Option<Wire<'a, Item>>,
 }
 
-/// What a statement came to.
 struct Outcome {
     items: Vec<Item>,
     last_key: Option<Item>,
@@ -202,7 +199,7 @@ impl StatementRequest {
         );
     }
 
-    /// Whether the item is to be shown that a failed condition met.
+    /// Whether a failed condition returns the item.
     pub(crate) fn shows_item(&self) -> bool {
         self.return_values_on_condition_check_failure.as_deref() == Some("ALL_OLD")
     }
@@ -297,14 +294,14 @@ impl StatementRequest {
         crc32fast::hash(self.statement.as_deref().unwrap_or_default().as_bytes())
     }
 
-    /// The token with which the statement goes on after a key.
+    /// The `NextToken` that continues after a key.
     fn token(&self, key: &Item) -> Result<String, ApiError> {
         let bytes = postcard::to_stdvec(&(self.checksum(), key))
             .map_err(|error| ApiError::new(Exception::InternalServerError, error.to_string()))?;
         Ok(URL_SAFE_NO_PAD.encode(bytes))
     }
 
-    /// The key that a token stands for.
+    /// The key in a `NextToken`.
     fn start(&self, token: &str) -> Result<Item, ApiError> {
         let bytes = URL_SAFE_NO_PAD.decode(token).ok();
         let read = bytes.and_then(|bytes| postcard::from_bytes::<(u32, Item)>(&bytes).ok());

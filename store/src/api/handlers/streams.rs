@@ -1,8 +1,7 @@
 //! ListStreams, DescribeStream, GetShardIterator and GetRecords.
 //!
-//! A stream has a shard for each partition of its table; a split closes it and opens two children. Sequence numbers are places
-//! in the partition's log. An iterator says all that it stands for and needs no memory of the store: it does not expire,
-//! and goes on as long as the records do.
+//! A stream has a shard for each partition of its table; a split closes it and opens two children. Sequence numbers are
+//! positions in the partition's log. Iterators are stateless and do not expire.
 
 use std::sync::Arc;
 
@@ -20,13 +19,13 @@ use crate::api::response::stream_record::RecordResponse;
 use crate::item::{Stream, TableSchema};
 use crate::record::{ShardPart, ShardRead};
 
-/// The most streams, or shards, in one answer.
+/// The most streams, or shards, in one response.
 const MAX_LISTED: i64 = 100;
-/// The most records in one answer.
+/// The most records in one response.
 const MAX_RECORDS: i64 = 1000;
-/// The most bytes of items in one answer.
+/// The most bytes of items in one response.
 const MAX_BYTES: usize = 1 << 20;
-/// What stands before a sequence number, so that it is as long as AWS's are and begins with no zero.
+/// Prefixes a sequence number, so that it is as long as AWS's and has no leading zero.
 const SEQUENCE_MARK: &str = "1";
 
 /// The parameters of all operations on streams; each looks at its own.
@@ -45,7 +44,7 @@ pub(crate) struct StreamRequest {
     limit: Option<i64>,
 }
 
-/// Asks for the shards that follow another one.
+/// Selects the children of a shard.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct ShardFilter {
@@ -121,7 +120,7 @@ pub(crate) async fn list_streams(backend: &dyn Backend, request: StreamRequest) 
         };
         start = names.last().cloned();
         for name in names {
-            // One that went meanwhile has no streams.
+            // A table that was just deleted has no streams.
             let Ok(table) = backend.describe_table(&name).await else { continue };
             streams.extend(table.schema.extras.streams.iter().map(|stream| listed(&name, stream)));
         }
@@ -257,7 +256,7 @@ pub(crate) async fn get_records(backend: &dyn Backend, request: StreamRequest) -
     let part = part(backend, &schema.name, shard, &stream, from, limit(request.limit, MAX_RECORDS)).await?;
     check_trimmed(from, &part)?;
     let next = part.records.last().map_or(from, |(at, _)| at + 1);
-    // What was read may be all that there is without being all that there will be.
+    // An empty page ends the iteration only if the shard is closed.
     let is_over = part.last.is_some_and(|last| next >= last || part.records.is_empty());
     let records = part.records.iter().map(|(at, record)| {
         let event_id = format!("{:012x}{shard:04x}{at:016x}", stream.id);

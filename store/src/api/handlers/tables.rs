@@ -17,13 +17,11 @@ use crate::api::response::reply::{Reply, reply, reply_member};
 use crate::item::definition::{Settings, TableDefinition};
 use crate::item::{Billing, Extras, Index, Projected, TableSchema};
 
-/// The most tables in one answer of ListTables.
+/// The most tables in one response of ListTables.
 const MAX_LISTED: i64 = 100;
-/// The most local indexes of a table.
 const MAX_LOCAL: usize = 5;
-/// The most global indexes of a table.
 const MAX_GLOBAL: usize = 20;
-/// The most attributes that all indexes of a table show by name.
+/// The most `NonKeyAttributes` in all indexes of a table.
 const MAX_PROJECTED: usize = 100;
 
 /// CreateTable's parameters. Those about AWS's own storage (encryption, table class) are ignored.
@@ -50,7 +48,6 @@ pub(crate) struct TableRequest {
     table_name: Option<String>,
 }
 
-/// ListTables' parameters.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct ListRequest {

@@ -13,7 +13,6 @@ use crate::compat::table::is_reserved;
 use crate::item::TableSchema;
 use crate::item::definition::TableDefinition;
 
-/// The most tags of a table.
 const MAX_TAGS: usize = 50;
 /// The longest key of a tag, in characters.
 const MAX_KEY: usize = 128;
@@ -75,12 +74,12 @@ pub(crate) async fn list_tags(backend: &dyn Backend, request: TagRequest) -> Res
 }
 
 impl TagRequest {
-    /// The name that was given. That there is none is told before any other mistake.
+    /// The ARN. A missing one is reported before any other error.
     fn arn(&self) -> Result<&str, ApiError> {
         self.resource_arn.as_deref().ok_or_else(|| ApiError::validation("Invalid TableArn"))
     }
 
-    /// The table whose name was given.
+    /// The table that the ARN names.
     fn table(&self, operation: &str) -> Result<&str, ApiError> {
         Ok(arn::read(self.arn()?, operation)?.0)
     }
@@ -97,7 +96,7 @@ impl TagRequest {
     }
 }
 
-/// Changes the tags of a table. The answer has no body.
+/// Changes the tags of a table. The response has no body.
 async fn alter(
     backend: &dyn Backend,
     table: &str,

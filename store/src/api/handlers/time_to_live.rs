@@ -10,7 +10,6 @@ use crate::api::request::constraint::Constraints;
 use crate::api::response::reply::{Reply, reply_member};
 use crate::item::TableSchema;
 
-/// UpdateTimeToLive's parameters.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct UpdateRequest {

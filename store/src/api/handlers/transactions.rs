@@ -1,8 +1,7 @@
-//! TransactWriteItems, TransactGetItems and ExecuteTransaction: many requests for single items that take place together or
-//! not at all.
+//! TransactWriteItems, TransactGetItems and ExecuteTransaction.
 //!
-//! What is wrong with the request as such is told as always. What is wrong with one of its parts, by itself or because of the
-//! item that it meets, cancels the transaction, and the client is told so part by part.
+//! An invalid request gets the usual errors. A part that is invalid, or that fails on its item, cancels the transaction, and
+//! the response lists a reason for each part.
 
 mod get;
 mod statements;
@@ -31,24 +30,23 @@ use crate::item::{Item, PrimaryKey, SchemaMismatch};
 use crate::mutation::{Action, Mutation, MutationRefused};
 use crate::partiql::StatementError;
 
-/// The most parts of a transaction.
 const MAX_PARTS: usize = 100;
 /// The most bytes of all items of a transaction.
 const MAX_BYTES: usize = 4 * 1024 * 1024;
 
-/// A change or a check on its way into a transaction.
+/// One write or condition check of a transaction.
 struct Change {
     /// The table's name or ARN in the request, which the response repeats.
     given: String,
     table: TableDescription,
     mutation: Mutation,
-    /// Whether the item is shown that a failed condition met.
+    /// Whether a failed condition returns the item.
     shows_item: bool,
-    /// Whether the condition is that there is no such item, so that there is a better name for its failure.
+    /// Whether it is a PartiQL `INSERT`, whose failed condition has its own exception.
     inserts: bool,
 }
 
-/// An item of an answer; absent ones are empty.
+/// An item of a response; absent ones are empty.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct ItemResponse<'a> {
@@ -72,7 +70,6 @@ fn respond(
     reply(&ItemsResponse { responses, consumed_capacity }, None)
 }
 
-/// The constraint on how many parts there are.
 fn constrain_parts<T>(constraints: &mut Constraints, field: &str, parts: Option<&Vec<T>>) {
     constraints.required(field, parts);
     if let Some(parts) = parts {
@@ -92,7 +89,7 @@ fn all_valid<T>(parts: Vec<Result<T, ApiError>>) -> Result<Vec<T>, ApiError> {
     let count = parts.len();
     let valid = |(place, part): (usize, Result<T, ApiError>)| {
         part.map_err(|error| {
-            // A table that is not there is no matter of the transaction.
+            // A missing table fails the request instead of cancelling the transaction.
             if error.exception != Exception::Validation {
                 return error;
             }
@@ -118,7 +115,7 @@ fn all_valid_changes(changes: Vec<Result<Change, StatementError>>) -> Result<Vec
     all_valid(parts)
 }
 
-/// Refuses two parts about one item.
+/// Rejects two parts about one item.
 fn check_distinct<'a>(keys: impl Iterator<Item = (&'a str, &'a PrimaryKey)>) -> Result<(), ApiError> {
     let mut seen = HashSet::new();
     for key in keys {
@@ -140,7 +137,7 @@ fn check_size(bytes: usize) -> Result<(), ApiError> {
     )))
 }
 
-/// The tables that are asked for, each looked up once.
+/// Looks up each of the tables once.
 async fn tables<'a>(
     backend: &dyn Backend,
     names: impl Iterator<Item = &'a str>,
@@ -154,7 +151,7 @@ async fn tables<'a>(
     Ok(tables)
 }
 
-/// Makes the changes, and says what was used.
+/// Commits the changes, and returns the capacity that they consumed.
 async fn write<'a>(
     backend: &dyn Backend,
     changes: &'a [Change],
@@ -198,7 +195,7 @@ async fn write<'a>(
     }
 }
 
-/// Reads items as of one moment. Who is refused is told of which items.
+/// Reads items atomically. A conflict cancels the transaction, with a reason for each item.
 async fn read(backend: &dyn Backend, keys: &[(String, PrimaryKey)]) -> Result<Vec<Option<Item>>, ApiError> {
     check_distinct(keys.iter().map(|(table, key)| (table.as_str(), key)))?;
     match call_items!(backend.get_together(keys))? {
@@ -214,7 +211,7 @@ async fn read(backend: &dyn Backend, keys: &[(String, PrimaryKey)]) -> Result<Ve
 }
 
 impl Change {
-    /// The item that comes whole.
+    /// The item, if this is a put.
     fn put(&self) -> Option<&Item> {
         if let Action::Put(item) = &self.mutation.action { Some(item) } else { None }
     }
@@ -224,7 +221,7 @@ impl Change {
     }
 }
 
-/// What a read of an item used.
+/// The capacity that a read of an item consumed.
 fn used_by_read(item: Option<&Item>) -> Usage {
     Usage::by_read(item.map_or(0, item_size), Consistency::Strong)
 }

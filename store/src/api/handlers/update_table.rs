@@ -1,7 +1,7 @@
 //! UpdateTable: capacity, global indexes, the stream, replicas, and protection against deletion.
 //!
-//! What a request alone can be wrong about is said before the table is looked at; the rest is decided by the table as it is
-//! when the change is made.
+//! Errors in the request itself are reported before the table is read. The other checks run on the table as it is when the
+//! change is applied.
 
 use std::collections::BTreeSet;
 
@@ -45,7 +45,7 @@ pub(crate) struct AlterRequest {
     global_table_witness_updates: Option<Vec<IgnoredAny>>,
 }
 
-/// One of the three.
+/// Exactly one member must be set.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename = "GlobalSecondaryIndexUpdate", rename_all = "PascalCase", default)]
 struct IndexUpdate {
@@ -94,7 +94,7 @@ impl IndexUpdate {
     }
 }
 
-/// The parts of a definition say what is wrong in the API's words; a change of a table says it in those of the backend.
+/// Converts a validation error for an `Alteration`, which returns the backend's errors.
 fn refused(error: ApiError) -> BackendError {
     BackendError::Validation(error.message)
 }
@@ -159,7 +159,7 @@ impl AlterRequest {
         constraints.finish()
     }
 
-    /// What is wrong with the request whatever its table is.
+    /// The checks that do not depend on the table.
     fn check_updates(&self) -> Result<(), ApiError> {
         if self.global_table_witness_updates.as_ref().is_some_and(|updates| !updates.is_empty()) {
             return Err(ApiError::validation("GlobalTableWitnessUpdates is not supported by this store"));
@@ -209,7 +209,7 @@ impl AlterRequest {
         Ok(())
     }
 
-    /// What the request makes of a table.
+    /// The table's schema after this request.
     fn change(&self, was: &TableSchema) -> Result<TableSchema, BackendError> {
         let TableDefinition { mut schema, mut settings } = TableDefinition::of(was)?;
         schema.billing = self.billing(was)?;

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use crate::api::api_error::ApiError;
 use crate::api::arn::{self, SHORTEST_TABLE_NAME};
 
-/// The most breaches that are told at once.
+/// The most violations in one error.
 const MAX_REPORTED: usize = 10;
 
 const TABLE_NAME_PATTERN: &str = "[a-zA-Z0-9_.-]+";
@@ -16,12 +16,12 @@ fn is_name(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte))
 }
 
-/// The constraints that a request has breached so far.
+/// The violations found so far.
 #[derive(Debug, Default)]
 pub(crate) struct Constraints(Vec<String>);
 
 impl Constraints {
-    /// Notes a breach; `value` as the message shows it, with its quotes.
+    /// Records a violation. `value` is as the message shows it, with its quotes.
     pub(crate) fn breach(&mut self, value: &str, field: &str, constraint: &str) {
         self.0.push(format!("Value {value} at '{field}' failed to satisfy constraint: {constraint}"));
     }
@@ -34,8 +34,7 @@ impl Constraints {
         }
     }
 
-    /// A table's name. Of an empty one some operations say that it needs `shortest` bytes, which is less than a table's
-    /// name has.
+    /// A table's name. For an empty one, DynamoDB's message gives a minimum length of `shortest`, which varies by operation.
     pub(crate) fn plain_table_name(&mut self, field: &str, name: &str, shortest: usize) {
         self.length(field, Some(name), if name.is_empty() { shortest } else { SHORTEST_TABLE_NAME });
         if !name.is_empty() {
@@ -50,7 +49,6 @@ impl Constraints {
         self.length(field, Some(name), SHORTEST_TABLE_NAME);
     }
 
-    /// A name of letters, digits and a few signs.
     fn pattern(&mut self, field: &str, name: &str) {
         if name.is_empty() || !is_name(name) {
             let constraint = format!("Member must satisfy regular expression pattern: {TABLE_NAME_PATTERN}");
@@ -65,7 +63,7 @@ impl Constraints {
         }
     }
 
-    /// So many bytes of a text, or members of a list, that is shown only if there are too few or too many.
+    /// The length of a string or list. `shown` renders it only if the length is out of range.
     pub(crate) fn size(
         &mut self,
         field: &str,
@@ -81,7 +79,6 @@ impl Constraints {
         self.breach(&format!("'{}'", shown()), field, &format!("Member must have length {bound}"));
     }
 
-    /// A field that must be there.
     pub(crate) fn required<T>(&mut self, field: &str, value: Option<&T>) {
         if value.is_none() {
             self.breach("null", field, "Member must not be null");
@@ -110,8 +107,7 @@ impl Constraints {
         }
     }
 
-    /// The keys of a map from tables to something else. Unlike a field, such a key is told of together with all others,
-    /// and with all that it may not be.
+    /// The table names that are keys of a map. One violation lists all keys and all constraints.
     pub(crate) fn map_of_tables(&mut self, field: &str, names: &[&str]) {
         let mut tables = names.iter().filter_map(|name| arn::table_name(name).ok());
         if !tables.all(|name| (SHORTEST_TABLE_NAME..=255).contains(&name.len()) && is_name(name)) {
@@ -122,17 +118,15 @@ impl Constraints {
         }
     }
 
-    /// `ReturnItemCollectionMetrics`.
     pub(crate) fn collection_metrics(&mut self, value: Option<&str>) {
         self.one_of("returnItemCollectionMetrics", value, &["SIZE", "NONE"]);
     }
 
-    /// `ReturnConsumedCapacity`.
     pub(crate) fn consumed_capacity(&mut self, value: Option<&str>) {
         self.one_of("returnConsumedCapacity", value, &["INDEXES", "TOTAL", "NONE"]);
     }
 
-    /// The error that tells all breaches, if there are any.
+    /// Fails with all violations, if there are any.
     pub(crate) fn finish(self) -> Result<(), ApiError> {
         let told = &self.0[..self.0.len().min(MAX_REPORTED)];
         if told.is_empty() {

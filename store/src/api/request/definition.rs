@@ -1,6 +1,6 @@
-//! The parts of a table's definition, as requests have them and answers show them: attributes, keys, indexes, capacity.
+//! The parts of a table's definition in requests and responses: attributes, keys, indexes and capacity.
 //!
-//! What a part alone can be wrong about is said first, all of it together ([`Constraints`]); then how the parts fit, in
+//! Violations in single fields are reported first, together ([`Constraints`]). Then the combinations are checked, in
 //! DynamoDB's order.
 
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ use crate::item::{Billing, Index, KeyAttribute, KeyType, Projected, Stream, View
 
 /// The most capacity units that a table can be given.
 pub(crate) const MAX_CAPACITY: i64 = 1_000_000_000_000;
-/// The most attributes that an index shows by name.
+/// The most `NonKeyAttributes` of an index.
 const MAX_ALSO: usize = 20;
 
 const FIRST_NOT_HASH: &str = "The first KeySchemaElement is not a HASH key type";
@@ -242,7 +242,6 @@ impl IndexDefinition {
         }
     }
 
-    /// The keys of a local index.
     pub(crate) fn local_keys(&self, definitions: Definitions<'_>) -> Result<Keys, ApiError> {
         definitions.keys(self.key_schema.as_deref().unwrap_or_default())
     }
@@ -269,7 +268,7 @@ impl IndexDefinition {
         Ok((key, KeyAttribute::of_parts(range)))
     }
 
-    /// An index with these keys that has everything there is from the beginning on.
+    /// An index with these keys that needs no backfill.
     pub(crate) fn index(&self, (hash, range): Keys) -> Result<Index, ApiError> {
         Ok(Index {
             id: 0,
@@ -307,7 +306,7 @@ impl<'a> Definitions<'a> {
         }
     }
 
-    /// The hash key and the range key, held against their definitions and each other.
+    /// The hash key and the range key, checked against their definitions and each other.
     pub(crate) fn keys(self, keys: &[KeySchemaElement]) -> Result<Keys, ApiError> {
         let mut attributes = self.attributes(keys)?.into_iter();
         let (Some(hash), true) = (attributes.next(), keys.first().is_some_and(|key| key.is("HASH"))) else {
@@ -353,7 +352,7 @@ impl<'a> Definitions<'a> {
     }
 }
 
-/// What a request says of how its table is paid for.
+/// The billing mode that a request specifies.
 pub(crate) fn billing(mode: Option<&str>, throughput: Option<&Throughput>) -> Result<Billing, ApiError> {
     match (mode, throughput) {
         (Some("PAY_PER_REQUEST"), None) => Ok(Billing::PayPerRequest),

@@ -1,5 +1,4 @@
-//! A write of one item, whatever request it came in: its expressions are read first, and with its table it becomes a
-//! mutation.
+//! A write of one item from any kind of request: parsed first, then turned into a mutation once its table is known.
 
 use crate::expression::{Condition, Update};
 use crate::item::{Item, TableSchema};
@@ -9,21 +8,14 @@ use crate::partiql::StatementError;
 /// A write before its table is known.
 #[derive(Clone, Debug)]
 pub(crate) enum Draft {
-    /// Puts an item.
     Put(Item, Option<Condition>),
-    /// Changes the item with this key.
     Update(Item, Update, Option<Condition>),
-    /// Deletes the item with this key.
     Delete(Item, Option<Condition>),
-    /// Asks something of the item with this key.
     Check(Item, Condition),
 }
 
 impl Draft {
-    /// The write as it is logged.
-    ///
-    /// # Errors
-    /// The item or the key is none of this table, or the key would change. A statement fails in the same ways.
+    /// Fails if the item or key does not fit the table, or if the key would change. A statement fails in the same ways.
     pub(crate) fn mutation(self, schema: &TableSchema) -> Result<Mutation, StatementError> {
         let (key, action, condition) = match self {
             Self::Put(item, condition) => (schema.key_of_item(&item)?, Action::Put(item), condition),

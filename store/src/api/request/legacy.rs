@@ -1,9 +1,8 @@
 //! The parameters that DynamoDB had before expressions: `Expected`, `QueryFilter`, `ScanFilter`, `KeyConditions`,
 //! `ConditionalOperator`, `AttributeUpdates` and `AttributesToGet`.
 //!
-//! They are translated here, once, into the trees that expressions are parsed into. Whatever evaluates, logs or
-//! replicates a request therefore knows nothing of them, and the two ways to write a condition cannot come to mean two
-//! things. What is wrong with them is told in DynamoDB's words, which are not those of expressions.
+//! They are translated into the trees that expressions are parsed into, so the rest of the store evaluates only one form.
+//! Their error messages are DynamoDB's, and differ from those of expressions.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +17,6 @@ use crate::expression::{
 use crate::item::AttributeValue;
 use crate::item::json::RawValue;
 
-/// The most attributes of `AttributesToGet`.
 const MAX_ATTRIBUTES: usize = 255;
 
 const OPERATORS: [&str; 13] = [
@@ -37,9 +35,9 @@ const OPERATORS: [&str; 13] = [
     "CONTAINS",
 ];
 
-/// A filter, or conditions on keys, by the attribute that they are about.
+/// A filter or key conditions, by attribute.
 pub(crate) type Comparisons = BTreeMap<String, Comparison>;
-/// `Expected`, by the attribute that is meant.
+/// `Expected`, by attribute.
 pub(crate) type Expectations = BTreeMap<String, Expectation>;
 
 /// A condition on one attribute.
@@ -50,7 +48,7 @@ pub(crate) struct Comparison {
     comparison_operator: Option<String>,
 }
 
-/// The same in `Expected`, where a value alone will do.
+/// A condition in `Expected`, where a value alone means equality.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename = "ExpectedAttributeValue", rename_all = "PascalCase", default)]
 pub(crate) struct Expectation {
@@ -60,7 +58,7 @@ pub(crate) struct Expectation {
     value: Option<RawValue>,
 }
 
-/// What becomes of one attribute.
+/// An entry of `AttributeUpdates`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename = "AttributeValueUpdate", rename_all = "PascalCase", default)]
 pub(crate) struct AttributeUpdate {
@@ -77,7 +75,6 @@ pub(crate) fn constrain(constraints: &mut Constraints, field: &str, tests: Optio
     }
 }
 
-/// The constraints on `Expected`.
 pub(crate) fn constrain_expected(constraints: &mut Constraints, tests: Option<&Expectations>) {
     for (name, test) in tests.into_iter().flatten() {
         let field = format!("expected.{name}.member.comparisonOperator");
@@ -85,7 +82,6 @@ pub(crate) fn constrain_expected(constraints: &mut Constraints, tests: Option<&E
     }
 }
 
-/// The constraint on `AttributesToGet`.
 pub(crate) fn constrain_attributes(constraints: &mut Constraints, field: &str, names: Option<&Vec<String>>) {
     if let Some(names) = names {
         constraints.size(field, names.len(), 1..=MAX_ATTRIBUTES, || format!("[{}]", names.join(", ")));
@@ -124,7 +120,7 @@ pub(crate) fn key_condition(tests: Comparisons, reads_index: bool) -> Result<Key
     Ok(KeyCondition::of_legacy_query(tests.collect::<Result<Vec<_>, _>>()?, reads_index)?)
 }
 
-/// What `ConditionalOperator` makes of several conditions.
+/// Joins conditions with the `ConditionalOperator`.
 fn joined(mut tests: Vec<Condition>, operator: Option<&str>) -> Result<Option<Condition>, ApiError> {
     match (tests.len(), operator) {
         (0, Some(_)) => {
@@ -182,9 +178,9 @@ impl Expectation {
 }
 
 impl Comparison {
-    /// The condition; `only_its_types` refuses values of types that the operator does not take, which filters do.
+    /// The condition. Filters set `only_its_types`, which rejects value types that the operator does not take.
     fn condition(self, name: &str, only_its_types: bool) -> Result<Condition, ApiError> {
-        // it was checked to be there, and one of these
+        // The constraints ensured that it is present and known.
         let operator = self.comparison_operator.unwrap_or_default();
         let values = self.attribute_value_list.unwrap_or_default().into_iter().map(RawValue::check);
         let values = values.collect::<Result<Vec<_>, _>>()?;
@@ -282,14 +278,13 @@ pub(crate) fn update(updates: BTreeMap<String, AttributeUpdate>) -> Result<Updat
     Ok(all)
 }
 
-/// Tells in the words of `AttributeUpdates` that an update does not fit the item.
+/// Replaces a type mismatch's message by that for `AttributeUpdates`.
 pub(crate) fn reword(error: &mut ApiError) {
     if error.message == UpdateError::WrongType.to_string() {
         "Type mismatch for attribute to update".clone_into(&mut error.message);
     }
 }
 
-/// The constraints on the fields of `AttributeUpdates`.
 pub(crate) fn constrain_updates(
     constraints: &mut Constraints,
     updates: Option<&BTreeMap<String, AttributeUpdate>>,
@@ -300,7 +295,7 @@ pub(crate) fn constrain_updates(
     }
 }
 
-/// What `ADD` makes of a list, which expressions have another word for.
+/// `ADD` of a list, which is `list_append` in expressions.
 fn appended(path: Path, more: AttributeValue) -> SetValue {
     let empty = Box::new(SetOperand::Value(AttributeValue::L(Vec::new())));
     let before = Box::new(SetOperand::IfNotExists(path, empty));

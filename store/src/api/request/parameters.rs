@@ -1,5 +1,4 @@
-//! What several operations have in common: which parameters go together, placeholders, what a read shows of items, and
-//! the table that a request is for.
+//! Parameters that several operations share: their combinations, projections, and the table lookup.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +18,7 @@ use crate::mutation::MutationRefused;
 pub(crate) struct ParameterSet<'a> {
     /// The operation's expression parameters, with whether each was given.
     pub(crate) expressions: &'a [(&'static str, bool)],
-    /// The same of its legacy parameters.
+    /// Its legacy parameters, likewise.
     pub(crate) legacy: &'a [(&'static str, bool)],
 }
 
@@ -58,14 +57,12 @@ impl ParameterSet<'_> {
     }
 }
 
-/// What a read of single items shows of them, as it was asked for.
+/// The projection parameters of a read of single items.
 #[derive(Debug, Default)]
 pub(crate) struct ProjectionRequest {
-    /// `ProjectionExpression`.
     pub(crate) expression: Option<String>,
-    /// `ExpressionAttributeNames`.
     pub(crate) names: Option<BTreeMap<String, String>>,
-    /// `AttributesToGet`, its forerunner.
+    /// The legacy `AttributesToGet`.
     pub(crate) attributes: Option<Vec<String>>,
 }
 
@@ -92,7 +89,7 @@ impl ProjectionRequest {
     }
 }
 
-/// Refuses paths that lead into a key attribute of the table or an index, which is a scalar.
+/// Rejects paths that lead into a key attribute of the table or an index, which is a scalar.
 pub(crate) fn check_scalars<'a>(
     schema: &TableSchema,
     paths: impl IntoIterator<Item = &'a Path>,
@@ -112,12 +109,12 @@ pub(crate) fn check_scalars<'a>(
     Ok(())
 }
 
-/// The values of a key map that came with a request.
+/// Validates the values of a request's key.
 pub(crate) fn key_map(raw: Option<RawItem>) -> Result<Item, ApiError> {
     Ok(check_item(raw.unwrap_or_default())?)
 }
 
-/// The item that came whole with a request.
+/// Validates the item of a put.
 pub(crate) fn whole_item(raw: Option<RawItem>) -> Result<Item, ApiError> {
     let item = check_item(raw.unwrap_or_default())?;
     if item_size(&item) > MAX_ITEM {
@@ -144,7 +141,6 @@ pub(crate) async fn description(backend: &dyn Backend, table: &str) -> Result<Ta
     }
 }
 
-/// `ConsistentRead` as what the backend is asked for.
 pub(crate) fn consistency(consistent_read: Option<bool>) -> Consistency {
     if consistent_read == Some(true) { Consistency::Strong } else { Consistency::Eventual }
 }

@@ -1,10 +1,9 @@
 //! Requests as JSON, read by DynamoDB's rules.
 //!
-//! DynamoDB takes a boolean that comes as a word and a number with a fraction where it wants a whole one, and has texts of
-//! its own for whatever else is of the wrong type. Those rules are in [`Checked`], which stands between serde and the
-//! JSON: a request's types say what they want, [`Expected`], and what comes is held against it. So no type of a request
-//! says anything about mistakes, and structures must carry the names that DynamoDB has for them
-//! (`#[serde(rename = "…")]` where ours differ), since its texts name them.
+//! DynamoDB accepts a string as a boolean and a fraction as an integer, and has its own messages for other type mismatches.
+//! [`Checked`] wraps the JSON deserializer and checks each value against the [`Expected`] type, so request types need no
+//! error handling. The messages name structures, so those must have DynamoDB's names (`#[serde(rename = "…")]` where ours
+//! differ).
 
 use std::fmt;
 
@@ -32,7 +31,7 @@ pub(crate) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     })
 }
 
-/// Where something stands, which some texts depend on.
+/// Where a value appears, which affects some messages.
 #[derive(Clone, Copy)]
 enum Place {
     /// A member of a structure.
@@ -41,7 +40,7 @@ enum Place {
     Element,
 }
 
-/// What a type wants of the JSON.
+/// The JSON type that a Rust type expects.
 #[derive(Clone, Copy)]
 enum Expected {
     Boolean,
@@ -54,7 +53,7 @@ enum Expected {
     Structure(&'static str),
 }
 
-/// A deserializer that holds what comes against what is wanted.
+/// A deserializer that checks each value against the expected type.
 struct Checked<D> {
     inner: D,
     place: Place,
@@ -121,7 +120,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Checked<D> {
     }
 }
 
-/// What may be left out, or null.
+/// The visitor of a value that may be absent or null.
 struct Optional<V> {
     visitor: V,
     place: Place,
@@ -144,16 +143,16 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Optional<V> {
     }
 }
 
-/// Hands on what fits, and refuses the rest.
+/// Forwards a value of the expected type, and rejects others.
 struct CheckedVisitor<V> {
     visitor: V,
     expected: Expected,
     place: Place,
-    /// How to find the name of a map. Nothing else asks for it, and it is much code for each structure.
+    /// Names a map's type. It is a pointer so that structures, which never need it, do not instantiate its code.
     name_of_map: fn(V) -> String,
 }
 
-/// A structure's visitor. It never sees a list, and what it would do with one need not be built.
+/// A structure's visitor without `visit_seq`, which is never called and so need not be compiled.
 struct OnlyMap<V>(V);
 
 impl<'de, V: Visitor<'de>> Visitor<'de> for OnlyMap<V> {
@@ -174,7 +173,7 @@ impl<V> CheckedVisitor<V> {
 }
 
 impl Expected {
-    /// That a scalar, which the parser calls so, is not what is wanted.
+    /// The message for an unexpected scalar, whose token DynamoDB's parser calls `found`.
     fn instead_of(self, found: &str, place: Place) -> String {
         const NO_CAST: &str = "class sun.reflect.generics.reflectiveObjects.ParameterizedTypeImpl cannot be cast to class java.lang.Class (sun.reflect.generics.reflectiveObjects.ParameterizedTypeImpl and java.lang.Class are in module java.base of loader 'bootstrap')";
         match (self, place) {
@@ -267,7 +266,7 @@ struct Elements<A> {
     place: Place,
 }
 
-/// One of them.
+/// Checks one element.
 struct Seed<S> {
     seed: S,
     place: Place,

@@ -1,7 +1,7 @@
 //! `ExclusiveStartKey`: the item after which a page begins.
 //!
-//! The item need not exist, but its key must be one that the request can have come to. DynamoDB has a text of its own
-//! for each way in which it is not, and Query has others than Scan.
+//! The item need not exist, but its key must be within the request's range. DynamoDB has a message for each kind of
+//! mismatch, and they differ between Query and Scan.
 
 use std::ops::RangeBounds;
 
@@ -10,17 +10,17 @@ use crate::expression::error::shown;
 use crate::item::json::{RawItem, ValueError, check_item};
 use crate::item::{Item, KeyValue, PrimaryKey, SortCondition, TableSchema, key};
 
-/// The values of the key as it came.
+/// Validates the key's values.
 pub(crate) fn read(raw: RawItem) -> Result<Item, ApiError> {
     check_item(raw).map_err(|error| match error {
-        // the mistakes of which DynamoDB does not say where they are
+        // DynamoDB reports these errors without naming the starting key.
         ValueError::Number(_) | ValueError::Duplicates(_) | ValueError::DuplicateNumbers => error.into(),
         ValueError::EmptySet(kind) if kind.contains("number") => error.into(),
         _ => ApiError::validation(format!("The provided starting key is invalid: {error}")),
     })
 }
 
-/// A key of the table, by which a query may go on.
+/// Checks that it is a key of the table.
 pub(crate) fn of_table(schema: &TableSchema, map: &Item) -> Result<PrimaryKey, ApiError> {
     let count = schema.key_attributes().count();
     if map.len() != count || !schema.key_attributes().all(|key| map.contains_key(&key.name)) {
@@ -29,7 +29,7 @@ pub(crate) fn of_table(schema: &TableSchema, map: &Item) -> Result<PrimaryKey, A
     Ok(schema.key_of_map(map)?)
 }
 
-/// The same key, when a query under these conditions can have come to it.
+/// Checks that the key is within a query's range.
 pub(crate) fn of_query(
     schema: &TableSchema,
     start: PrimaryKey,
@@ -37,7 +37,7 @@ pub(crate) fn of_query(
     sort: &SortCondition,
 ) -> Result<PrimaryKey, ApiError> {
     if schema.range.is_none() {
-        // one item is all there is
+        // Such a query has at most one item.
         return Err(ApiError::validation(format!(
             "The provided exclusive start key is invalid: ExclusiveStartKey: {{{}=AttributeValue: {}}}",
             schema.hash.name,
@@ -61,7 +61,7 @@ pub(crate) fn check_in_query(sort: &SortCondition, fits: bool, is_same_hash: boo
     Err(ApiError::validation(wrong))
 }
 
-/// The key after which a scan goes on, which is one of its segment.
+/// Checks that the key is in a scan's segment.
 pub(crate) fn of_scan(
     schema: &TableSchema,
     map: &Item,

@@ -1,25 +1,23 @@
-//! What DynamoDB calls a type, which it tells when a list comes in place of a map.
+//! DynamoDB's names of types, for its message when a list appears in place of a map.
 //!
-//! A visitor of a map does not say what is in it. So it is given a map with one entry, whose value names the type that it is
-//! wanted for instead of being one.
+//! A map's visitor does not reveal its value type. So it is given a probe with one entry, whose value fails to deserialize
+//! with the expected type's name as the error.
 
 use serde::Deserializer;
 use serde::de::value::{Error as Name, StrDeserializer};
 use serde::de::{DeserializeSeed, Error as _, MapAccess, SeqAccess, Visitor};
 use serde::forward_to_deserialize_any;
 
-/// A structure, as DynamoDB calls it.
 pub(super) fn structure(name: &str) -> String {
     format!("com.amazonaws.dynamodb.v20120810.{name}")
 }
 
-/// A map, by the visitor for it.
 pub(super) fn name_of_map<'de, V: Visitor<'de>>(visitor: V) -> String {
     let named = visitor.visit_map(Probe).err().map(|name| name.to_string()).unwrap_or_default();
     format!("java.util.Map<java.lang.String, {named}>")
 }
 
-/// A value that names what it is wanted for; also the map and the list that have such a value in them.
+/// A value that fails with the name of the expected type. It also acts as a map or list of one such value.
 struct Probe;
 
 impl<'de> MapAccess<'de> for Probe {

@@ -1,7 +1,6 @@
 //! `ItemCollectionMetrics`: how large the items of one hash key are together, in tables with local indexes.
 //!
-//! DynamoDB gives an estimate from and to whole gigabytes. No collection is larger than its table, which is what is known
-//! here without counting.
+//! DynamoDB returns a range in whole gigabytes. The table's size serves as the upper bound, so nothing is counted.
 
 use serde::Serialize;
 
@@ -11,7 +10,7 @@ use crate::item::{Item, KeyValue};
 
 const GB: u64 = 1 << 30;
 
-/// The items that a write was among.
+/// The items that share a written item's hash key.
 #[derive(Clone, Debug)]
 pub(crate) struct Collection {
     key: Item,
@@ -27,7 +26,7 @@ pub(crate) struct ItemCollectionMetrics<'a> {
 }
 
 impl Collection {
-    /// The collection of a hash key, if `ReturnItemCollectionMetrics` asks for it and the table has such.
+    /// The collection of a hash key, if `ReturnItemCollectionMetrics` requests it and the table has a local index.
     pub(crate) fn asked(asked: Option<&str>, table: &TableDescription, hash: &KeyValue) -> Option<Self> {
         let has_any = !table.schema.extras.local.is_empty();
         (has_any && asked == Some("SIZE")).then(|| Self {

@@ -1,8 +1,6 @@
-//! Capacity units: what a request used of a table, for `ReturnConsumedCapacity`.
+//! The capacity units that a request consumed, for `ReturnConsumedCapacity`.
 //!
-//! DynamoDB rounds up item by item where items are asked for one by one (also in batches), and once for a whole page.
-//! [`Usage`] is counted whether or not anybody asks, and is the one place that knows of what parts a sum consists: the table
-//! itself and its indexes.
+//! DynamoDB rounds up per item for single-item operations and batches, and once for a whole page.
 
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
@@ -14,10 +12,10 @@ use crate::item::size::{self, item_size, write_units};
 use crate::item::{Index, Item, TableSchema};
 use crate::mutation::MutationReply;
 
-/// What a request for several tables used, by table.
+/// The usage of a request for several tables.
 pub(crate) type UsageByTable<'a> = BTreeMap<&'a str, Usage>;
 
-/// The capacity units that were used of a table, by part.
+/// The capacity units consumed in a table and in each of its indexes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Usage {
     table: f64,
@@ -25,7 +23,6 @@ pub(crate) struct Usage {
     global: BTreeMap<String, f64>,
 }
 
-/// `ConsumedCapacity` in an answer.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct ConsumedCapacity {
@@ -40,7 +37,7 @@ pub(crate) struct ConsumedCapacity {
     global_secondary_indexes: BTreeMap<String, Capacity>,
 }
 
-/// What was used of one part, or of all. Transactions say of what kind the units are.
+/// The units of a table, of an index, or in total. Transactions also report whether they are read or write units.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Capacity {
@@ -64,12 +61,12 @@ impl Capacity {
 }
 
 impl Usage {
-    /// By a read of an item of so many bytes: one unit per 4 KB begun, one at least; half of it for eventual reads.
+    /// A read: one unit per 4 KB, rounded up and at least one; half of that for eventual reads.
     pub(crate) fn by_read(bytes: usize, consistency: Consistency) -> Self {
         Self { table: read_units(bytes, consistency), ..Self::default() }
     }
 
-    /// By a page of a table or of an index. Items that an index does not have whole were read in the table too.
+    /// A page of a table or index. Attributes that the index does not project cost a read of the table too.
     pub(crate) fn by_page(
         schema: &TableSchema,
         index: Option<&str>,
@@ -90,8 +87,8 @@ impl Usage {
         used
     }
 
-    /// By a write: one unit per KB begun of the larger of the item before and after, one at least; and for each entry of an
-    /// index that changed. `put` is the item that came whole, if one did.
+    /// A write: one unit per KB of the larger of the old and new item, rounded up and at least one, plus each changed index
+    /// entry. `put` is the item of a put.
     pub(crate) fn by_write(schema: &TableSchema, done: &MutationReply, put: Option<&Item>) -> Self {
         let (old, new) = (done.old.as_ref(), done.new.as_ref().or(put));
         let size = |item: Option<&Item>| item.map_or(0, item_size);
@@ -117,7 +114,7 @@ impl Usage {
         *part.entry(index.name.clone()).or_default() += units;
     }
 
-    /// What an answer says of it, if `ReturnConsumedCapacity` asks.
+    /// `ConsumedCapacity`, if `ReturnConsumedCapacity` requests it.
     pub(crate) fn shown(&self, asked: Option<&str>, table: &str) -> Option<ConsumedCapacity> {
         let by_part = asked? == "INDEXES";
         if !by_part && asked? != "TOTAL" {
@@ -146,7 +143,7 @@ impl AddAssign for Usage {
     }
 }
 
-/// What an answer says of several tables.
+/// `ConsumedCapacity` for several tables.
 pub(crate) fn shown_by_table(asked: Option<&str>, used: &UsageByTable<'_>) -> Option<Vec<ConsumedCapacity>> {
     used.iter().map(|(table, used)| used.shown(asked, table)).collect()
 }

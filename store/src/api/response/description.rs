@@ -1,4 +1,4 @@
-//! What answers say of a table.
+//! Table descriptions in responses.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -93,7 +93,7 @@ impl GlobalDescription {
     }
 }
 
-/// A time as the API has it.
+/// A time in the API's unit: seconds since 1970.
 pub(crate) fn seconds(ms: u64) -> f64 {
     Duration::from_millis(ms).as_secs_f64()
 }
@@ -193,7 +193,7 @@ impl Description {
         })
     }
 
-    /// The same of a table that was asked for a moment ago.
+    /// The description in the response that creates the table.
     pub(crate) fn being_created(mut self) -> Self {
         self.table_status = status_name(TableStatus::Creating);
         for index in &mut self.global_secondary_indexes {
@@ -202,7 +202,7 @@ impl Description {
         self
     }
 
-    /// The same of a table that goes, of which DynamoDB tells neither the keys nor the age.
+    /// The description in DeleteTable's response, in which DynamoDB omits the keys and the creation time.
     pub(crate) fn being_deleted(self) -> Self {
         Self {
             table_status: status_name(TableStatus::Deleting),
@@ -237,7 +237,7 @@ impl IndexDescription {
         }
     }
 
-    /// What only a global index has.
+    /// Adds the fields that only a global index has.
     fn of_global(self, index: &Index) -> Self {
         Self {
             index_status: Some(if index.is_ready { "ACTIVE" } else { "CREATING" }),
@@ -265,7 +265,7 @@ fn status_name(status: TableStatus) -> &'static str {
     }
 }
 
-/// What the records of a stream show, as DynamoDB calls it.
+/// The `StreamViewType`.
 pub(crate) fn view_name(view: View) -> &'static str {
     match view {
         View::Keys => "KEYS_ONLY",
@@ -275,7 +275,7 @@ pub(crate) fn view_name(view: View) -> &'static str {
     }
 }
 
-/// 128 bits in the form of a random UUID (version 4, variant 1), to which six of them go.
+/// Formats 128 bits as a version 4 UUID, which overwrites six of them.
 pub(crate) fn uuid_text(id: u128) -> String {
     let marked = (id & !((0xf << 76) | (0b11 << 62))) | (4 << 76) | (0b10 << 62);
     let hex = format!("{marked:032x}");

@@ -1,5 +1,4 @@
-//! A successful answer before it becomes HTTP: its JSON, the partition that gave it, and what a store with
-//! versions says besides.
+//! A successful response before it becomes HTTP.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +8,7 @@ use crate::api::api_error::ApiError;
 use crate::api::backend::Extension;
 use crate::api::exception::Exception;
 
-/// The body of a 200, and where it came from.
+/// The body of a 200, the partition that served it, and its version headers.
 #[derive(Debug)]
 pub(crate) struct Reply {
     pub(crate) body: Vec<u8>,
@@ -18,17 +17,15 @@ pub(crate) struct Reply {
 }
 
 impl Reply {
-    /// The same answer, with what the store says besides.
     pub(crate) fn with(self, extension: Option<Box<Extension>>) -> Self {
         Self { extension, ..self }
     }
 }
 
-/// Serialises an answer.
 pub(crate) fn reply<T: Serialize>(answer: &T, partition: Option<String>) -> Result<Reply, ApiError> {
     match serde_json::to_vec(answer) {
         Ok(body) => Ok(Reply { body, partition, extension: None }),
-        // The operation took place; only its answer is lost. That is a 500 and nothing milder.
+        // The operation was applied and only its response is lost, so this must be a 500.
         Err(error) => Err(ApiError::new(Exception::InternalServerError, error.to_string()).at(partition)),
     }
 }

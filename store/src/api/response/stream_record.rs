@@ -9,7 +9,6 @@ use crate::item::size::item_size;
 use crate::item::{Item, TableSchema, View};
 use crate::record::Record;
 
-/// What a record says.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct RecordResponse {
@@ -39,7 +38,7 @@ struct Change {
     stream_view_type: &'static str,
 }
 
-/// Who made a change that nobody asked for.
+/// The identity of DynamoDB itself, on deletions by TTL.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Identity {

@@ -1,13 +1,11 @@
-//! The bodies of requests: how they come in, what they may hold, and what they were before the client packed them.
+//! Receives and decompresses request bodies, within a memory limit.
 //!
-//! A body is kept until its request is answered, and clients decide how large it is, how many there are and how
-//! slowly they come. So all of them share one room ([`BodyPool`]). A body that finds none left is refused at once and
-//! nothing was done; waiting would let half-sent ones wait for each other. The first [`SMALL`] bytes of each are
-//! free, so that whoever fills the room with large ones keeps nobody else from ordinary work.
+//! A body is kept until its response is sent, and clients control the size, number and speed of bodies. So all share one
+//! memory budget ([`BodyPool`]). A body that does not fit is rejected at once, since waiting could deadlock partly received
+//! ones. The first [`SMALL`] bytes of each are free, so large requests cannot starve ordinary ones.
 //!
-//! SDKs may compress what they send, and say so in `Content-Encoding`: `gzip`, and DynamoDB takes `deflate` too.
-//! The limits are on what comes out as well, so that a small body cannot fill the memory. What cannot be unpacked is
-//! an InternalServerError, as it is with DynamoDB; nothing was done then.
+//! `Content-Encoding` may be `gzip` or `deflate`. The limits also apply to the decompressed size. As in DynamoDB, a body
+//! that cannot be decompressed is an InternalServerError, although nothing was applied.
 
 use std::io::Read;
 use std::pin::pin;
@@ -29,10 +27,10 @@ use crate::world::Clock;
 
 /// The largest request, as DynamoDB has it.
 const MAX_REQUEST: usize = 16 * 1024 * 1024;
-/// So many bytes of each body take no room from others.
+/// This many bytes of each body do not count towards the budget.
 const SMALL: usize = 16 * 1024;
 
-/// The room for the bodies of all requests.
+/// The memory budget of all request bodies.
 pub(crate) struct BodyPool {
     /// A permit for each byte.
     room: Semaphore,
@@ -40,7 +38,6 @@ pub(crate) struct BodyPool {
     clock: Arc<dyn Clock>,
 }
 
-/// Why there is no body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum BodyError {
     #[error("the request has more than {MAX_REQUEST} bytes; send less at once")]
@@ -53,7 +50,7 @@ pub(crate) enum BodyError {
     NoRoom,
 }
 
-/// A body, and its place in the room.
+/// A body, and its share of the budget.
 pub(crate) struct BufferedBody<'a> {
     bodies: &'a BodyPool,
     bytes: Vec<u8>,
@@ -66,11 +63,7 @@ impl BodyPool {
         Self { room, patience: bounds.body, clock }
     }
 
-    /// Takes a body from a client. What cannot be kept is read to its end all the same: a client that is cut off
-    /// while it still sends does not hear why.
-    ///
-    /// # Errors
-    /// It is too large, too slow or not whole, or there is no room for it.
+    /// Receives a body. One that is rejected is still read to its end, or the client would see a reset instead of the error.
     pub(crate) async fn receive(&self, body: impl Body) -> Result<BufferedBody<'_>, BodyError> {
         let received = async {
             let (mut body, mut received) = (pin!(body), Ok(self.nothing()));
@@ -147,10 +140,7 @@ impl<'a> BufferedBody<'a> {
         Ok(())
     }
 
-    /// Undoes what `Content-Encoding` names.
-    ///
-    /// # Errors
-    /// When that is something else than `gzip` or `deflate`, the body is not what it says, or it is too large.
+    /// Decompresses the body according to `Content-Encoding`.
     pub(crate) fn unpacked(self, headers: &HeaderMap) -> Result<Self, ApiError> {
         let encoding = headers.get(CONTENT_ENCODING).map(|value| value.as_bytes().to_ascii_lowercase());
         match encoding.as_deref() {

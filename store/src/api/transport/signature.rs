@@ -1,7 +1,7 @@
-//! Signatures: that a request has one with all its parts, in its headers or in its query string.
+//! Checks that a request has a complete signature, in its headers or its query string.
 //!
-//! Whether it is the right one is not looked at. The store serves loopback and has no accounts, so there is no secret that
-//! it could be held against; but a client that does not sign, or signs half, is to hear here what it would hear from AWS.
+//! The signature is not verified: the store has no accounts and serves loopback. But a client that signs incompletely gets
+//! the error that AWS would return.
 
 use http::header::{AUTHORIZATION, DATE};
 use http::{HeaderMap, Uri};
@@ -13,10 +13,6 @@ const IN_HEADER: [&str; 3] = ["Credential", "Signature", "SignedHeaders"];
 const IN_QUERY: [&str; 5] =
     ["X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Signature", "X-Amz-SignedHeaders", "X-Amz-Date"];
 
-/// Checks that a request is signed.
-///
-/// # Errors
-/// It is not, only in part, or twice.
 pub(crate) fn check(uri: &Uri, headers: &HeaderMap) -> Result<(), ApiError> {
     let header = headers.get(AUTHORIZATION).map(|value| value.to_str().unwrap_or_default());
     let query = uri.query().unwrap_or_default();

@@ -1,8 +1,8 @@
-//! The bugs of the leader style, and those that both styles have.
+//! The bugs of the leader mode, and those that both modes have.
 
 use super::{Bug, Entry, REGISTER_ALONE};
 
-/// A bug of what registers know nothing of, and another workload shows.
+/// A bug that register workloads cannot expose, and another workload does.
 const fn shown_by(
     options: &'static str,
     bug: Bug,
@@ -20,7 +20,7 @@ const fn of_the_bank(
     about: &'static str,
     expect: &'static [&'static str],
 ) -> Entry {
-    // No transactions are there with registers.
+    // Register workloads use no transactions.
     Entry { bug, name, about, stores: &["leader"], expect, options: BANK_ALONE, quiet: REGISTER_ALONE }
 }
 
@@ -28,7 +28,7 @@ const LISTS_ALONE: &str = "--workload list-append --faults none";
 const BANK_ALONE: &str = "--workload bank --faults none";
 const INDEX_ALONE: &str = "--workload index --faults none";
 
-/// What an index shows that is not as the table.
+/// The anomalies of an index that disagrees with its table.
 const OF_INDEXES: &[&str] = &[
     "missing-index-entry",
     "orphaned-index-entry",
@@ -39,7 +39,7 @@ const OF_INDEXES: &[&str] = &[
     "lost-write",
     "nonlinearizable",
 ];
-/// What a read shows that leaves an item out.
+/// The anomalies of a read that omits an item.
 const MISSED: &[&str] = &["skipped-item", "stale-read", "lost-write", "lost-update", "nonlinearizable"];
 
 pub(super) const BUGS: &[Entry] = &[

@@ -1,8 +1,8 @@
-//! The bugs of the quorum style.
+//! The bugs of the quorum mode.
 
 use super::{Bug, Entry, REGISTER_ALONE};
 
-/// What only anti-entropy and read repair would mend.
+/// Turns off anti-entropy and read repair, which would repair the damage.
 const HINTS_ALONE: &str =
     "--workload register --faults partition --set anti-entropy=off --set read-repair=off";
 
@@ -51,7 +51,7 @@ pub(super) const BUGS: &[Entry] = &[
         stores: &["quorum"],
         expect: &["sibling-lost", "lost-write"],
         options: "--workload cart --faults none",
-        // There vectors do not decide.
+        // Last-writer-wins does not use the vectors.
         quiet: REGISTER_LWW,
     },
     Entry {
@@ -71,7 +71,7 @@ pub(super) const BUGS: &[Entry] = &[
         stores: &["quorum"],
         expect: &["sibling-lost", "lost-write"],
         options: "--workload register --faults none",
-        // There only the latest is to be kept.
+        // Last-writer-wins keeps only the latest version anyway.
         quiet: REGISTER_LWW,
     },
     Entry {
@@ -110,7 +110,7 @@ pub(super) const BUGS: &[Entry] = &[
         options: "--workload session --faults none --set quorum=strict --set r=2 --promise sessions \
             --allow monotonic-reads-violated --allow monotonic-writes-violated \
             --allow writes-follow-reads-violated",
-        // The write gets to everybody all the same.
+        // The write still reaches every replica.
         quiet: "--workload session --faults none --set quorum=strict --set r=2",
     },
     Entry {
@@ -129,7 +129,7 @@ pub(super) const BUGS: &[Entry] = &[
         stores: &["quorum"],
         expect: &["lost-against-lww", "lost-write", "resurrected", "diverged"],
         options: "--workload lww --faults none --set resolve=lww",
-        // There no version has to win.
+        // With siblings, no version has to win.
         quiet: "--workload lww --faults none",
     },
     Entry {
@@ -144,18 +144,17 @@ pub(super) const BUGS: &[Entry] = &[
     },
 ];
 
-/// What breaks where fewer than W nodes have an acknowledged write: at R + W > N a client reads its own
-/// writes. W = N, so that one owner that is cut off is enough; the longer nobody has noticed, the better.
+/// With R + W > N a client reads its own writes, unless fewer than W nodes have an acknowledged write. W = N, so that one
+/// isolated replica is enough, and slow failure detection widens the window.
 const W_OF_A_SESSION: &str = "--workload session --faults partition --set quorum=strict --set w=3 --set suspect-ms=2000 \
     --promise sessions --allow monotonic-reads-violated --allow writes-follow-reads-violated";
 /// Where no hints are kept none can be counted.
 const W_OF_A_SESSION_QUIET: &str = "--workload session --faults none --set quorum=strict --set w=3 --set hints=off --promise sessions \
     --allow monotonic-reads-violated --allow writes-follow-reads-violated";
 
-/// Three nodes, so that whoever is cut off is an owner; many keys that end soon, some of them with a deletion
-/// while an owner is cut off; cuts that last, and tombstones that need not be old. Neither a stand-in nor a
-/// hint holds them back. Much differs after such a cut, and anti-entropy settles partition by partition: with
-/// few of them, and more time, it is done on a slow machine too.
+/// Three nodes, so that any isolated node is a replica. Many short-lived keys, so that some are deleted during a partition.
+/// Tombstones are collected quickly, and no fallback node or hint delays that. Anti-entropy repairs one ring partition at a
+/// time, so few of them and a long recovery let it finish on a slow machine too.
 const FORGOTTEN: &str = "--nodes 3 --workload lww --faults partition --keys 300 --ops-per-key 8 --recovery 30s \
     --set quorum=strict --set hints=off --set request-timeout-ms=400 --set suspect-ms=1000 \
     --set tombstones-ms=100 --set partitions=8";

@@ -1,10 +1,9 @@
-//! The write buffer: what was changed since the last checkpoint, in memory, laid over what the file has.
+//! The write buffer: the changes since the last checkpoint, in memory, as an overlay on the file.
 //!
-//! Changes stand in a persistent ordered map, so that a clone costs nothing and stays as it is: that is a reader's moment, a
-//! writer's draft, and what a checkpoint saves while others go on. A removed row that the file has, or is about to get, leaves
-//! a tombstone.
+//! Changes are in a persistent ordered map, so a clone is cheap and immutable. Readers' views, a writer's draft and a
+//! checkpoint's input are all such clones. Removing a row that the file has, or is about to get, leaves a tombstone.
 //!
-//! What it must never do: forget a change before the file has it.
+//! A change is never dropped before the file has it.
 
 use std::cmp::Ordering;
 use std::ops::{Bound, ControlFlow};
@@ -60,7 +59,7 @@ type Changes = RedBlackTreeMapSync<Vec<u8>, Option<Vec<u8>>>;
 pub(super) struct Buffered {
     saved: Arc<Saved>,
     changes: Changes,
-    /// While a checkpoint is under way: those of the changes that came too late for it.
+    /// During a checkpoint: the changes made after it began.
     late: Option<Changes>,
 }
 
@@ -86,7 +85,7 @@ impl Buffered {
         if let Some(late) = &mut self.late {
             late.insert_mut(key.clone(), value.clone());
         } else if value.is_none() && self.get_saved(&key)?.is_none() {
-            // Holds and records come and go at once: every scan would have to step over their tombstones.
+            // Locks and change records are short-lived, and every scan would have to skip their tombstones.
             self.changes.remove_mut(&key);
             return Ok(());
         }
@@ -94,7 +93,7 @@ impl Buffered {
         Ok(())
     }
 
-    /// Shows `visit` the rows within `bounds` until it breaks.
+    /// Calls `visit` on the rows within `bounds` until it breaks.
     pub(super) fn scan(
         &self,
         bounds: &KeyBounds,
@@ -138,7 +137,7 @@ impl Buffered {
         self.late = Some(Changes::new_sync());
     }
 
-    /// Makes the changes in the file.
+    /// Writes the changes to the file.
     pub(super) fn save(&self, file: &mut Saving<'_>) -> Result<(), EngineError> {
         for (key, value) in &self.changes {
             match value {
@@ -149,7 +148,7 @@ impl Buffered {
         Ok(())
     }
 
-    /// The checkpoint has ended, and `file` is what it left: only what came too late for it stays in memory.
+    /// Ends a checkpoint whose result is `file`. Only the changes made after it began stay in memory.
     pub(super) fn rebase(&mut self, file: Self) {
         self.saved = file.saved;
         if let Some(late) = self.late.take() {

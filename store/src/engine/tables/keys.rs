@@ -1,5 +1,5 @@
-//! Keys of rows: group (4 bytes, big endian), table (8 bytes, big endian), then the item's own encoded
-//! key, so that the rows of a group, and of a table in it, stand together in the order of their keys.
+//! Keys of rows: group (4 bytes, big endian), table (8 bytes, big endian), then the item's own encoded key, so that the rows
+//! of a group, and of a table in it, are adjacent in the order of their keys.
 
 use std::ops::Bound;
 
@@ -9,21 +9,18 @@ use crate::item::key::after_prefix;
 /// A range of encoded keys of one table.
 #[derive(Clone, Copy, Debug)]
 pub struct KeyRange<'a> {
-    /// Where it begins.
     pub start: Bound<&'a [u8]>,
-    /// Where it ends.
     pub end: Bound<&'a [u8]>,
 }
 
 impl KeyRange<'_> {
-    /// All keys.
     pub const ALL: KeyRange<'static> = KeyRange { start: Bound::Unbounded, end: Bound::Unbounded };
 }
 
 /// A range of whole keys.
 pub(super) type KeyBounds = (Bound<Vec<u8>>, Bound<Vec<u8>>);
 
-/// Length of what stands before the item's own key.
+/// The length of the group and table that precede the item's own key.
 pub(super) const PREFIX: usize = 12;
 
 pub(super) fn item(group: GroupId, table: TableId, key: &[u8]) -> Vec<u8> {

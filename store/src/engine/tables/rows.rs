@@ -10,16 +10,9 @@ use crate::engine::{EngineError, GroupId, TableId};
 
 /// The rows of one group, as a reader or a writer sees them.
 pub trait GroupRows {
-    /// The value under `key`.
-    ///
-    /// # Errors
-    /// The table file cannot be read.
     fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError>;
 
-    /// Shows `visit` the rows of `range` in order until it breaks.
-    ///
-    /// # Errors
-    /// The table file cannot be read.
+    /// Calls `visit` on the rows of `range`, in order, until it breaks.
     fn scan(
         &self,
         table: TableId,
@@ -28,23 +21,16 @@ pub trait GroupRows {
         visit: Visit<'_>,
     ) -> Result<(), EngineError>;
 
-    /// The metadata `name`.
-    ///
-    /// # Errors
-    /// The table file cannot be read.
     fn meta(&self, name: &str) -> Result<Option<Vec<u8>>, EngineError>;
 
     /// All metadata whose names begin with `prefix`, sorted by name.
-    ///
-    /// # Errors
-    /// The table file cannot be read.
     fn metas(&self, prefix: &str) -> Result<Vec<(String, Vec<u8>)>, EngineError>;
 
     /// Index and encoded log id of the last applied entry.
     fn applied(&self) -> Option<(u64, Vec<u8>)>;
 }
 
-/// The part of a moment that is one group's.
+/// One group's part of a view.
 pub struct OfGroup<M> {
     pub(super) group: GroupId,
     pub(super) moment: M,
@@ -53,40 +39,25 @@ pub struct OfGroup<M> {
 /// One group at one moment.
 pub type GroupRead = OfGroup<Arc<Moment>>;
 
-/// A change of one group on its way; it sees what it has changed.
+/// A change of one group in progress. It reads its own writes.
 pub type GroupWrite<'a> = OfGroup<&'a mut Moment>;
 
 impl GroupWrite<'_> {
-    /// Sets the value under `key`.
-    ///
-    /// # Errors
-    /// The table file cannot be read.
     pub fn put(&mut self, table: TableId, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
         self.moment.dirty += keys::PREFIX + key.len() + value.len();
         self.moment.items.set(keys::item(self.group, table, key), Some(value))
     }
 
     /// Removes `key`, if it is there.
-    ///
-    /// # Errors
-    /// The table file cannot be read.
     pub fn delete(&mut self, table: TableId, key: &[u8]) -> Result<(), EngineError> {
         self.moment.dirty += keys::PREFIX + key.len();
         self.moment.items.set(keys::item(self.group, table, key), None)
     }
 
-    /// Removes all rows of a table.
-    ///
-    /// # Errors
-    /// The table file cannot be read.
     pub fn clear_table(&mut self, table: TableId) -> Result<(), EngineError> {
         self.clear_range(table, KeyRange::ALL)
     }
 
-    /// Removes the rows of a range.
-    ///
-    /// # Errors
-    /// The table file cannot be read.
     pub fn clear_range(&mut self, table: TableId, range: KeyRange<'_>) -> Result<(), EngineError> {
         let mut found = Vec::new();
         self.scan(table, range, Direction::Forward, &mut |key, _| {
@@ -97,17 +68,13 @@ impl GroupWrite<'_> {
     }
 
     /// Sets the metadata `name`, or removes it.
-    ///
-    /// # Errors
-    /// The table file cannot be read.
     pub fn set_meta(&mut self, name: &str, value: Option<&[u8]>) -> Result<(), EngineError> {
         let key = keys::meta(self.group, name);
         self.moment.dirty += key.len() + value.map_or(0, <[u8]>::len);
         self.moment.meta.set(key, value)
     }
 
-    /// Says that the group's log is applied up to and including `index`, whose encoded log id is
-    /// `log_id`.
+    /// Records that the group's log is applied up to and including `index`, whose encoded log id is `log_id`.
     pub fn set_applied(&mut self, index: u64, log_id: &[u8]) {
         self.moment.applied.insert(self.group, (index, log_id.into()));
     }

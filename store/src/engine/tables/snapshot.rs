@@ -1,4 +1,4 @@
-//! A group on its way to another node: its state at one moment, in chunks.
+//! A snapshot of a group for another node, in chunks.
 //!
 //! A chunk is a version byte, a byte that is 1 in the last chunk, its number (4 bytes, little endian),
 //! the CRC-32 of the rest (4 bytes), and rows in postcard. Installing checks that all chunks are there,
@@ -26,7 +26,7 @@ enum Row {
     Item { table: TableId, key: Bytes, value: Bytes },
 }
 
-/// A group's state at one moment, read chunk by chunk while the group goes on.
+/// A group's state at one moment, read chunk by chunk while the group keeps changing.
 pub struct GroupSnapshot {
     source: Source,
 }
@@ -46,7 +46,7 @@ struct Export {
 
 enum Stage {
     Meta,
-    /// Items behind this key; none: from the first.
+    /// Items after this key; none: from the first.
     Items(Option<Vec<u8>>),
     Done,
 }
@@ -78,9 +78,6 @@ impl GroupSnapshot {
     }
 
     /// The next chunk, of about `bytes` bytes of rows (one row at least); none after the last.
-    ///
-    /// # Errors
-    /// The table file cannot be read.
     pub fn next_chunk(&mut self, bytes: usize) -> Result<Option<Bytes>, EngineError> {
         match &mut self.source {
             Source::Tables(export) => export.next_chunk(bytes),
@@ -117,7 +114,7 @@ impl Export {
         Ok(applied.into_iter().chain(metas).collect())
     }
 
-    /// Items behind `after`, and the key of the last one unless there are no more.
+    /// Items after `after`, and the key of the last one unless there are no more.
     fn items(&self, after: Option<&[u8]>, bytes: usize) -> Result<(Vec<Row>, Option<Vec<u8>>), EngineError> {
         let (first, end) = keys::with_prefix(&self.read.group.to_be_bytes());
         let start = after.map_or(first, |key| Bound::Excluded(key.to_vec()));

@@ -1,4 +1,4 @@
-//! One group's log as it stands in memory: what replay rebuilds and what reads are served from.
+//! One group's log in memory, which replay rebuilds and reads are served from.
 //!
 //! Entries stay here, encoded, from their append to their purge, so memory is bounded by how often a
 //! group takes snapshots.
@@ -11,7 +11,6 @@ use bytes::Bytes;
 
 use super::record::{Head, Record};
 
-/// The state of one group's log.
 #[derive(Clone, Debug, Default)]
 pub(super) struct GroupLog {
     pub(super) vote: Option<Bytes>,
@@ -28,7 +27,7 @@ pub(super) struct GroupLog {
     bytes: usize,
 }
 
-/// A step that does not fit the log, from a caller or from a damaged file.
+/// The error for a record that does not fit the log, from a caller or a damaged file.
 pub(super) fn invalid_step(what: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, what)
 }
@@ -39,7 +38,6 @@ impl GroupLog {
         self.base + self.entries.len() as u64
     }
 
-    /// The indexes of the entries.
     pub(super) fn range(&self) -> Range<u64> {
         self.first..self.next()
     }
@@ -57,7 +55,6 @@ impl GroupLog {
         (start..).zip(self.entries.range(from..to))
     }
 
-    /// The last entry.
     pub(super) fn last(&self) -> Option<&Bytes> {
         self.entries.back()
     }
@@ -67,10 +64,7 @@ impl GroupLog {
         self.base == self.first
     }
 
-    /// Takes one step.
-    ///
-    /// # Errors
-    /// The step does not follow from the state: a hole, an overlap, a truncation of purged entries.
+    /// Applies a record. Fails on a gap, an overlap, or a truncation of purged entries.
     pub(super) fn take(&mut self, record: &Record) -> io::Result<()> {
         match record {
             Record::Entry { index: u64::MAX, .. } | Record::Purge { through: u64::MAX, .. } => {
@@ -132,7 +126,7 @@ impl GroupLog {
         }
     }
 
-    /// A head either goes on where the segment before ended, or starts the group afresh.
+    /// A head either continues the previous segment, or resets the group.
     fn take_head(&mut self, head: &Head) -> io::Result<()> {
         if self.next() > head.next || self.entries.is_empty() {
             self.entries.clear();

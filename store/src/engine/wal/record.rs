@@ -3,37 +3,34 @@
 //! A header of 24 bytes, little endian: CRC-32 of the rest of the header, CRC-32 of the body, length of
 //! the body, the *durable mark*, the group, the kind (one byte) and three zero bytes. The body follows.
 //!
-//! The durable mark is how many bytes of this segment were known to be on disk when the record was
-//! written. It tells a torn tail from damage: if a later record says that the bad bytes had been
-//! durable, then no crash did this (see `replay`).
+//! The durable mark is how many bytes of this segment were known to be on disk when the record was written. It distinguishes
+//! a torn tail from corruption: if a later record marks the bad bytes as durable, no crash caused them (see `replay`).
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::GroupId;
 
-/// Length of a record's header.
 pub(super) const HEADER: usize = 24;
 
-/// A step in the life of one group's log.
+/// A change of one group's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Record {
     /// The group's state at the head of a segment, or where its log was cleared.
     Head(Box<Head>),
     /// The entry at `index`, which follows the last one.
     Entry { index: u64, body: Bytes },
-    /// The vote in force from here on.
+    /// The current vote.
     Vote(Bytes),
     /// What is known to be committed.
     Committed(Bytes),
-    /// Entries from `next` on never were.
+    /// Removes the entries from `next` on.
     Truncate { next: u64 },
     /// Entries up to and including `through` are no longer needed; `log_id` is the position of the last.
     Purge { through: u64, log_id: Bytes },
 }
 
-/// All that segments before this one say about a group, but for the entries that it still needs from
-/// them.
+/// A group's state from all earlier segments, except the entries that remain in them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Head {
     pub(super) vote: Option<Bytes>,
@@ -52,18 +49,16 @@ const COMMITTED: u8 = 4;
 const TRUNCATE: u8 = 5;
 const PURGE: u8 = 6;
 
-/// Why bytes are no record.
+/// Why bytes are not a valid record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Invalid {
     /// The file ends inside the record.
     Short,
-    /// A checksum does not match.
     Checksum,
-    /// The checksums match and the content makes no sense: written by something else.
+    /// The checksums match but the content is invalid, so another program wrote it.
     Content(&'static str),
 }
 
-/// A record as it stands in a segment.
 #[derive(Debug)]
 pub(super) struct DecodedRecord {
     pub(super) group: GroupId,
@@ -73,9 +68,6 @@ pub(super) struct DecodedRecord {
 
 impl Record {
     /// Appends the record to `out`. `durable` is the durable mark.
-    ///
-    /// # Errors
-    /// The body is too long for its length field.
     pub(super) fn encode(&self, group: GroupId, durable: u32, out: &mut Vec<u8>) -> std::io::Result<()> {
         let start = out.len();
         out.resize(start + HEADER, 0);

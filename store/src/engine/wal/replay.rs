@@ -1,10 +1,9 @@
 //! Reading the segments after a start.
 //!
-//! Every segment but the last was synced as a whole before its successor was made, so anything wrong
-//! in it is damage. The last may end in a torn tail: a crash keeps any part of what was written since
-//! the last sync, in any order. The first bad record therefore ends the log, unless a later record's
-//! durable mark proves that the bad bytes had been on disk: then it is damage, and cutting there would
-//! lose what was acknowledged. Behind the records of the last segment lie zeros, which count as a torn tail.
+//! Every segment but the last was synced before its successor was created, so any error in it is corruption. The last may
+//! end in a torn tail: a crash keeps any part of what was written since the last sync. The first bad record therefore ends
+//! the log, unless a later record's durable mark proves that the bad bytes had been on disk. That is corruption, and
+//! truncating there would lose acknowledged entries. The zeros after the last segment's records count as a torn tail.
 
 use std::collections::BTreeMap;
 
@@ -37,11 +36,10 @@ pub(super) fn note(needed: &mut Needed, number: SegmentNumber, group: GroupId, r
     }
 }
 
-/// What the segments said.
+/// The result of replay.
 #[derive(Debug, Default)]
 pub(super) struct Replayed {
     pub(super) groups: BTreeMap<GroupId, GroupLog>,
-    /// What may still be needed from which segment.
     pub(super) needed: Needed,
     /// The last segment and its length without the torn tail; none when there is no segment.
     pub(super) end: Option<(SegmentNumber, u64)>,
@@ -49,7 +47,7 @@ pub(super) struct Replayed {
     torn: usize,
 }
 
-/// Reads all segments of `disk`. Changes nothing but to remove what an interrupted birth left.
+/// Reads all segments of `disk`. Its only change is to remove a partly created segment.
 pub(super) fn replay(disk: &dyn Disk) -> Result<Replayed, EngineError> {
     let numbers = segment::list(disk)?;
     let mut replayed = Replayed::default();
@@ -78,7 +76,6 @@ pub(super) fn read(disk: &dyn Disk, number: SegmentNumber) -> Result<Bytes, Engi
 }
 
 impl Replayed {
-    /// Logs what was recovered.
     pub(super) fn log(&self) {
         let Some((last, end)) = self.end else {
             return tracing::info!("created an empty write-ahead log");
@@ -94,7 +91,7 @@ impl Replayed {
         );
     }
 
-    /// Takes the records of one segment; gives where they end.
+    /// Replays one segment, and returns the offset at which its records end.
     fn segment(&mut self, number: SegmentNumber, bytes: &Bytes, last: bool) -> Result<usize, EngineError> {
         let damaged = |offset: usize, what: String| EngineError::Damaged {
             file: segment::path(number),
@@ -126,12 +123,12 @@ impl Replayed {
     }
 }
 
-/// What was ever written of the rest of a segment: zeros are laid out ahead.
+/// The rest of a segment without its preallocated zeros.
 fn written(bytes: &[u8]) -> &[u8] {
     &bytes[..bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)]
 }
 
-/// Whether a record behind `bad` says that the bytes at `bad` were on disk when it was written.
+/// Whether a record after `bad` says that the bytes at `bad` were on disk when it was written.
 fn was_durable(bytes: &[u8], bad: usize) -> bool {
     // A record may end with zeros of its own.
     let end = bytes.len().min(written(bytes).len() + HEADER);

@@ -1,4 +1,4 @@
-//! Segment files: their names, their header, how one is born.
+//! Segment files: their names, their header and their creation.
 //!
 //! A segment is written under a temporary name, synced, and only then given its real one, so that a
 //! segment which is there has a whole head. Header, 24 bytes, little endian: magic (4), format version
@@ -10,14 +10,13 @@ use std::sync::Arc;
 use crate::engine::EngineError;
 use crate::world::{Disk, DiskFile, OpenMode};
 
-/// The folder of the segments, inside the data folder.
+/// The directory of the segments, inside the data directory.
 pub(in crate::engine) const FOLDER: &str = "wal";
 /// The format that this build writes, and the newest that it reads.
 const VERSION: u32 = 1;
 const MAGIC: [u8; 4] = *b"GWAL";
-/// Length of a segment's header.
 pub(super) const HEADER: usize = 24;
-/// What a segment is called before it is whole.
+/// A segment's name while it is being created.
 const TEMPORARY: &str = "unborn";
 
 /// A segment's number; they count up.
@@ -27,7 +26,7 @@ pub(super) fn path(number: SegmentNumber) -> PathBuf {
     Path::new(FOLDER).join(format!("{number:012}.wal"))
 }
 
-/// The numbers of the segments that there are, in order. Removes what a crash left of an unborn one.
+/// The numbers of the existing segments, in order. Removes one that a crash left partly created.
 pub(super) fn list(disk: &dyn Disk) -> Result<Vec<SegmentNumber>, EngineError> {
     let failed = || EngineError::io("list", FOLDER);
     let mut numbers = Vec::new();

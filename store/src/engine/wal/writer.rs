@@ -13,8 +13,8 @@ use super::{Flushed, GroupId};
 use crate::engine::EngineError;
 use crate::world::{Disk, DiskFile, OpenMode};
 
-/// A segment is filled with zeros ahead of its records, by this part of its size at a time: a sync of bytes that the file
-/// already has need not wait for its length and its place on the disk.
+/// A segment is preallocated with zeros, by this fraction of its size at a time, so that a sync need not update file
+/// metadata.
 const AHEAD: usize = 64;
 
 /// How many segments a group may hold back before it carries its entries along, however many.
@@ -25,7 +25,7 @@ const MOST_BEHIND: u64 = 3;
 pub(super) struct Batch {
     pub(super) records: Vec<(GroupId, Record)>,
     pub(super) done: Vec<Flushed>,
-    /// Somebody needs a real sync.
+    /// Whether to sync even with the planted bug `no-fsync`.
     pub(super) must_sync: bool,
 }
 
@@ -35,7 +35,7 @@ impl Batch {
     }
 }
 
-/// With what a new segment begins, when one is due.
+/// The first records of a new segment, if one is due.
 pub(super) type Heads = Option<Vec<(GroupId, Vec<Record>)>>;
 
 pub(super) struct Writer {
@@ -57,8 +57,7 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    /// Goes on where `replayed` ended, behind a tail that is cut here; makes the first segment of a new
-    /// log.
+    /// Continues where `replayed` ended, truncating a torn tail, or creates the first segment of a new log.
     pub(super) fn open(
         disk: Arc<dyn Disk>,
         replayed: &Replayed,
@@ -118,7 +117,7 @@ impl Writer {
     /// Writes `records`, syncs once if `sync`, and begins a new segment with `heads` if there are any.
     ///
     /// # Errors
-    /// The system refused now or before: nothing will ever be written again.
+    /// I/O failed now or earlier. Nothing is written after that.
     pub(super) fn write(
         &mut self,
         records: &[(GroupId, Record)],

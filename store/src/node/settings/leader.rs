@@ -1,4 +1,4 @@
-//! The settings of the leader style.
+//! The settings of the leader mode.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -69,9 +69,6 @@ pub(super) const CATALOGUE: &[SettingInfo] = &[
 ];
 
 /// The settings given by name, and the defaults of the others.
-///
-/// # Errors
-/// A name is unknown, or a value is not possible.
 pub(crate) fn parse(given: &BTreeMap<String, String>) -> Result<Options, SettingError> {
     let given = Given::new(Style::Leader, given)?;
     let reads = given.word("reads", &[("index", Reads::Index), ("lease", Reads::Lease)])?;

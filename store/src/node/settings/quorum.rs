@@ -1,4 +1,4 @@
-//! The settings of the quorum style.
+//! The settings of the quorum mode.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{Given, SettingError, SettingInfo, Style};
 use crate::quorum::options::{Options, Quorum, Resolve};
 
-/// The most copies of a key: more nodes than anybody runs on one machine.
+/// More nodes than anybody runs on one machine.
 const MAX_REPLICAS: u32 = 16;
 
 const STORES: &[&str] = &[Style::Quorum.name()];
@@ -105,9 +105,6 @@ pub(super) const CATALOGUE: &[SettingInfo] = &[
 ];
 
 /// The settings given by name, and the defaults of the others, for a store of this many nodes.
-///
-/// # Errors
-/// A name is unknown, a value is not possible, or there are fewer nodes or copies than others ask for.
 pub(crate) fn parse(given: &BTreeMap<String, String>, nodes: usize) -> Result<Options, SettingError> {
     let given = Given::new(Style::Quorum, given)?;
     let milliseconds =

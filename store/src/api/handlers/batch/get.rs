@@ -19,11 +19,9 @@ use crate::item::json::{RawItem, Wire, check_item};
 use crate::item::size::item_size;
 use crate::item::{Item, PrimaryKey};
 
-/// The most keys in a request.
 const MAX_KEYS: usize = 100;
-/// The most bytes of items in an answer.
+/// The most bytes of items in a response.
 const MAX_RESPONSE: usize = 16 * 1024 * 1024;
-/// How many items are read at the same time.
 const CONCURRENCY: usize = 16;
 
 #[derive(Debug, Default, Deserialize)]
@@ -33,7 +31,7 @@ pub(crate) struct BatchGetRequest {
     return_consumed_capacity: Option<String>,
 }
 
-/// What is asked of one table; also how it comes back when it is unprocessed.
+/// The request for one table, which is echoed for unprocessed keys.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct KeysAndAttributes {
@@ -125,14 +123,13 @@ pub(crate) async fn batch_get_item(
     reply(&answer, None)
 }
 
-/// An item that was read, or that none is there; with its size as a whole.
+/// The projected item, if it exists, and its size before projection.
 struct ReadItem {
     item: Option<Item>,
     bytes: usize,
 }
 
-/// Reads the items in their order, for as long as they have room in an answer. `None` stands for one that has none, or
-/// that could not be read.
+/// Reads the items in order until the response is full. `None` marks a key that did not fit or could not be read.
 async fn read(
     backend: &dyn Backend,
     wanted: &[(&Table, &Item, PrimaryKey)],
@@ -212,7 +209,7 @@ impl BatchGetRequest {
         if self.request_items.as_ref().is_some_and(BTreeMap::is_empty) {
             return Err(empty("BatchGetItem"));
         }
-        // told in a way of its own, which shows no value
+        // DynamoDB's message for this constraint shows no value.
         match counts.find(|(_, count)| *count > MAX_KEYS) {
             None => Ok(()),
             Some((table, _)) => Err(ApiError::validation(format!(

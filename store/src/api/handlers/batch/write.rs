@@ -19,7 +19,6 @@ use crate::item::json::{RawItem, Wire};
 use crate::item::{Item, PrimaryKey, SchemaMismatch, TableSchema};
 use crate::mutation::{Action, Mutation};
 
-/// The most writes in a request.
 const MAX_WRITES: usize = 25;
 
 #[derive(Debug, Default, Deserialize)]
@@ -59,7 +58,7 @@ struct BatchWriteResponse<'a> {
     item_collection_metrics: BTreeMap<&'a str, Vec<ItemCollectionMetrics<'a>>>,
 }
 
-/// One write, also as it comes back when it is unprocessed.
+/// One write. It is serialised when it is unprocessed.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 enum Write {
     #[serde(rename = "PutRequest")]
@@ -102,7 +101,7 @@ pub(crate) async fn batch_write_item(
     let aims = mutations.into_iter().zip(&writes);
     let outcomes =
         join_all(aims.map(|((mutation, table), (_, put))| write(backend, mutation, table, put, &ask))).await;
-    // What may have happened is worse than what did not.
+    // An indeterminate write takes precedence over definite failures.
     let unknown = |outcome: &&Result<Usage, ApiError>| matches!(outcome, Err(error) if error.exception == Exception::InternalServerError);
     let worst = outcomes.iter().find(unknown);
     let nothing = outcomes.iter().all(Result::is_err).then(|| outcomes.first()).flatten();
@@ -127,7 +126,7 @@ pub(crate) async fn batch_write_item(
     reply(&answer, None)
 }
 
-/// The writes as they are logged, when their tables are there, all keys are valid and no item is written twice.
+/// The mutations, if all tables exist, all keys are valid and no item is written twice.
 async fn mutations(
     backend: &dyn Backend,
     writes: &[(String, Write)],
@@ -151,7 +150,7 @@ async fn mutations(
     Ok(mutations)
 }
 
-/// Makes one write, and says what it used.
+/// Applies one write, and returns the capacity that it consumed.
 async fn write(
     backend: &dyn Backend,
     mutation: Mutation,

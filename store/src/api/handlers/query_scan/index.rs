@@ -1,7 +1,7 @@
 //! Query and Scan of a secondary index.
 //!
-//! An entry of an index has keys of two kinds, its own and those of its item, and a page goes on after both. A local index
-//! can show the whole item, which lies beside it; a global one shows what was projected.
+//! An index entry has the index's keys and the table's, and a start key needs both. A local index can return the whole item,
+//! which is in the same partition; a global one only the projected attributes.
 
 use std::ops::RangeBounds;
 
@@ -55,7 +55,7 @@ impl<'a> IndexReader<'a> {
         let (hash, sort) = if self.index.is_composite() {
             composite::select(condition, self.index)?
         } else {
-            // The table as it is ordered here.
+            // The table's schema with the index's keys.
             let (hash, range) = (self.index.hash.clone(), self.index.range.clone());
             condition.for_schema(&TableSchema { hash, range, ..self.schema.clone() })?
         };
@@ -115,7 +115,7 @@ impl<'a> IndexReader<'a> {
         PageResult::new(request, page, self.schema, shape, consistency)
     }
 
-    /// Whether the request wants more of an item than the index has of it.
+    /// Whether the request needs attributes that the index does not project.
     fn shows_more(&self, request: &PageRequest, shape: &PageFilter) -> Result<bool, ApiError> {
         let also = match &self.index.projected {
             Projected::All => return Ok(false),

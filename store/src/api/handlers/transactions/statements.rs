@@ -1,4 +1,4 @@
-//! ExecuteTransaction: statements that take place together, or read as of one moment.
+//! ExecuteTransaction: PartiQL statements that write or read atomically.
 
 use serde::Deserialize;
 

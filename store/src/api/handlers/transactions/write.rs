@@ -25,7 +25,7 @@ pub(crate) struct TransactWriteRequest {
     return_item_collection_metrics: Option<String>,
 }
 
-/// One of these.
+/// Exactly one member must be set.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct TransactWriteItem {
