@@ -9,10 +9,12 @@
 mod clients;
 mod mutation;
 mod peers;
+#[path = "../../../tools/test-support/ports.rs"]
+mod ports;
 
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
@@ -71,17 +73,13 @@ pub(crate) async fn storm(style: Style, requests: usize, seed: u64) {
     assert_eq!(PANICS.load(Ordering::Relaxed), 0, "something panicked, see above");
 }
 
-/// An address that was free a moment ago.
-fn free() -> SocketAddr {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap()
-}
-
 impl Cluster {
     fn start(style: Style) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let names: Vec<String> = (1..=3).map(|n| format!("n{n}")).collect();
-        let clients: Vec<_> = names.iter().map(|_| free()).collect();
-        let peers: BTreeMap<_, _> = names.iter().map(|name| (name.clone(), free())).collect();
+        let clients: Vec<_> = names.iter().map(|_| ports::reserve_address()).collect();
+        let peers: BTreeMap<_, _> =
+            names.iter().map(|name| (name.clone(), ports::reserve_address())).collect();
         let (secret, stop, mut nodes) = (Secret::random(), CancellationToken::new(), JoinSet::new());
         for (name, client) in names.iter().zip(&clients) {
             let config = NodeConfig {
