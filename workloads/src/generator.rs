@@ -20,6 +20,7 @@ pub use crate::workload::NOT_A_REPLICA;
 pub(crate) use catch_up::PAUSE;
 pub use catch_up::{CatchUp, Turn};
 pub use elements::{ElementsGenerator, Share};
+pub(crate) use final_phase::FinalPhase;
 pub use final_phase::{Ending, OpenWrites, final_reads};
 pub use final_reads::FinalReads;
 pub(crate) use final_reads::{GIVE_UP_AFTER, refused_by_cap};

@@ -39,7 +39,6 @@ pub mod external;
 pub mod generator;
 mod observer;
 mod operations;
-mod options;
 mod pages;
 #[doc(hidden)]
 pub mod permissions;

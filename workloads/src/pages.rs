@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use tokio::time::Instant;
 
+use crate::dynamodb::request::request;
 use crate::dynamodb::request::{InPages, Query, QueryOutput, Request, RequestKind, Scan};
 use crate::dynamodb::{Answer, Client, Item, Outcome, Pairs, Text, exchange};
 use crate::set_up::features::{Feature, Features};
@@ -73,11 +74,7 @@ struct Projected<'a> {
     projection_expression: Option<&'static str>,
 }
 
-impl Request for Projected<'_> {
-    type Output = QueryOutput;
-    const OPERATION: &'static str = "Query";
-    const KIND: RequestKind = RequestKind::Read;
-}
+request!(Projected as Query, Read, QueryOutput);
 
 impl InPages for Projected<'_> {
     fn go_on_after(&mut self, last: Item) {

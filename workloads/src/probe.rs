@@ -76,23 +76,11 @@ impl Canary {
         key: &str,
         service: Service,
     ) -> Result<(), Failure> {
-        match service {
-            Service::Write => self.write(client, node, key).await.map(drop),
-            Service::StrongRead => self.read(client, node, key, true).await,
-            Service::EventualRead => self.read(client, node, key, false).await,
+        if service == Service::Write {
+            return self.write(client, node, key).await.map(drop);
         }
-    }
-
-    async fn read(
-        &self,
-        client: &Client,
-        node: usize,
-        key: &str,
-        consistent_read: bool,
-    ) -> Result<(), Failure> {
         let partition = self.table.partition(key);
-        let request =
-            GetItem { table_name: self.table.name(), key: self.table.only(&partition), consistent_read };
+        let request = self.table.get(self.table.only(&partition), service == Service::StrongRead);
         client.send_uncapped(node, &request).await.outcome.into_result().map(drop)
     }
 
@@ -103,13 +91,7 @@ impl Canary {
     /// When it was not acknowledged.
     pub async fn write(&self, client: &Client, node: usize, key: &str) -> Result<Option<String>, Failure> {
         let partition = self.table.partition(key);
-        let request = PutItem {
-            table_name: self.table.name(),
-            item: self.table.only(&partition),
-            expressions: Expressions::default(),
-            return_values: None,
-        };
-        let answer = client.send_uncapped(node, &request).await;
+        let answer = client.send_uncapped(node, &self.table.put(self.table.only(&partition))).await;
         answer.outcome.into_result().map(|_| answer.partition)
     }
 
@@ -125,17 +107,10 @@ impl Canary {
     ) -> Result<Vec<(String, String)>, PrepareError> {
         let mut keys = BTreeMap::new();
         for i in 0..KEYS_TRIED {
-            let (key, mut node) = (format!("c{i}"), i % nodes.max(1));
-            let patient = Patient::new(client, NAME);
-            let partition = loop {
-                match self.write(client, node, &key).await {
-                    Ok(partition) => break partition.unwrap_or_else(|| WHOLE.to_owned()),
-                    Err(failure) => {
-                        patient.give_up_or_wait(node, PutItem::<()>::OPERATION, failure).await?;
-                    }
-                }
-                node += 1;
-            };
+            let key = format!("c{i}");
+            let write = |node| self.write(client, node, &key);
+            let partition = Patient::new(client, NAME).repeat("PutItem", i % nodes.max(1), write).await?;
+            let partition = partition.unwrap_or_else(|| WHOLE.to_owned());
             if partition == WHOLE {
                 return Ok(vec![(key, partition)]);
             }
@@ -150,9 +125,7 @@ impl Canary {
     /// When the mark was not acknowledged.
     pub async fn mark(&self, client: &Client, node: usize, at_s: i64) -> Result<(), Failure> {
         let partition = self.table.partition(MARK);
-        let item = Mark { key: self.table.only(&partition), alive: Number(at_s) };
-        let (table_name, expressions) = (self.table.name(), Expressions::default());
-        let request = PutItem { table_name, item, expressions, return_values: None };
+        let request = self.table.put(Mark { key: self.table.only(&partition), alive: Number(at_s) });
         let others = client.regions().iter().filter(|region| !region.nodes.contains(&node));
         let nodes = others.map(|region| region.nodes[node % region.nodes.len()]).chain([node]);
         let answers = join_all(nodes.map(|node| client.send_uncapped(node, &request))).await;
@@ -165,8 +138,7 @@ impl Canary {
     /// When that cannot be found out, or the mark is none that a run makes.
     pub async fn last_mark(&self, client: &Client) -> Result<Option<i64>, Failure> {
         let partition = self.table.partition(MARK);
-        let key = self.table.only(&partition);
-        let request = GetItem { table_name: self.table.name(), key, consistent_read: true };
+        let request = self.table.get(self.table.only(&partition), true);
         match client.send(client.home(), &request).await.outcome {
             Outcome::Ok(got) => got.item.map(|item| moment(&item)).transpose(),
             Outcome::Fail(f) | Outcome::Info(f) if f.error == "ResourceNotFoundException" => Ok(None),

@@ -142,7 +142,8 @@ impl Workload for DynamoDbWorkload {
     }
 
     fn schema(&self) -> Option<Schema> {
-        self.binding.schema()
+        let table = self.binding.table();
+        table.layout.map(|layout| table.schema(layout))
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
@@ -159,11 +160,11 @@ impl Workload for DynamoDbWorkload {
     }
 
     fn generator_until(&self, deadline: Deadline) -> Box<dyn Generator> {
-        self.binding.generator(deadline)
+        self.binding.generator(&self.shape, deadline)
     }
 
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        self.binding.invoke(client, op).await
+        self.binding.invoke(client, op.node.unwrap_or(client.home()), op).await
     }
 
     fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {

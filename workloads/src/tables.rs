@@ -26,10 +26,11 @@ pub(crate) use backups::Copies;
 pub use backups::{Backup, backups, remove_backup};
 #[doc(hidden)]
 pub use leftovers::{Left, items, list, made_at, remove, remove_items};
+pub(crate) use owned::add_index;
 pub(crate) use regions::Replicated;
 pub use tracker::{TABLE_WAIT, Tracker};
 
-use crate::dynamodb::request::{DescribeTable, TableDescription};
+use crate::dynamodb::request::{DescribeTable, Expressions, GetItem, PutItem, TableDescription};
 use crate::dynamodb::{Client, Failure, Number, Outcome, Request, Text};
 use crate::set_up::error::{PrepareError, SetUpError};
 use crate::set_up::retry::Patient;
@@ -64,10 +65,11 @@ impl Tables {
     /// The table for `owner`; `sorted`: its items have a sort key.
     pub(crate) fn table(&self, owner: &'static str, sorted: bool) -> Table {
         let name = format!("{}{owner}", self.prefix);
-        Table(match &self.existing {
+        let place = match &self.existing {
             None => Place::Own(Own::new(name, owner, sorted)),
             Some(table) => Place::Lent(Lent::new(table.clone(), &name, owner, sorted)),
-        })
+        };
+        Table { place, layout: None }
     }
 }
 
@@ -111,7 +113,11 @@ impl IndexedBy {
 
 /// What a workload writes to.
 #[derive(Debug)]
-pub(crate) struct Table(Place);
+pub(crate) struct Table {
+    place: Place,
+    /// What its items hold. None: responses are not checked field by field.
+    pub(crate) layout: Option<Layout>,
+}
 
 #[derive(Debug)]
 enum Place {
@@ -122,7 +128,7 @@ enum Place {
 impl Table {
     /// The name that requests carry.
     pub(crate) fn name(&self) -> &str {
-        match &self.0 {
+        match &self.place {
             Place::Own(own) => &own.name,
             Place::Lent(lent) => &lent.name,
         }
@@ -130,7 +136,7 @@ impl Table {
 
     /// Sets the indexes that it is created with. An existing table has none.
     pub(crate) fn set_indexes(&mut self, indexes: &'static [IndexedBy]) {
-        match &mut self.0 {
+        match &mut self.place {
             Place::Own(own) => own.indexes = indexes,
             Place::Lent(lent) => lent.lacks = Some("indexes"),
         }
@@ -138,20 +144,35 @@ impl Table {
 
     /// Describes it to the checker, given what its items hold.
     pub(crate) fn schema(&self, layout: Layout) -> Schema {
-        Schema::new(layout, if let Place::Lent(lent) = &self.0 { &lent.prefix } else { "" })
+        Schema::new(layout, if let Place::Lent(lent) = &self.place { &lent.prefix } else { "" })
     }
 
     /// What no other run has: where its items are.
     pub(crate) fn of_run(&self) -> String {
-        match &self.0 {
+        match &self.place {
             Place::Own(own) => own.name.clone(),
             Place::Lent(lent) => format!("{}/{}", lent.name, lent.prefix),
         }
     }
 
+    /// The same table, whose items have this layout.
+    pub(crate) fn holding(self, layout: Layout) -> Self {
+        Self { layout: Some(layout), ..self }
+    }
+
+    /// A GetItem.
+    pub(crate) fn get<K>(&self, key: K, consistent_read: bool) -> GetItem<'_, K> {
+        GetItem { table_name: self.name(), key, consistent_read }
+    }
+
+    /// An unconditional PutItem.
+    pub(crate) fn put<I>(&self, item: I) -> PutItem<'_, I> {
+        PutItem { table_name: self.name(), item, expressions: Expressions::default(), return_values: None }
+    }
+
     /// The same table with a stream of all changes.
     pub(crate) fn streamed(mut self) -> Self {
-        match &mut self.0 {
+        match &mut self.place {
             Place::Own(own) => own.has_stream = true,
             Place::Lent(lent) => lent.lacks = Some("a stream"),
         }
@@ -160,47 +181,20 @@ impl Table {
 
     /// The same table with so many provisioned read units, and as many write units. An existing table stays as it is.
     pub(crate) fn provisioned(mut self, units: u32) -> Self {
-        if let Place::Own(own) = &mut self.0 {
+        if let Place::Own(own) = &mut self.place {
             own.units = Some(units);
         }
         self
     }
 
-    /// The name of its stream, where the server tells of one.
-    ///
-    /// # Errors
-    /// When nobody answers.
-    pub(crate) async fn stream(&self, client: &Client) -> Result<Option<String>, Failure> {
-        Ok(describe(client, client.home(), self.name()).await?.latest_stream_arn)
-    }
-
-    /// Adds a global index to the table as it is.
-    pub(crate) async fn add_index(&self, client: &Client, node: usize, index: &IndexedBy) -> Outcome<()> {
-        owned::add_index(client, node, self.name(), index).await
-    }
-
-    /// What a node says of a global index; none: it knows none of this name.
-    ///
-    /// # Errors
-    /// When it does not answer.
-    pub(crate) async fn index_status(
-        &self,
-        client: &Client,
-        node: usize,
-        name: &str,
-    ) -> Result<Option<String>, Failure> {
-        let indexes = describe(client, node, self.name()).await?.global_indexes;
-        Ok(indexes.into_iter().find(|index| index.index_name == name).map(|index| index.index_status))
-    }
-
     /// Whether there is nothing in it but what the run has put there.
     pub(crate) fn is_own(&self) -> bool {
-        matches!(self.0, Place::Own(_))
+        matches!(self.place, Place::Own(_))
     }
 
     /// The partition key under which the workload's `key` stands.
     pub(crate) fn partition<'k>(&self, key: &'k str) -> Cow<'k, str> {
-        match &self.0 {
+        match &self.place {
             Place::Own(_) => Cow::Borrowed(key),
             Place::Lent(lent) => Cow::Owned(lent.partition(key)),
         }
@@ -208,7 +202,7 @@ impl Table {
 
     /// The key of an item that is the only one of its partition.
     pub(crate) fn only<'k>(&self, partition: &'k str) -> ItemKey<'k> {
-        let has_sort_key = match &self.0 {
+        let has_sort_key = match &self.place {
             Place::Own(own) => own.sorted,
             Place::Lent(lent) => lent.has_sort_key(),
         };
@@ -220,7 +214,7 @@ impl Table {
     /// # Errors
     /// When it is refused or unfit, or nobody answers in time.
     pub(crate) async fn create(&self, client: &Client) -> Result<(), PrepareError> {
-        match &self.0 {
+        match &self.place {
             Place::Own(own) if client.regions().len() > 1 => regions::create_in_each(client, own).await,
             Place::Own(own) => own.create(client).await,
             Place::Lent(lent) => lent.look_at(client).await,
@@ -232,7 +226,7 @@ impl Table {
     /// # Errors
     /// As [`Table::create`], and when the server does not replicate in this mode.
     pub(crate) async fn create_global(&self, client: &Client, mode: Replicated) -> Result<(), PrepareError> {
-        match &self.0 {
+        match &self.place {
             Place::Own(own) => regions::create_global(client, own, mode).await,
             Place::Lent(lent) => Err(lent.lacking(client, "replicas")),
         }
@@ -243,7 +237,7 @@ impl Table {
     /// # Errors
     /// When something stays: the message names it.
     pub(crate) async fn delete(&self, client: &Client) -> Result<(), SetUpError> {
-        match &self.0 {
+        match &self.place {
             Place::Own(own) if client.regions().len() > 1 => regions::delete(client, own).await,
             Place::Own(own) => own.delete(client).await,
             Place::Lent(lent) => lent.empty(client).await,

@@ -15,7 +15,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
@@ -25,9 +25,8 @@ use growler_checker::verdict::Check;
 use serde_json::Value;
 
 use crate::dynamodb::{Answer, Client, Outcome, Versioning};
-pub use crate::options::Options;
 pub use crate::set_up::error::SetUpError;
-use crate::tables::Tables;
+use crate::tables::{TABLE_WAIT, Tables};
 
 /// How long a client rests after an operation that was not served ([`Completion::is_at_work`]), so that a node
 /// that refuses at once is not hammered.
@@ -239,6 +238,23 @@ pub struct Invocation {
     pub after: Option<Duration>,
 }
 
+impl Invocation {
+    /// The same operation on this key.
+    pub(crate) fn on(self, key: impl Into<Key>) -> Self {
+        Self { key: Some(key.into()), ..self }
+    }
+
+    /// The same operation, sent in this way.
+    pub(crate) fn by(self, via: impl Into<Name>) -> Self {
+        Self { via: Some(via.into()), ..self }
+    }
+
+    /// Its key as text. Empty if it has none.
+    pub(crate) fn key_text(&self) -> String {
+        self.key.as_ref().map(ToString::to_string).unwrap_or_default()
+    }
+}
+
 /// How an operation ended: what the completion's line says.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Completion {
@@ -365,6 +381,38 @@ pub struct Shape {
     pub distrusts_images: bool,
     /// The clocks of its nodes are made to jump.
     pub clocks_jump: bool,
+}
+
+/// Additions to a [`Shape`], for global tables and restores. Start from the default.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Options {
+    /// The region of each node, as in [`ClientOptions::regions`](crate::dynamodb::ClientOptions::regions).
+    pub regions: Vec<String>,
+    /// The zero of the run's clock.
+    pub clock_start: Instant,
+    /// How long the load is planned to last.
+    pub duration: Duration,
+    /// How far a restored item may be from the requested time.
+    pub restore_tolerance: Duration,
+    /// Whether the store declares that a restore holds whole transactions.
+    pub restore_transactions: bool,
+    /// How long one restore may take.
+    pub table_wait: Duration,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            regions: Vec::new(),
+            clock_start: Instant::now(),
+            duration: Duration::from_secs(30),
+            // What AWS documents for backups.
+            restore_tolerance: Duration::from_secs(60),
+            restore_transactions: false,
+            table_wait: TABLE_WAIT,
+        }
+    }
 }
 
 /// How long a stream or global index gets to catch up after the last write.

@@ -29,6 +29,7 @@ use crate::descriptor::{
     Audited, Binding, Cause, Cost, Descriptor, External, Load, Object, PrepareError, Scenario, TableKind,
     model_checks, promised, spending, table_and,
 };
+use crate::dynamodb::request::request;
 use crate::dynamodb::request::{
     GetItem, Request, RequestKind, TransactGetItem, TransactGetItems, TransactGetOutput, TransactWriteItems,
     WriteOutput,
@@ -128,7 +129,6 @@ const MISMATCH: &str = "IdempotentParameterMismatchException";
 pub(crate) struct Lists {
     name: &'static str,
     kept: Kept,
-    shape: Shape,
     table: Table,
     tokens: RequestTokens,
     /// Whether the server returns what an UpdateItem made.
@@ -147,11 +147,7 @@ struct Append<'a> {
     return_values: Option<&'static str>,
 }
 
-impl Request for Append<'_> {
-    type Output = WriteOutput;
-    const OPERATION: &'static str = "UpdateItem";
-    const KIND: RequestKind = RequestKind::Write;
-}
+request!(Append as UpdateItem, Write, WriteOutput);
 
 /// A part of a transaction that writes.
 #[derive(Serialize)]
@@ -180,15 +176,9 @@ struct Step {
 
 impl Lists {
     fn new(name: &'static str, kept: Kept, shape: &Shape) -> Self {
-        let table = shape.tables.table(name, false);
-        Self {
-            name,
-            kept,
-            shape: shape.clone(),
-            tokens: RequestTokens::new(&table),
-            table,
-            returns_lists: false,
-        }
+        let layout = if kept == Kept::Whole { Layout::List } else { Layout::Ring };
+        let table = shape.tables.table(name, false).holding(layout);
+        Self { name, kept, tokens: RequestTokens::new(&table), table, returns_lists: false }
     }
 
     /// What a transaction of the history does, one step a list.
@@ -208,8 +198,7 @@ impl Lists {
 
     async fn read(&self, client: &Client, node: usize, steps: &[Step]) -> Answer<Value> {
         if let [step] = steps {
-            let key = self.table.only(&step.place);
-            let request = GetItem { table_name: self.table.name(), key, consistent_read: true };
+            let request = self.table.get(self.table.only(&step.place), true);
             return client.send(node, &request).await.map(|got| json!([self.shown(step, got.item.as_ref())]));
         }
         let gets: Vec<_> = steps.iter().map(|step| self.get(step)).collect();
@@ -323,7 +312,7 @@ impl Lists {
         let not_applied = |why| Outcome::Fail(Failure::new(why, ""));
         let mut answer = match token {
             Some(token) => self.append_to_all(client, node + 1, &self.steps(op), op, token).await,
-            None => Answer { outcome: not_applied("unsent"), partition: None, versioning: None },
+            None => not_applied("unsent").into(),
         };
         // That is as it should be, and no refusal of what the workload needs.
         if matches!(&answer.outcome, Outcome::Fail(failure) if failure.error == MISMATCH) {
@@ -340,8 +329,8 @@ fn of_both<T>(one: Answer<T>, other: Answer<T>) -> Answer<T> {
 
 #[async_trait]
 impl Binding for Lists {
-    fn schema(&self) -> Option<Schema> {
-        Some(self.table.schema(if self.kept == Kept::Whole { Layout::List } else { Layout::Ring }))
+    fn table(&self) -> &Table {
+        &self.table
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
@@ -359,12 +348,12 @@ impl Binding for Lists {
         Ok(())
     }
 
-    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(AppendGenerator::new(&self.shape, self.kept, self.returns_lists))
+    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(AppendGenerator::new(shape, self.kept, self.returns_lists))
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        let (node, steps) = (op.node.unwrap_or(client.home()), self.steps(op));
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        let steps = self.steps(op);
         let answer = match steps.as_slice() {
             [step @ Step { work: Work::Append(element), .. }] => {
                 self.append_to_one(client, node, step, *element).await
@@ -383,9 +372,5 @@ impl Binding for Lists {
             all => self.read(client, node, all).await,
         };
         answer.completion(op)
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.table.delete(client).await
     }
 }

@@ -25,6 +25,7 @@ use crate::descriptor::{
 };
 use crate::dynamodb::request::{
     Expressions, PutItem, Query, TransactGetItem, TransactGetItems, TransactGetOutput, TransactWriteItems,
+    UpdateItem,
 };
 use crate::dynamodb::{Answer, Client, Failure, Item, Number, Outcome, Pairs, Text};
 use crate::operations::request_tokens::RequestTokens;
@@ -109,7 +110,6 @@ const PAGES: usize = 2;
 
 /// The bank.
 pub(crate) struct Bank {
-    seed: u64,
     table: Table,
     /// The partition keys of the branches.
     branches: Vec<String>,
@@ -126,28 +126,16 @@ struct Balance<'a> {
 
 /// One write of a transaction.
 #[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct Update<'a> {
-    update: Change<'a>,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct Change<'a> {
-    table_name: &'a str,
-    key: ItemKey<'a>,
-    update_expression: &'a str,
-    #[serde(flatten)]
-    expressions: Expressions<'a>,
+enum Part<'a> {
+    Update(UpdateItem<'a, ItemKey<'a>>),
 }
 
 impl Bank {
     /// The bank, with as many accounts as the shape has keys, between 2 and 25.
     #[must_use]
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(BANK.name(), true);
+        let table = shape.tables.table(BANK.name(), true).holding(Layout::Account);
         Self {
-            seed: shape.seed,
             branches: BRANCHES.iter().map(|branch| table.partition(branch).into_owned()).collect(),
             tokens: RequestTokens::new(&table),
             table,
@@ -162,17 +150,10 @@ impl Bank {
 
     async fn transfer(&self, client: &Client, node: usize, from: &str, to: &str, amount: i64) -> Answer<()> {
         let values = [(":a", Number(amount))];
-        let change = |name, update_expression, condition_expression| Update {
-            update: Change {
-                table_name: self.table.name(),
-                key: self.account(name),
-                update_expression,
-                expressions: Expressions {
-                    condition_expression,
-                    expression_attribute_values: Some(Pairs(&values)),
-                    ..Expressions::default()
-                },
-            },
+        let change = |name, update_expression, condition| {
+            let (table_name, key) = (self.table.name(), self.account(name));
+            let expressions = Expressions::new(condition, &values);
+            Part::Update(UpdateItem { table_name, key, update_expression, expressions, return_values: None })
         };
         let token = self.tokens.next();
         let request = TransactWriteItems {
@@ -194,49 +175,16 @@ impl Bank {
     }
 
     async fn total_by_query(&self, client: &Client, node: usize) -> Answer<Vec<Item>> {
-        let limit = self.accounts.len().div_ceil(BRANCHES.len() * PAGES);
+        let limit = u32::try_from(self.accounts.len().div_ceil(BRANCHES.len() * PAGES)).unwrap_or(u32::MAX);
         let mut total = Vec::new();
         for branch in &self.branches {
-            let query = Query {
-                table_name: self.table.name(),
-                key_condition_expression: "pk = :pk",
-                expression_attribute_values: Pairs(&[(":pk", Text(branch))]),
-                consistent_read: true,
-                limit: u32::try_from(limit).unwrap_or(u32::MAX),
-                ..Query::default()
-            };
+            let values = [(":pk", Text(branch))];
+            let query = Query::partition(self.table.name(), Pairs(&values), limit);
             let mut answer = pages::whole(client, node, query).await;
             let Outcome::Ok(accounts) = &mut answer.outcome else { return answer };
             total.append(accounts);
         }
-        Answer { outcome: Outcome::Ok(total), partition: None, versioning: None }
-    }
-
-    /// Opens every account, and shows that the transactions are there.
-    async fn open(&self, client: &Client) -> Result<(), PrepareError> {
-        let patient = Patient::new(client, BANK.name());
-        for name in &self.accounts {
-            let balance = Number(INITIAL_BALANCE);
-            let request = PutItem {
-                table_name: self.table.name(),
-                item: Balance { key: self.account(name), balance },
-                expressions: Expressions::default(),
-                return_values: None,
-            };
-            patient.ask(&request).await?;
-        }
-        let get = TransactGetItem::new(self.table.name(), self.account(&self.accounts[0]));
-        patient.ask(&TransactGetItems { transact_items: &[get] }).await?;
-        while let Some(failure) = self.moved_nothing(client).await {
-            patient.give_up_or_wait(client.home(), "TransactWriteItems", failure).await?;
-        }
-        Ok(())
-    }
-
-    /// A transfer of nothing: why it failed, if it did.
-    async fn moved_nothing(&self, client: &Client) -> Option<Failure> {
-        let answer = self.transfer(client, client.home(), &self.accounts[0], &self.accounts[1], 0).await;
-        answer.outcome.failure().cloned()
+        Outcome::Ok(total).into()
     }
 }
 
@@ -263,21 +211,32 @@ fn balances(items: Vec<Item>) -> Value {
 
 #[async_trait]
 impl Binding for Bank {
-    fn schema(&self) -> Option<Schema> {
-        Some(self.table.schema(Layout::Account))
+    fn table(&self) -> &Table {
+        &self.table
     }
 
+    /// Opens every account, and tries both kinds of transaction.
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        self.open(client).await
+        let patient = Patient::new(client, BANK.name());
+        for name in &self.accounts {
+            let account = Balance { key: self.account(name), balance: Number(INITIAL_BALANCE) };
+            patient.ask(&self.table.put(account)).await?;
+        }
+        let (from, to, node) = (&self.accounts[0], &self.accounts[1], client.home());
+        let get = TransactGetItem::new(self.table.name(), self.account(from));
+        patient.ask(&TransactGetItems { transact_items: &[get] }).await?;
+        while let Err(failure) = self.transfer(client, node, from, to, 0).await.outcome.into_result() {
+            patient.give_up_or_wait(node, "TransactWriteItems", failure).await?;
+        }
+        Ok(())
     }
 
-    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(BankGenerator::new(self.accounts.clone(), self.seed))
+    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(BankGenerator::new(self.accounts.clone(), shape.seed))
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        let node = op.node.unwrap_or(client.home());
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
         let text = |field: &str| op.value.get(field).and_then(Value::as_str).unwrap_or_default();
         let total = match (op.f.as_str(), op.via.as_deref()) {
             ("read", Some(BY_QUERY)) => self.total_by_query(client, node).await,
@@ -289,9 +248,5 @@ impl Binding for Bank {
             }
         };
         total.map(balances).completion(op)
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.table.delete(client).await
     }
 }

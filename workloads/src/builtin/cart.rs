@@ -70,7 +70,6 @@ const SIBLINGS: Ask<'static> = Ask { r: None, w: None, context: None, siblings: 
 
 /// The carts.
 pub(crate) struct Carts {
-    shape: Shape,
     table: Table,
 }
 
@@ -83,13 +82,12 @@ struct Cart<'a> {
 
 impl Carts {
     pub(crate) fn new(shape: &Shape) -> Self {
-        Self { shape: shape.clone(), table: shape.tables.table(CART.name(), false) }
+        Self { table: shape.tables.table(CART.name(), false).holding(Layout::Cart) }
     }
 
     async fn get(&self, client: &Client, node: usize, cart: &str, ask: &Ask<'_>) -> Answer<GetOutput> {
         let partition = self.table.partition(cart);
-        let key = self.table.only(&partition);
-        client.ask(node, &GetItem { table_name: self.table.name(), key, consistent_read: false }, ask).await
+        client.ask(node, &self.table.get(self.table.only(&partition), false), ask).await
     }
 
     async fn read(&self, client: &Client, node: usize, cart: &str, op: &Invocation) -> Completion {
@@ -102,11 +100,9 @@ impl Carts {
     /// Reads, changes what was read, and writes it back.
     async fn change(&self, client: &Client, node: usize, cart: &str, op: &Invocation) -> Completion {
         let read = self.get(client, node, cart, &SIBLINGS).await;
-        let got = match read.outcome {
-            Outcome::Ok(got) => got,
-            Outcome::Fail(failure) | Outcome::Info(failure) => {
-                return not_written(op, failure, read.partition);
-            }
+        let got = match read.outcome.into_result() {
+            Ok(got) => got,
+            Err(failure) => return not_written(op, failure, read.partition),
         };
         let versioning = read.versioning.unwrap_or_default();
         let Some(token) = versioning.token else {
@@ -121,12 +117,7 @@ impl Carts {
         }
         let elements: Vec<i64> = elements.into_iter().collect();
         let partition = self.table.partition(cart);
-        let request = PutItem {
-            table_name: self.table.name(),
-            item: Cart { key: self.table.only(&partition), v: Numbers(&elements) },
-            expressions: Expressions::default(),
-            return_values: None,
-        };
+        let request = self.table.put(Cart { key: self.table.only(&partition), v: Numbers(&elements) });
         let ask = Ask { context: Some(&token), ..Ask::default() };
         let answer = client.ask(node, &request, &ask).await.map(|_| op.value.clone());
         Completion { sent: versioning.clock, ..answer.completion(op) }
@@ -164,29 +155,25 @@ fn merged(got: &GetOutput) -> Vec<Value> {
 
 #[async_trait]
 impl Binding for Carts {
-    fn schema(&self) -> Option<Schema> {
-        Some(self.table.schema(Layout::Cart))
+    fn table(&self) -> &Table {
+        &self.table
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        match replicas::probe(client, CART.name(), &self.table).await? {
-            Through::Replicas => Ok(()),
-            Through::Reads => Err(PrepareError::unsupported(
-                client,
-                CART.name(),
-                "it keeps no versions, so one of two concurrent adds would legitimately be lost",
-            )),
+        if replicas::probe(client, CART.name(), &self.table).await? == Through::Replicas {
+            return Ok(());
         }
+        let why = "it keeps no versions, so one of two concurrent adds would legitimately be lost";
+        Err(PrepareError::unsupported(client, CART.name(), why))
     }
 
-    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(ElementsGenerator::new(&self.shape, SHARE, LIFE, false, Through::Replicas))
+    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(ElementsGenerator::new(shape, SHARE, LIFE, false, Through::Replicas))
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        let node = op.node.unwrap_or(client.home());
-        let cart = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        let cart = op.key_text();
         match op.f.as_str() {
             "read" | REPLICA_READ => self.read(client, node, &cart, op).await,
             _ => self.change(client, node, &cart, op).await,
@@ -195,10 +182,6 @@ impl Binding for Carts {
 
     fn services(&self) -> &'static [Service] {
         &[Service::Write, Service::EventualRead]
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.table.delete(client).await
     }
 }
 

@@ -37,11 +37,8 @@ pub(crate) static COUNTER: Descriptor = Descriptor {
     tables: TableKind::Plain { carries_keys: false },
     actions: &[],
     cost: |load| {
-        Cost::new(
-            spending(1.0, 0.6, 0.0, 0.4),
-            load.keys + load.operations / 150.0,
-            load.final_read(1.0, 1.0),
-        )
+        let counters = load.keys + load.operations / 150.0;
+        Cost::new(spending(1.0, 0.6, 0.0, 0.4), counters, load.final_read(1.0, 1.0))
     },
     audit: Some(Audited {
         position: 4,
@@ -63,7 +60,6 @@ const BY_SET: &str = "set";
 
 /// The counters.
 pub(crate) struct Counters {
-    shape: Shape,
     table: Table,
     /// Whether the server says what an addition replaced.
     returns_images: bool,
@@ -71,8 +67,8 @@ pub(crate) struct Counters {
 
 impl Counters {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(COUNTER.name(), false);
-        Self { shape: shape.clone(), table, returns_images: false }
+        let table = shape.tables.table(COUNTER.name(), false).holding(Layout::Counter);
+        Self { table, returns_images: false }
     }
 
     fn addition<'a>(
@@ -86,11 +82,8 @@ impl Counters {
             table_name: self.table.name(),
             key: self.table.only(key),
             update_expression: if by_set { "SET n = if_not_exists(n, :none) + :d" } else { "ADD n :d" },
-            expressions: Expressions {
-                // What an expression does not use must not be there.
-                expression_attribute_values: Some(Pairs(if by_set { values } else { &values[..1] })),
-                ..Expressions::default()
-            },
+            // DynamoDB rejects a value that the expression does not use.
+            expressions: Expressions::new(None, if by_set { values } else { &values[..1] }),
             return_values: Some(ALL_OLD),
         }
     }
@@ -103,8 +96,8 @@ fn sum(item: Option<&Item>) -> Value {
 
 #[async_trait]
 impl Binding for Counters {
-    fn schema(&self) -> Option<Schema> {
-        Some(self.table.schema(Layout::Counter))
+    fn table(&self) -> &Table {
+        &self.table
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
@@ -119,17 +112,15 @@ impl Binding for Counters {
         Ok(())
     }
 
-    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(CounterGenerator::new(&self.shape))
+    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(CounterGenerator::new(shape))
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        let node = op.node.unwrap_or(client.home());
-        let key = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        let key = op.key_text();
         let place = self.table.partition(&key);
         if op.f == "read" {
-            let key = self.table.only(&place);
-            let request = GetItem { table_name: self.table.name(), key, consistent_read: true };
+            let request = self.table.get(self.table.only(&place), true);
             return client.send(node, &request).await.map(|got| sum(got.item.as_ref())).completion(op);
         }
         let values = [(":d", Number(op.value.as_i64().unwrap_or_default())), (":none", Number(0))];
@@ -144,9 +135,5 @@ impl Binding for Counters {
 
     fn may_repeat(&self, f: &str) -> bool {
         f == "add"
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.table.delete(client).await
     }
 }

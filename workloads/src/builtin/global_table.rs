@@ -47,15 +47,15 @@ pub(crate) static GLOBAL_TABLE: Descriptor = Descriptor {
             "the replicas of a DynamoDB global table converge, and the last writer wins",
         ),
     ],
-    dynamodb: |shape, options| Box::new(GlobalTable::new(shape, options)),
+    dynamodb: |shape, options| {
+        let registers = Registers::blind(GLOBAL_TABLE.name(), shape);
+        Box::new(GlobalTable { registers, regions: Regions::new(&options.regions) })
+    },
     tables: TableKind::Global,
     actions: Replicated::ACTIONS,
     cost: |load| {
-        Cost::new(
-            spending(1.0, 0.6 * load.regions, 0.0, 0.4),
-            load.pool(8.0),
-            spending(load.regions, 0.0, 0.0, load.regions),
-        )
+        let final_reads = spending(load.regions, 0.0, 0.0, load.regions);
+        Cost::new(spending(1.0, 0.6 * load.regions, 0.0, 0.4), load.pool(8.0), final_reads)
     },
     audit: Some(Audited {
         position: 18,
@@ -68,19 +68,15 @@ pub(crate) static GLOBAL_TABLE: Descriptor = Descriptor {
 
 pub(crate) struct GlobalTable {
     registers: Registers,
-    shape: Shape,
     regions: Regions,
-}
-
-impl GlobalTable {
-    pub(crate) fn new(shape: &Shape, options: &Options) -> Self {
-        let registers = Registers::blind(GLOBAL_TABLE.name(), shape);
-        Self { registers, shape: shape.clone(), regions: Regions::new(&options.regions) }
-    }
 }
 
 #[async_trait]
 impl Binding for GlobalTable {
+    fn table(&self) -> &Table {
+        self.registers.table()
+    }
+
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         if client.regions().len() < 2 {
             let why = "it needs at least two regions: give --endpoint REGION=URL for each";
@@ -89,12 +85,11 @@ impl Binding for GlobalTable {
         self.registers.table().create_global(client, Replicated::Eventually).await
     }
 
-    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(GlobalGenerator::new(&self.shape, self.regions.clone(), deadline))
+    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(GlobalGenerator::new(shape, self.regions.clone(), deadline))
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        let node = op.node.unwrap_or(client.home());
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
         let region = client.regions().iter().find(|region| region.nodes.contains(&node));
         // The checker would blame the region that the history names.
         if region.map(|region| region.name.as_str()) != op.via.as_deref() {
@@ -102,14 +97,10 @@ impl Binding for GlobalTable {
             return Answer::from(Outcome::<Value>::Fail(failure)).completion(op);
         }
         if op.f != FINAL_READ {
-            return self.registers.invoke(client, op).await;
+            return self.registers.invoke(client, node, op).await;
         }
         // A final read is strongly consistent even while it is marked as one that may be late.
-        let read = Invocation { key: op.key.clone(), node: op.node, ..invocation("read", Value::Null) };
-        self.registers.invoke(client, &read).await
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.registers.tear_down(client).await
+        let read = Invocation { key: op.key.clone(), ..invocation("read", Value::Null) };
+        self.registers.invoke(client, node, &read).await
     }
 }

@@ -27,7 +27,7 @@ use crate::dynamodb::{Answer, Client, Item, Outcome, Pairs, Text};
 use crate::pages::{self, Options, Pages};
 use crate::set_up::error::rejects_shape;
 use crate::set_up::features::{self, Feature};
-use crate::tables::IndexedBy;
+use crate::tables::{IndexedBy, add_index, describe};
 use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Journal, SetUpError, Shape};
 use generator::IndexGenerator;
 
@@ -110,14 +110,11 @@ impl Indexes {
             Read::Queries(index) => {
                 let queries = INDEX_KEYS.map(|key| async move {
                     let values = [(":x", Text(key)), cold];
+                    let condition = if options.filtered { "x = :x AND pk < :cold" } else { "x = :x" };
                     let query = Query {
                         table_name,
                         index_name: Some(index),
-                        key_condition_expression: if options.filtered {
-                            "x = :x AND pk < :cold"
-                        } else {
-                            "x = :x"
-                        },
+                        key_condition_expression: condition,
                         expression_attribute_values: Pairs(&values[..=usize::from(options.filtered)]),
                         ..Query::default()
                     };
@@ -171,23 +168,26 @@ impl Indexes {
 
     /// The status of the added index. Requests it if the node knows none.
     async fn status(&self, client: &Client, node: usize) -> Outcome<Value> {
-        match self.0.table.index_status(client, node, ADDED.name).await {
-            Ok(Some(status)) => Outcome::Ok(status.chars().take(40).collect::<String>().into()),
-            Ok(None) => match self.0.table.add_index(client, node, &ADDED).await {
-                Outcome::Fail(failure) | Outcome::Info(failure) if rejects_shape(&failure) => {
-                    Outcome::Ok(json!({ REJECTED: failure.to_string() }))
-                }
-                outcome => outcome.map(|()| "requested".into()),
-            },
-            Err(failure) => Outcome::Fail(failure),
+        let indexes = match describe(client, node, self.0.table.name()).await {
+            Ok(table) => table.global_indexes,
+            Err(failure) => return Outcome::Fail(failure),
+        };
+        if let Some(added) = indexes.iter().find(|index| index.index_name == ADDED.name) {
+            return Outcome::Ok(added.index_status.chars().take(40).collect::<String>().into());
+        }
+        match add_index(client, node, self.0.table.name(), &ADDED).await {
+            Outcome::Fail(failure) | Outcome::Info(failure) if rejects_shape(&failure) => {
+                Outcome::Ok(json!({ REJECTED: failure.to_string() }))
+            }
+            outcome => outcome.map(|()| "requested".into()),
         }
     }
 }
 
 #[async_trait]
 impl Binding for Indexes {
-    fn schema(&self) -> Option<Schema> {
-        self.0.schema()
+    fn table(&self) -> &Table {
+        &self.0.table
     }
 
     /// Creates the table with both indexes, or else with the one that the server accepts.
@@ -237,32 +237,22 @@ impl Binding for Indexes {
         }
         let notes = self.0.features.notes();
         if !self.0.features.has(LocalIndex) && !self.0.features.has(GlobalIndex) {
-            return Err(PrepareError::unsupported(
-                client,
-                name,
-                format!(
-                    "it rejects Query on an index; {}",
-                    notes.iter().map(Note::to_string).collect::<Vec<_>>().join("; ")
-                ),
-            ));
+            let notes: Vec<_> = notes.iter().map(Note::to_string).collect();
+            let why = format!("it rejects Query on an index; {}", notes.join("; "));
+            return Err(PrepareError::unsupported(client, name, why));
         }
         Ok(notes)
     }
 
-    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(IndexGenerator::new(self.0.generator(deadline), &self.0.shape, &self.0.features, deadline))
+    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(IndexGenerator::new(self.0.generator(shape, deadline), shape, &self.0.features, deadline))
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        let node = op.node.unwrap_or(client.home());
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
         match op.f.as_str() {
             INDEX_READ => self.read(client, node, op).await,
             INDEX_STATUS => Answer::from(self.status(client, node).await).completion(op),
-            _ => self.0.invoke(client, op).await,
+            _ => self.0.invoke(client, node, op).await,
         }
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.0.tear_down(client).await
     }
 }

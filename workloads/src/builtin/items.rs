@@ -80,7 +80,6 @@ const ONLY: &str = "-";
 pub(crate) struct Items {
     description: &'static Description,
     habits: &'static Habits,
-    pub(crate) shape: Shape,
     pub(crate) table: Table,
     pub(crate) schema: Schema,
     tokens: RequestTokens,
@@ -114,14 +113,13 @@ impl Step<'_> {
 
 impl Items {
     pub(crate) fn new(description: &'static Description, habits: &'static Habits, shape: &Shape) -> Self {
-        let table = shape.tables.table(description.name, true);
+        let table = shape.tables.table(description.name, true).holding(habits.layout);
         let mut reads = habits.reads.to_vec();
         // A table of somebody else's may be of any size.
         reads.retain(|(way, _)| *way != SCAN || table.is_own());
         Self {
             description,
             habits,
-            shape: shape.clone(),
             tokens: RequestTokens::new(&table),
             replaced: Replaced::default(),
             offered: Offered { writes: habits.writes.to_vec(), reads },
@@ -135,7 +133,7 @@ impl Items {
     /// An operation, and those that go with it.
     fn steps<'a>(&self, op: &'a Invocation) -> Vec<Step<'a>> {
         let step = |op: &'a Invocation| {
-            let key = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
+            let key = op.key_text();
             let (group, sort) = key.split_once('/').unwrap_or((&key, ONLY));
             Step { op, partition: self.table.partition(group).into_owned(), sort: sort.to_owned() }
         };
@@ -156,21 +154,21 @@ impl Items {
         register_value(self.habits.layout, &json!(item), None)
     }
 
-    async fn send(&self, client: &Client, op: &Invocation, options: Options) -> Completion {
+    async fn send(&self, client: &Client, node: usize, op: &Invocation, options: Options) -> Completion {
         if op.f == "read" {
-            self.read(client, op, options).await
+            self.read(client, node, op, options).await
         } else {
-            self.write(client, op.node.unwrap_or(client.home()), &self.steps(op)).await
+            self.write(client, node, &self.steps(op)).await
         }
     }
 }
 
 pub(crate) fn write(via: &str, value: Value) -> Invocation {
-    Invocation { via: Some(via.into()), ..invocation("write", value) }
+    invocation("write", value).by(via)
 }
 
 pub(crate) fn read(via: &str) -> Invocation {
-    Invocation { via: Some(via.into()), ..invocation("read", Value::Null) }
+    invocation("read", Value::Null).by(via)
 }
 
 /// The completion of a request that was served: what came of each of its operations.
@@ -192,12 +190,8 @@ fn key_of(item: &Item) -> Option<(String, String)> {
 
 #[async_trait]
 impl Binding for Items {
-    fn schema(&self) -> Option<Schema> {
-        Some(self.schema.clone())
-    }
-
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
-        self.table.create(client).await
+    fn table(&self) -> &Table {
+        &self.table
     }
 
     async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
@@ -206,8 +200,8 @@ impl Binding for Items {
         Ok(costs.into_iter().map(Note::remark).chain(self.features.notes()).collect())
     }
 
-    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
-        let Self { habits, shape, offered, .. } = self;
+    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+        let Self { habits, offered, .. } = self;
         match habits.pattern {
             Pattern::Mixed => Box::new(ItemsGenerator::new(habits, shape, offered)),
             Pattern::Creation => Box::new(CreateGenerator::new(shape, offered)),
@@ -219,11 +213,7 @@ impl Binding for Items {
         }
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        self.send(client, op, Options::vary(self.turn(), &self.features)).await
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.table.delete(client).await
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        self.send(client, node, op, Options::vary(self.turn(), &self.features)).await
     }
 }

@@ -63,18 +63,12 @@ const IS_FREE: &str = "attribute_not_exists(u) OR u < :now";
 
 /// The locks.
 pub(crate) struct Locks {
-    shape: Shape,
     table: Table,
 }
 
 impl Locks {
     pub(crate) fn new(shape: &Shape) -> Self {
-        Self { shape: shape.clone(), table: shape.tables.table(MUTEX.name(), false) }
-    }
-
-    async fn acquire(&self, client: &Client, node: usize, partition: &str, holds: u64) -> Answer<Value> {
-        let values = acquisition(holds);
-        client.send(node, &self.acquisition(partition, &values)).await.map(|written| token(&written))
+        Self { table: shape.tables.table(MUTEX.name(), false).holding(Layout::Lock) }
     }
 
     fn acquisition<'a>(
@@ -86,34 +80,9 @@ impl Locks {
             table_name: self.table.name(),
             key: self.table.only(partition),
             update_expression: ACQUIRE,
-            expressions: Expressions {
-                condition_expression: Some(IS_FREE),
-                expression_attribute_values: Some(Pairs(values)),
-                ..Expressions::default()
-            },
+            expressions: Expressions::new(Some(IS_FREE), values),
             return_values: Some("UPDATED_NEW"),
         }
-    }
-
-    async fn release(
-        &self,
-        client: &Client,
-        node: usize,
-        partition: &str,
-        token: i64,
-    ) -> Answer<WriteOutput> {
-        let request = UpdateItem {
-            table_name: self.table.name(),
-            key: self.table.only(partition),
-            update_expression: "REMOVE u",
-            expressions: Expressions {
-                condition_expression: Some("n = :token"),
-                expression_attribute_values: Some(Pairs(&[(":token", Number(token))])),
-                ..Expressions::default()
-            },
-            return_values: None,
-        };
-        client.send(node, &request).await
     }
 }
 
@@ -128,8 +97,8 @@ fn token(written: &WriteOutput) -> Value {
 
 #[async_trait]
 impl Binding for Locks {
-    fn schema(&self) -> Option<Schema> {
-        Some(self.table.schema(Layout::Lock))
+    fn table(&self) -> &Table {
+        &self.table
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
@@ -144,29 +113,30 @@ impl Binding for Locks {
         Err(PrepareError::cannot_run(client, MUTEX.name(), why.to_owned()))
     }
 
-    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(LeaseGenerator::new(&self.shape))
+    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(LeaseGenerator::new(shape))
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        let node = op.node.unwrap_or(client.home());
-        let key = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        let key = op.key_text();
         let partition = self.table.partition(&key);
         if op.f == "release" {
-            let token = op.value.as_i64().unwrap_or_default();
-            let answer = self.release(client, node, &partition, token).await;
-            return answer.map(|_| op.value.clone()).completion(op);
+            let values = [(":token", Number(op.value.as_i64().unwrap_or_default()))];
+            let request = UpdateItem {
+                table_name: self.table.name(),
+                key: self.table.only(&partition),
+                update_expression: "REMOVE u",
+                expressions: Expressions::new(Some("n = :token"), &values),
+                return_values: None,
+            };
+            return client.send(node, &request).await.map(|_| op.value.clone()).completion(op);
         }
         let holds = if op.via.as_deref() == Some(FOR_A_SECOND) { 1 } else { MONTH };
-        let acquired = self.acquire(client, node, &partition, holds).await;
-        expiry::may_follow(op, acquired.completion(op))
+        let acquired = client.send(node, &self.acquisition(&partition, &acquisition(holds))).await;
+        expiry::may_follow(op, acquired.map(|written| token(&written)).completion(op))
     }
 
     fn services(&self) -> &'static [Service] {
         &[Service::Write]
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.table.delete(client).await
     }
 }

@@ -73,8 +73,7 @@ impl Pagination {
                 "they cost 3,000 write units, so a run with caps or --table skips them".to_owned(),
             ));
         }
-        let on =
-            |item: i64, op: Invocation| Invocation { key: Some(format!("large/{item:02}").into()), ..op };
+        let on = |item: i64, op: Invocation| op.on(format!("large/{item:02}"));
         let (mut written, mut failure) = (0, None);
         while written < LARGE_ITEMS && failure.is_none() {
             let put = on(written, write(PUT, (LARGE - written).into()));
@@ -87,7 +86,7 @@ impl Pagination {
             if failure.is_none() && items.reads_by(via) {
                 let op = together((0..LARGE_ITEMS).map(|item| on(item, read(via))).collect());
                 journal.begin(&op);
-                let completion = items.read(client, &op, options).await;
+                let completion = items.read(client, client.home(), &op, options).await;
                 journal.end(&completion);
                 failure = completion.error.as_ref().map(Failure::read_back);
             }
@@ -106,12 +105,8 @@ impl Pagination {
 
 #[async_trait]
 impl Binding for Pagination {
-    fn schema(&self) -> Option<Schema> {
-        self.0.schema()
-    }
-
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
-        self.0.set_up(client).await
+    fn table(&self) -> &Table {
+        &self.0.table
     }
 
     async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
@@ -121,15 +116,11 @@ impl Binding for Pagination {
         Ok(self.0.features.notes())
     }
 
-    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
-        self.0.generator(deadline)
+    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
+        self.0.generator(shape, deadline)
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        self.0.invoke(client, op).await
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.0.tear_down(client).await
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        self.0.invoke(client, node, op).await
     }
 }

@@ -33,6 +33,7 @@ use crate::dynamodb::request::{
 };
 use crate::dynamodb::{Answer, Ask, Client, Failure, Item, Number, Outcome, Pairs};
 use crate::generator::{REPLICA_READ, Through};
+use crate::operations::old_images::WriteCall;
 use crate::operations::replicas::{self, Tokens};
 use crate::probe::Service;
 use crate::tables::{Register, Table};
@@ -41,7 +42,7 @@ use crate::workload::{
 };
 use eventual::{EventualGenerator, Habits};
 use growler_checker::history::CONDITION_FAILED;
-use probes::{By, Old, OldImages};
+use probes::{Old, OldImages};
 use register_generator::RegisterGenerator;
 
 pub(crate) static REGISTER: Descriptor = Descriptor {
@@ -211,7 +212,6 @@ impl Pattern {
 pub(crate) struct Registers {
     name: &'static str,
     pattern: Pattern,
-    shape: Shape,
     table: Table,
     images: OldImages,
     through: Through,
@@ -221,19 +221,16 @@ pub(crate) struct Registers {
 impl Registers {
     /// Registers with plain reads and writes that never ask for old images, for a workload with its own generator.
     pub(crate) fn blind(name: &'static str, shape: &Shape) -> Self {
-        Self { images: OldImages::UNASKED, ..Self::new(name, Pattern::Strong, shape) }
-    }
-
-    pub(crate) fn table(&self) -> &Table {
-        &self.table
+        // Without a layout: its responses are not checked field by field.
+        let table = shape.tables.table(name, false);
+        Self { table, images: OldImages::UNASKED, ..Self::new(name, Pattern::Strong, shape) }
     }
 
     fn new(name: &'static str, pattern: Pattern, shape: &Shape) -> Self {
         Self {
             name,
             pattern,
-            table: shape.tables.table(name, false),
-            shape: shape.clone(),
+            table: shape.tables.table(name, false).holding(Layout::Register),
             images: OldImages::default(),
             through: Through::Reads,
             tokens: Tokens::default(),
@@ -246,9 +243,7 @@ impl Registers {
 
     async fn read(&self, client: &Client, node: usize, key: &str, op: &Invocation) -> Completion {
         let partition = self.table.partition(key);
-        let key = self.table.only(&partition);
-        let request =
-            GetItem { table_name: self.table.name(), key, consistent_read: op.consistency.is_none() };
+        let request = self.table.get(self.table.only(&partition), op.consistency.is_none());
         let ask = if op.f == REPLICA_READ { replicas::LOCAL } else { Ask::default() };
         let answer = client.ask(node, &request, &ask).await;
         self.tokens.learn(answer.versioning.as_deref());
@@ -258,19 +253,23 @@ impl Registers {
     }
 
     /// Sends one write, conditional or not.
-    async fn write(&self, client: &Client, node: usize, op: &Invocation, write: Write<'_>) -> Completion {
-        let Write { key, old, new } = write;
-        let by = By::of(op);
+    async fn write(&self, client: &Client, node: usize, key: &str, op: &Invocation) -> Completion {
+        // A null `old` requires that there is no item, and a null `new` deletes it.
+        let (old, new) = match (op.f.as_str(), op.value.as_array().map(Vec::as_slice)) {
+            ("cas", Some([old, new])) => (Some(old), new),
+            _ => (None, &op.value),
+        };
+        let by = WriteCall::of(op);
         let number = |value: Option<&Value>| Number(value.and_then(Value::as_i64).unwrap_or_default());
         let values = [(":new", number(Some(new))), (":old", number(old))];
         let compares = old.is_some_and(|old| !old.is_null());
-        let used = &values[usize::from(by != By::Update)..1 + usize::from(compares)];
+        let used = &values[usize::from(by != WriteCall::Update)..1 + usize::from(compares)];
         let asked = |offered: bool| offered.then_some(ALL_OLD);
         let names = Pairs(&[("#v", "v")]);
         let expressions = Expressions {
             condition_expression: old
                 .map(|_| if compares { "#v = :old" } else { "attribute_not_exists(#v)" }),
-            expression_attribute_names: (old.is_some() || by == By::Update).then_some(names),
+            expression_attribute_names: (old.is_some() || by == WriteCall::Update).then_some(names),
             expression_attribute_values: (!used.is_empty()).then_some(Pairs(used)),
             return_values_on_condition_check_failure: asked(old.is_some() && self.images.asks(by, Old::Met)),
         };
@@ -286,16 +285,16 @@ impl Registers {
         };
         let ask = Ask { context: token.as_deref(), ..Ask::default() };
         let answer = match by {
-            By::Put => {
+            WriteCall::Put => {
                 let item = Register { key, v: values[0].1 };
                 client.ask(node, &PutItem { table_name, item, expressions, return_values }, &ask).await
             }
-            By::Update => {
+            WriteCall::Update => {
                 let update_expression = "SET #v = :new";
                 let request = UpdateItem { table_name, key, update_expression, expressions, return_values };
                 client.ask(node, &request, &ask).await
             }
-            By::Delete => {
+            WriteCall::Delete => {
                 client.ask(node, &DeleteItem { table_name, key, expressions, return_values }, &ask).await
             }
         };
@@ -304,7 +303,7 @@ impl Registers {
     }
 
     /// The completion of a write, with what the server said of the value in force before.
-    fn written(&self, by: By, op: &Invocation, answer: Answer<WriteOutput>) -> Completion {
+    fn written(&self, by: WriteCall, op: &Invocation, answer: Answer<WriteOutput>) -> Completion {
         let before = match &answer.outcome {
             Outcome::Ok(output) => self.images.observed(by, Old::Replaced, output.attributes.as_ref()),
             Outcome::Fail(failure) if failure.error == CONDITION_FAILED => {
@@ -316,19 +315,10 @@ impl Registers {
     }
 }
 
-/// A write of one register: `new` (null deletes), where the value in force is `old` (`Some(Null)`: where there
-/// is none; `None`: in any case).
-struct Write<'a> {
-    key: &'a str,
-    old: Option<&'a Value>,
-    new: &'a Value,
-}
-
 /// The completion of a write whose context nobody knows any more: it is not sent.
 fn forgotten(op: &Invocation) -> Completion {
     let failure = Failure::new("unsendable", "the token of its context was seen too long ago");
-    let outcome: Outcome<Value> = Outcome::Fail(failure);
-    Answer { outcome, partition: None, versioning: None }.completion(op)
+    Answer::from(Outcome::<Value>::Fail(failure)).completion(op)
 }
 
 /// What an item holds as the history records it; null where there is none.
@@ -338,8 +328,8 @@ fn recorded(item: Option<&Item>) -> Value {
 
 #[async_trait]
 impl Binding for Registers {
-    fn schema(&self) -> Option<Schema> {
-        Some(self.table.schema(Layout::Register))
+    fn table(&self) -> &Table {
+        &self.table
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
@@ -355,21 +345,16 @@ impl Binding for Registers {
         if self.is_eventual() { Ok(Vec::new()) } else { self.probe_writes(client, journal).await }
     }
 
-    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
-        let lacks_images = self.shape.distrusts_images || self.images.are_missing();
-        self.pattern.generator(&self.shape, self.through, lacks_images)
+    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+        let lacks_images = shape.distrusts_images || self.images.are_missing();
+        self.pattern.generator(shape, self.through, lacks_images)
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        let node = op.node.unwrap_or(client.home());
-        let key = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
-        let key = key.as_str();
-        match (op.f.as_str(), op.value.as_array().map(Vec::as_slice)) {
-            ("read" | REPLICA_READ, _) => self.read(client, node, key, op).await,
-            ("cas", Some([old, new])) => {
-                self.write(client, node, op, Write { key, old: Some(old), new }).await
-            }
-            _ => self.write(client, node, op, Write { key, old: None, new: &op.value }).await,
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        let key = op.key_text();
+        match op.f.as_str() {
+            "read" | REPLICA_READ => self.read(client, node, &key, op).await,
+            _ => self.write(client, node, &key, op).await,
         }
     }
 
@@ -387,9 +372,5 @@ impl Binding for Registers {
 
     fn may_repeat(&self, f: &str) -> bool {
         !self.is_eventual() && f != "read"
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.table.delete(client).await
     }
 }

@@ -6,6 +6,7 @@ mod generator;
 mod restoration;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use growler_checker::dynamodb::restore::{self as history, Request};
@@ -84,7 +85,7 @@ const GROUPS: i64 = 8;
 const TRANSACTIONS: Feature = Feature::Call("TransactWriteItems");
 
 pub(crate) struct Restores {
-    shape: Shape,
+    convergence: Duration,
     options: Options,
     table: Table,
     tokens: RequestTokens,
@@ -100,7 +101,7 @@ impl Restores {
         let mut table = shape.tables.table(RESTORE.name(), false);
         table.set_indexes(&[INDEX]);
         Self {
-            shape: shape.clone(),
+            convergence: shape.convergence,
             options: options.clone(),
             tokens: RequestTokens::new(&table),
             table,
@@ -123,16 +124,13 @@ impl Restores {
     }
 
     async fn write(&self, client: &Client, node: usize, key: &str, value: &Value) -> Answer<()> {
-        let (table_name, expressions, return_values) = (self.table.name(), Expressions::default(), None);
-        match item(key, value) {
-            Some(item) => {
-                client.send(node, &PutItem { table_name, item, expressions, return_values }).await.map(drop)
-            }
-            None => {
-                let key = self.table.only(key);
-                client.send(node, &DeleteItem { table_name, key, expressions, return_values }).await.map(drop)
-            }
+        if let Some(item) = item(key, value) {
+            return client.send(node, &self.table.put(item)).await.map(drop);
         }
+        let (table_name, key) = (self.table.name(), self.table.only(key));
+        let request =
+            DeleteItem { table_name, key, expressions: Expressions::default(), return_values: None };
+        client.send(node, &request).await.map(drop)
     }
 
     /// `steps` are `["w", key, value]`.
@@ -175,7 +173,7 @@ impl Restores {
             value += 1;
             let op = invocation(TRANSACTION, json!([["w", "probe-1", value], ["w", "probe-2", value]]));
             journal.begin(&op);
-            let completion = self.invoke(client, &op).await;
+            let completion = self.invoke(client, client.home(), &op).await;
             journal.end(&completion);
             if completion.kind == EventType::Ok {
                 return Ok(None);
@@ -197,6 +195,10 @@ fn item(key: &str, value: &Value) -> Option<Value> {
 
 #[async_trait]
 impl Binding for Restores {
+    fn table(&self) -> &Table {
+        &self.table
+    }
+
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
         Patient::new(client, RESTORE.name()).ask(&self.recovery(true)).await?;
@@ -213,12 +215,11 @@ impl Binding for Restores {
         Ok(self.features.notes())
     }
 
-    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(RestoreGenerator::new(&self.shape, &self.options, self.features.has(TRANSACTIONS)))
+    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(RestoreGenerator::new(shape, &self.options, self.features.has(TRANSACTIONS)))
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        let node = op.node.unwrap_or(client.home());
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
         let answer = match (op.f.as_str(), Request::from_value(&op.value)) {
             (history::RESTORE, Some(request)) => {
                 return Answer::from(Restoration::new(self, client, node).run(request.source).await)
@@ -226,10 +227,7 @@ impl Binding for Restores {
             }
             (history::BACKUP, _) => self.back_up(client, node, op.value.as_u64().unwrap_or_default()).await,
             (TRANSACTION, _) => self.transact(client, node, &op.value).await,
-            _ => {
-                let key = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
-                self.write(client, node, &key, &op.value).await
-            }
+            _ => self.write(client, node, &op.key_text(), &op.value).await,
         };
         answer.map(|()| op.value.clone()).completion(op)
     }

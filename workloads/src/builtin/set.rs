@@ -71,11 +71,8 @@ fn cost(load: &Load) -> Cost {
     let elements = 0.6 * load.operations;
     let pages = 1.0 + 0.7 * (load.operations / load.keys / 200.0).min(1.0);
     let queries = pages * load.pool(200.0) / elements.max(1.0);
-    Cost::new(
-        spending(0.6 + 0.4 * pages, 0.6, 0.0, 0.2 * pages),
-        elements,
-        load.final_read(queries, 0.5 * queries),
-    )
+    let each = spending(0.6 + 0.4 * pages, 0.6, 0.0, 0.2 * pages);
+    Cost::new(each, elements, load.final_read(queries, 0.5 * queries))
 }
 
 fn generator(shape: &Shape, through: Through) -> Box<dyn Generator> {
@@ -93,7 +90,6 @@ const PAGE: u32 = 50;
 
 /// The sets.
 pub(crate) struct Sets {
-    shape: Shape,
     table: Table,
     through: Through,
 }
@@ -107,32 +103,23 @@ struct Element<'a> {
 
 impl Sets {
     pub(crate) fn new(shape: &Shape) -> Self {
-        Self { shape: shape.clone(), table: shape.tables.table(SET.name(), true), through: Through::Reads }
+        let table = shape.tables.table(SET.name(), true).holding(Layout::Element);
+        Self { table, through: Through::Reads }
     }
 
     async fn add(&self, client: &Client, node: usize, set: &str, op: &Invocation) -> Completion {
         let element = op.value.as_i64().unwrap_or_default();
         let (partition, name) = (self.table.partition(set), element.to_string());
-        let request = PutItem {
-            table_name: self.table.name(),
-            item: Element { key: ItemKey::sorted(&partition, &name), e: Number(element) },
-            expressions: Expressions::default(),
-            return_values: None,
-        };
+        let request = self.table.put(Element { key: ItemKey::sorted(&partition, &name), e: Number(element) });
         let answer = client.send(node, &request).await.map(|_| op.value.clone());
         Completion { versioning: None, ..answer.completion(op) }
     }
 
     async fn read(&self, client: &Client, node: usize, set: &str, op: &Invocation) -> Completion {
         let partition = self.table.partition(set);
-        let query = Query {
-            table_name: self.table.name(),
-            key_condition_expression: "pk = :pk",
-            expression_attribute_values: Pairs(&[(":pk", Text(&partition))]),
-            consistent_read: op.consistency.is_none(),
-            limit: PAGE,
-            ..Query::default()
-        };
+        let values = [(":pk", Text(&partition))];
+        let query = Query::partition(self.table.name(), Pairs(&values), PAGE);
+        let query = Query { consistent_read: op.consistency.is_none(), ..query };
         pages::whole(client, node, query).await.map(|items| elements(&items)).completion(op)
     }
 
@@ -142,11 +129,7 @@ impl Sets {
         let pk = self.table.partition(set);
         for element in op.value.as_array().map(Vec::as_slice).unwrap_or_default() {
             let element = element.to_string();
-            let request = GetItem {
-                table_name: self.table.name(),
-                key: ItemKey::sorted(&pk, &element),
-                consistent_read: false,
-            };
+            let request = self.table.get(ItemKey::sorted(&pk, &element), false);
             let answer = client.ask(node, &request, &replicas::LOCAL).await;
             let no_replica = replicas::is_no_replica(&answer);
             partition = answer.partition;
@@ -171,8 +154,8 @@ fn elements(items: &[Item]) -> Value {
 
 #[async_trait]
 impl Binding for Sets {
-    fn schema(&self) -> Option<Schema> {
-        Some(self.table.schema(Layout::Element))
+    fn table(&self) -> &Table {
+        &self.table
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
@@ -181,13 +164,12 @@ impl Binding for Sets {
         Ok(())
     }
 
-    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
-        generator(&self.shape, self.through)
+    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+        generator(shape, self.through)
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        let node = op.node.unwrap_or(client.home());
-        let set = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        let set = op.key_text();
         match op.f.as_str() {
             "read" => self.read(client, node, &set, op).await,
             REPLICA_READ => self.held(client, node, &set, op).await,
@@ -201,9 +183,5 @@ impl Binding for Sets {
 
     fn services(&self) -> &'static [Service] {
         &[Service::Write, Service::EventualRead]
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.table.delete(client).await
     }
 }

@@ -23,7 +23,7 @@ use crate::descriptor::{
 use crate::dynamodb::request::{DeleteItem, Expressions, PutItem, UpdateItem};
 use crate::dynamodb::{Answer, Client, Number, Outcome, Pairs};
 use crate::set_up::retry::Patient;
-use crate::tables::{Register, Table};
+use crate::tables::{Register, Table, describe};
 use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 use consumer::Consumer;
 use generator::StreamGenerator;
@@ -74,37 +74,29 @@ const PUT: &str = "put";
 
 /// A table, and who reads its stream.
 pub(crate) struct Streamed {
-    shape: Shape,
     table: Table,
     consumer: Mutex<Consumer>,
 }
 
 impl Streamed {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(STREAM.name(), false).streamed();
-        Self { shape: shape.clone(), table, consumer: Mutex::new(Consumer::default()) }
+        let table = shape.tables.table(STREAM.name(), false).holding(Layout::Register).streamed();
+        Self { table, consumer: Mutex::new(Consumer::default()) }
     }
 
     async fn write(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
-        let name = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
+        let name = op.key_text();
         let value = Number(op.value.get(0).unwrap_or(&op.value).as_i64().unwrap_or_default());
         let partition = self.table.partition(&name);
         let (table_name, key) = (self.table.name(), self.table.only(&partition));
         let values = [(":v", value)];
-        let of = |condition_expression| Expressions {
-            condition_expression,
-            expression_attribute_values: Some(Pairs(&values)),
-            ..Expressions::default()
-        };
+        let of = |condition| Expressions::new(condition, &values);
         let answer = if op.f == "cas" {
             let request =
                 DeleteItem { table_name, key, expressions: of(Some("v = :v")), return_values: None };
             client.send(node, &request).await
         } else if op.via.as_deref() == Some(PUT) {
-            let item = Register { key, v: value };
-            let request =
-                PutItem { table_name, item, expressions: Expressions::default(), return_values: None };
-            client.send(node, &request).await
+            client.send(node, &self.table.put(Register { key, v: value })).await
         } else {
             let update_expression = "SET v = :v";
             let request =
@@ -125,25 +117,21 @@ impl Streamed {
 
 #[async_trait]
 impl Binding for Streamed {
-    fn schema(&self) -> Option<Schema> {
-        Some(self.table.schema(Layout::Register))
+    fn table(&self) -> &Table {
+        &self.table
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
         let patient = Patient::new(client, STREAM.name());
         loop {
-            let found = match self.table.stream(client).await {
-                Ok(Some(stream)) => {
+            let found = match describe(client, client.home(), self.table.name()).await {
+                Ok(table) => {
+                    let lacking =
+                        || PrepareError::unsupported(client, STREAM.name(), "its tables have no streams");
+                    let stream = table.latest_stream_arn.ok_or_else(lacking)?;
                     *self.consumer.get_mut() = Consumer::new(stream);
                     self.consumer.get_mut().probe(client).await
-                }
-                Ok(None) => {
-                    return Err(PrepareError::unsupported(
-                        client,
-                        STREAM.name(),
-                        "its tables have no streams",
-                    ));
                 }
                 Err(failure) => Err(failure),
             };
@@ -154,16 +142,11 @@ impl Binding for Streamed {
         }
     }
 
-    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(StreamGenerator::new(&self.shape, deadline))
+    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(StreamGenerator::new(shape, deadline))
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        let node = op.node.unwrap_or(client.home());
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
         if op.f == POLL { self.poll(client, node, op).await } else { self.write(client, node, op).await }
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.table.delete(client).await
     }
 }

@@ -24,7 +24,7 @@ use crate::dynamodb::request::{
 };
 use crate::dynamodb::{Client, Number, Pairs};
 use crate::operations::expiry::{self, MONTH, in_seconds};
-use crate::operations::old_images::{Replaced, Sent};
+use crate::operations::old_images::{Replaced, WriteCall};
 use crate::set_up::retry::Patient;
 use crate::tables::{ItemKey, Table};
 use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
@@ -92,7 +92,6 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// Items that expire.
 pub(crate) struct Expiring {
-    shape: Shape,
     table: Table,
     replaced: Replaced,
 }
@@ -108,29 +107,21 @@ struct Register<'a> {
 
 impl Expiring {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(TTL.name(), false);
-        Self { shape: shape.clone(), table, replaced: Replaced::default() }
+        let table = shape.tables.table(TTL.name(), false).holding(Layout::Expiring);
+        Self { table, replaced: Replaced::default() }
     }
 
     fn put<'a>(&'a self, partition: &'a str, value: i64, via: &str) -> PutItem<'a, Register<'a>> {
         let e = (via == SOON).then(|| in_seconds(SECONDS));
-        PutItem {
-            table_name: self.table.name(),
-            item: Register { key: self.table.only(partition), v: Number(value), e },
-            expressions: Expressions::default(),
-            return_values: Some(ALL_OLD),
-        }
-    }
-
-    fn get<'a>(&'a self, partition: &'a str) -> GetItem<'a, ItemKey<'a>> {
-        GetItem { table_name: self.table.name(), key: self.table.only(partition), consistent_read: true }
+        let item = Register { key: self.table.only(partition), v: Number(value), e };
+        PutItem { return_values: Some(ALL_OLD), ..self.table.put(item) }
     }
 }
 
 #[async_trait]
 impl Binding for Expiring {
-    fn schema(&self) -> Option<Schema> {
-        Some(self.table.schema(Layout::Expiring))
+    fn table(&self) -> &Table {
+        &self.table
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
@@ -147,7 +138,7 @@ impl Binding for Expiring {
         patient.ask(&UpdateTimeToLive { table_name: self.table.name(), time_to_live_specification }).await?;
         patient.ask(&self.put("probe", 1, SOON)).await?;
         let began = patient.waited();
-        while patient.ask(&self.get("probe")).await?.item.is_some() {
+        while patient.ask(&self.table.get(self.table.only("probe"), true)).await?.item.is_some() {
             if patient.waited() - began > LONGEST {
                 let why = format!(
                     "an expired item was still present {} s later, as DynamoDB allows",
@@ -160,27 +151,24 @@ impl Binding for Expiring {
         Ok(())
     }
 
-    fn generator(&self, _deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(RenewalGenerator::new(&self.shape))
+    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(RenewalGenerator::new(shape))
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        let node = op.node.unwrap_or(client.home());
-        let key = op.key.as_ref().map(ToString::to_string).unwrap_or_default();
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        let key = op.key_text();
         let partition = self.table.partition(&key);
         if op.f == "read" {
-            let answer = client.send(node, &self.get(&partition)).await;
+            let answer = client.send(node, &self.table.get(self.table.only(&partition), true)).await;
             return answer.map(|got| got.item.map_or(Value::Null, |item| item.recorded("v"))).completion(op);
         }
         let value = op.value.as_i64().unwrap_or_default();
         let (sent, written) = if let Some(via @ (SOON | LASTING)) = op.via.as_deref() {
-            (Sent::Put, client.send(node, &self.put(&partition, value, via)).await)
+            (WriteCall::Put, client.send(node, &self.put(&partition, value, via)).await)
         } else {
             let is_renewal = op.via.as_deref() == Some(RENEWED);
             let values = [(":v", Number(value)), (":e", in_seconds(MONTH))];
-            let values = Pairs(&values[..1 + usize::from(is_renewal)]);
-            let expressions =
-                Expressions { expression_attribute_values: Some(values), ..Expressions::default() };
+            let expressions = Expressions::new(None, &values[..1 + usize::from(is_renewal)]);
             let request = UpdateItem {
                 table_name: self.table.name(),
                 key: self.table.only(&partition),
@@ -188,7 +176,7 @@ impl Binding for Expiring {
                 expressions,
                 return_values: Some(ALL_OLD),
             };
-            (Sent::Update, client.send(node, &request).await)
+            (WriteCall::Update, client.send(node, &request).await)
         };
         let mut observed = None;
         let answer = written.map(|written| {
@@ -196,9 +184,5 @@ impl Binding for Expiring {
             op.value.clone()
         });
         expiry::may_follow(op, Completion { observed, ..answer.completion(op) })
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.table.delete(client).await
     }
 }

@@ -305,14 +305,10 @@ impl Client {
         ask: &Ask<'_>,
         caps: Option<&Caps>,
     ) -> Answer<R::Output> {
-        let failed = |seen, failure| Answer {
-            outcome: Outcome::failed(seen, R::KIND.only_reads(), failure),
-            partition: None,
-            versioning: None,
-        };
+        let failed = |seen, failure| Outcome::failed(seen, R::KIND.only_reads(), failure);
         let mut body = match serde_json::to_vec(request) {
             Ok(body) => Bytes::from(body),
-            Err(e) => return failed(Seen::Unsendable, Failure::new("", e.to_string())),
+            Err(e) => return failed(Seen::Unsendable, Failure::new("", e.to_string())).into(),
         };
         let signer = self.shared.credentials.fresh_signer().await;
         let node = self.stand_in(node);
@@ -330,21 +326,15 @@ impl Client {
                 let outcome = match output {
                     Ok(output) => Outcome::Ok(output),
                     Err((seen, why)) => {
-                        failed(
-                            seen.in_response_to(R::OPERATION),
-                            Failure {
-                                message: self.shared.credentials.signer().redact(&why.message),
-                                ..*why
-                            },
-                        )
-                        .outcome
+                        let message = self.shared.credentials.signer().redact(&why.message);
+                        failed(seen.in_response_to(R::OPERATION), Failure { message, ..*why })
                     }
                 };
                 let is_expired = outcome.failure().is_some_and(Failure::is_expired_token);
                 self.shared.credentials.note_response(&signer, is_expired);
                 (Answer { outcome, partition, versioning }, parsed)
             }
-            Err((seen, message)) => (failed(*seen, Failure::new("", message)), None),
+            Err((seen, message)) => (failed(*seen, Failure::new("", message)).into(), None),
         };
         if let Ok(reservation) = reservation {
             reservation.settle(answer.outcome.failure(), parsed.as_ref());

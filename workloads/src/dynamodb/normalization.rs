@@ -15,8 +15,8 @@
 //! | `{"N": 5}`, `{"N": "5.0"}` | `{"N": "5"}` |
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 
 /// What was odd in an answer, in words that follow on the name of an operation.
@@ -47,14 +47,14 @@ impl OddShapes {
         if odd.is_empty() {
             return;
         }
-        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.0.lock();
         for what in odd {
             *counts.entry((operation, what)).or_default() += 1;
         }
     }
 
     pub(crate) fn counts(&self) -> ShapeCounts {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }
 

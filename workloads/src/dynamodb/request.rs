@@ -44,15 +44,20 @@ impl RequestKind {
     }
 }
 
+/// Implements [`Request`] for a type that is named after its operation, or that is sent `as` another one.
 macro_rules! request {
     ($type:ident $(< $($parameter:ident),+ >)? , $kind:ident, $output:ty) => {
-        impl<$($($parameter: Serialize + Send + Sync),+)?> Request for $type<'_ $(, $($parameter),+)?> {
+        request!($type $(< $($parameter),+ >)? as $type, $kind, $output);
+    };
+    ($type:ident $(< $($parameter:ident),+ >)? as $operation:ident, $kind:ident, $output:ty) => {
+        impl<$($($parameter: Serialize + Send + Sync),+)?> $crate::dynamodb::Request for $type<'_ $(, $($parameter),+)?> {
             type Output = $output;
-            const OPERATION: &'static str = stringify!($type);
-            const KIND: RequestKind = RequestKind::$kind;
+            const OPERATION: &'static str = stringify!($operation);
+            const KIND: $crate::dynamodb::request::RequestKind = $crate::dynamodb::request::RequestKind::$kind;
         }
     };
 }
+pub(crate) use request;
 
 pub(crate) mod backup;
 mod batch;
@@ -98,6 +103,14 @@ pub struct Expressions<'a> {
     pub return_values_on_condition_check_failure: Option<&'static str>,
 }
 
+impl<'a> Expressions<'a> {
+    /// A condition, if any, and the values of all placeholders.
+    pub(crate) fn new(condition_expression: Option<&'a str>, values: &'a [(&'a str, Number)]) -> Self {
+        let expression_attribute_values = (!values.is_empty()).then_some(Pairs(values));
+        Self { condition_expression, expression_attribute_values, ..Self::default() }
+    }
+}
+
 /// Reads one item.
 #[derive(Debug, Clone, Copy, Serialize)]
 #[serde(rename_all = "PascalCase")]
@@ -113,26 +126,23 @@ request!(GetItem<K>, Read, GetOutput);
 
 /// What [`GetItem`] returns.
 #[derive(Debug, Clone, Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
 pub struct GetOutput {
     /// The item, where there is one.
-    #[serde(rename = "Item", default)]
     pub item: Option<Item>,
     /// All versions, where they were asked for and the server keeps them.
-    #[serde(rename = "Siblings", default)]
     pub siblings: Option<Vec<Sibling>>,
 }
 
 /// One of the versions that an item has side by side.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "PascalCase")]
 pub struct Sibling {
     /// The item; none: a deletion.
-    #[serde(rename = "Item")]
     pub item: Option<Item>,
     /// Its version.
-    #[serde(rename = "Version")]
     pub version: String,
     /// When it was written, in nanoseconds, and the node whose clock that was.
-    #[serde(rename = "Timestamp")]
     pub timestamp: (i64, String),
 }
 
@@ -229,6 +239,14 @@ pub struct Query<'a, V> {
 }
 request!(Query<V>, Read, QueryOutput);
 
+impl<'a, V: Default> Query<'a, V> {
+    /// A strong Query of the partition that `values` names as `:pk`.
+    pub(crate) fn partition(table_name: &'a str, expression_attribute_values: V, limit: u32) -> Self {
+        let query = Self { key_condition_expression: "pk = :pk", consistent_read: true, ..Self::default() };
+        Self { table_name, expression_attribute_values, limit, ..query }
+    }
+}
+
 impl<V: Serialize + Send + Sync> InPages for Query<'_, V> {
     fn go_on_after(&mut self, last: Item) {
         self.exclusive_start_key = Some(last);
@@ -237,12 +255,11 @@ impl<V: Serialize + Send + Sync> InPages for Query<'_, V> {
 
 /// What [`Query`] and [`Scan`] return.
 #[derive(Debug, Clone, Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
 pub struct QueryOutput {
     /// The page.
-    #[serde(rename = "Items")]
     pub items: Vec<Item>,
     /// Where the next page starts, if there is one.
-    #[serde(rename = "LastEvaluatedKey", default)]
     pub last_evaluated_key: Option<Item>,
 }
 

@@ -175,10 +175,9 @@ struct ErrorBody {
 }
 
 #[derive(Debug, Deserialize)]
+#[serde(rename_all = "PascalCase")]
 struct ReasonBody {
-    #[serde(rename = "Code")]
     code: Option<String>,
-    #[serde(rename = "Item")]
     item: Option<Item>,
 }
 

@@ -36,14 +36,8 @@ pub struct Number(pub i64);
 
 impl Serialize for Number {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        struct Digits(i64);
-        impl Serialize for Digits {
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                serializer.collect_str(&self.0)
-            }
-        }
         let mut value = serializer.serialize_struct("Number", 1)?;
-        value.serialize_field("N", &Digits(self.0))?;
+        value.serialize_field("N", &format_args!("{}", self.0))?;
         value.end()
     }
 }
@@ -72,11 +66,7 @@ pub struct Pairs<'a, V>(pub &'a [(&'a str, V)]);
 
 impl<V: Serialize> Serialize for Pairs<'_, V> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut map = serializer.serialize_map(Some(self.0.len()))?;
-        for (name, value) in self.0 {
-            map.serialize_entry(name, value)?;
-        }
-        map.end()
+        serializer.collect_map(self.0.iter().map(|(name, value)| (name, value)))
     }
 }
 

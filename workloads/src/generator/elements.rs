@@ -160,19 +160,8 @@ mod tests {
     const CART: Share = Share { reads: 40, removes: 15 };
 
     fn shape(seed: u64) -> Shape {
-        Shape {
-            keys: 4,
-            popularity: Popularity::Zipf(1.0),
-            ops_per_key: 400,
-            concurrency: 4,
-            seed,
-            tables: Tables::own(""),
-            mode: Mode::Eventual,
-            terms: Terms::default(),
-            convergence: Duration::from_secs(10),
-            distrusts_images: false,
-            clocks_jump: false,
-        }
+        let base = crate::registry::tests::shape();
+        Shape { popularity: Popularity::Zipf(1.0), ops_per_key: 400, seed, mode: Mode::Eventual, ..base }
     }
 
     fn generator(seed: u64, by_element: bool) -> ElementsGenerator {

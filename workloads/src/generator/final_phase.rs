@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use growler_checker::history::{Event, EventType};
 
 use super::{FinalReads, REPLICA_READ, ReplicaReads};
-use crate::workload::{Context, Mode, Next};
+use crate::workload::{Context, Invocation, Mode, Next};
 
 /// How many reads of a key the end takes at least, with so many nodes.
 #[must_use]
@@ -49,6 +49,28 @@ impl Ending {
         match &mut self.replicas {
             Some(replicas) => replicas.update(event),
             None => self.reads.update(event),
+        }
+    }
+}
+
+/// The final reads of a generator, which begin when its load ends.
+#[derive(Default)]
+pub(crate) struct FinalPhase(Option<FinalReads>);
+
+impl FinalPhase {
+    /// Begins with these reads, unless it has begun.
+    pub(crate) fn begin(&mut self, reads: impl IntoIterator<Item = Invocation>) {
+        self.0.get_or_insert_with(|| FinalReads::new(reads.into_iter().collect()));
+    }
+
+    /// None during the load.
+    pub(crate) fn next(&mut self, context: &Context) -> Option<Next> {
+        self.0.as_mut().map(|reads| reads.next(context))
+    }
+
+    pub(crate) fn update(&mut self, event: &Event) {
+        if let Some(reads) = &mut self.0 {
+            reads.update(event);
         }
     }
 }

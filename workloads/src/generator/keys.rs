@@ -223,7 +223,7 @@ impl KeyPool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tables::Tables;
+    use crate::registry::tests::shape;
     use crate::workload::{Mode, Popularity};
     use growler_checker::history::Process;
     use growler_checker::promise::Terms;
@@ -233,19 +233,7 @@ mod tests {
     use std::time::Duration;
 
     fn pool(ops_per_key: u64) -> KeyPool {
-        KeyPool::new(&Shape {
-            keys: 1,
-            popularity: Popularity::Uniform,
-            ops_per_key,
-            concurrency: 1,
-            seed: 1,
-            tables: Tables::own(""),
-            mode: Mode::Strong,
-            terms: Terms::default(),
-            convergence: Duration::from_secs(10),
-            distrusts_images: false,
-            clocks_jump: false,
-        })
+        KeyPool::new(&Shape { keys: 1, ops_per_key, ..shape() })
     }
 
     fn event(kind: EventType, f: &str, value: Value) -> Event {
@@ -284,19 +272,7 @@ mod tests {
 
     #[test]
     fn reads_mostly_find_a_key_that_is_not_being_written() {
-        let mut pool = KeyPool::new(&Shape {
-            keys: 4,
-            popularity: Popularity::Uniform,
-            ops_per_key: 100_000,
-            concurrency: 1,
-            seed: 1,
-            tables: Tables::own(""),
-            mode: Mode::Strong,
-            terms: Terms::default(),
-            convergence: Duration::from_secs(10),
-            distrusts_images: false,
-            clocks_jump: false,
-        });
+        let mut pool = KeyPool::new(&Shape { ops_per_key: 100_000, ..shape() });
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let written =
             |key: &str| Event { key: Some(key.into()), ..event(EventType::Invoke, "write", json!(1)) };

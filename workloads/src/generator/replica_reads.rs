@@ -18,6 +18,7 @@ use std::time::Duration;
 use growler_checker::history::{Event, EventType, REPLICA_READ, Version};
 use serde_json::Value;
 
+use super::GIVE_UP_AFTER;
 use super::IDLE;
 use super::final_reads::refused_by_cap;
 use crate::workload::{Context, Invocation, NOT_A_REPLICA, Next};
@@ -37,9 +38,6 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 /// How long open writes are waited for. They have deadlines of their own, mostly shorter.
 const LONGEST_WRITE: Duration = Duration::from_secs(10);
-
-/// How long no read may succeed before all are given up: nobody is there any more.
-const GIVE_UP_AFTER: Duration = Duration::from_secs(10);
 
 /// How the replicas are looked at.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

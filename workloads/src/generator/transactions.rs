@@ -8,7 +8,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use super::{FinalReads, Recent, Sampler, invocation};
+use super::{FinalPhase, Recent, Sampler, invocation};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
 /// The most keys of one transaction.
@@ -32,7 +32,7 @@ pub(crate) struct TransactionGenerator {
     keys: usize,
     last_value: i64,
     written: Recent<Value>,
-    final_reads: Option<FinalReads>,
+    final_phase: FinalPhase,
 }
 
 impl TransactionGenerator {
@@ -47,7 +47,7 @@ impl TransactionGenerator {
             keys,
             last_value: 0,
             written: Recent::default(),
-            final_reads: None,
+            final_phase: FinalPhase::default(),
         }
     }
 
@@ -93,10 +93,9 @@ fn read(key: usize) -> Value {
 
 impl Generator for TransactionGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        match &mut self.final_reads {
-            Some(reads) => reads.next(context),
-            None => Next::Op(invocation("txn", self.transaction().into())),
-        }
+        self.final_phase
+            .next(context)
+            .unwrap_or_else(|| Next::Op(invocation("txn", self.transaction().into())))
     }
 
     fn update(&mut self, event: &Event) {
@@ -104,9 +103,7 @@ impl Generator for TransactionGenerator {
             let steps = event.value.as_array().into_iter().flatten();
             steps.filter(|step| step[0] != "r").for_each(|step| self.written.note(&step[1]));
         }
-        if let Some(reads) = &mut self.final_reads {
-            reads.update(event);
-        }
+        self.final_phase.update(event);
     }
 
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
@@ -116,10 +113,7 @@ impl Generator for TransactionGenerator {
     }
 
     fn finish(&mut self) {
-        if self.final_reads.is_none() {
-            let reads: Vec<Value> = (0..self.keys).map(read).collect();
-            let pages = reads.chunks(PAGE).map(|page| invocation("txn", page.into()));
-            self.final_reads = Some(FinalReads::new(pages.collect()));
-        }
+        let reads: Vec<Value> = (0..self.keys).map(read).collect();
+        self.final_phase.begin(reads.chunks(PAGE).map(|page| invocation("txn", page.into())));
     }
 }

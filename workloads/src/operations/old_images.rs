@@ -12,15 +12,11 @@ use crate::dynamodb::request::WriteOutput;
 
 /// What is known of the server, by operation.
 #[derive(Debug, Default)]
-pub(crate) struct Replaced {
-    by_put: AtomicBool,
-    by_update: AtomicBool,
-    by_delete: AtomicBool,
-}
+pub(crate) struct Replaced([AtomicBool; 3]);
 
 /// What a write was sent as.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Sent {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum WriteCall {
     Put,
     Update,
     Delete,
@@ -29,21 +25,17 @@ pub(crate) enum Sent {
 impl Replaced {
     /// Whether a PutItem is known to return what it replaced.
     pub(crate) fn is_returned_by_put(&self) -> bool {
-        self.by_put.load(Ordering::Relaxed)
+        self.0[WriteCall::Put as usize].load(Ordering::Relaxed)
     }
 
     /// What the history records of an answer; `shown` is what an item holds.
     pub(crate) fn observed(
         &self,
-        sent: Sent,
+        sent: WriteCall,
         written: &WriteOutput,
         shown: impl Fn(&Item) -> Value,
     ) -> Option<Value> {
-        let returns = match sent {
-            Sent::Put => &self.by_put,
-            Sent::Update => &self.by_update,
-            Sent::Delete => &self.by_delete,
-        };
+        let returns = &self.0[sent as usize];
         match &written.attributes {
             Some(item) => {
                 returns.store(true, Ordering::Relaxed);
@@ -62,9 +54,12 @@ mod tests {
     fn silence_means_nothing_before_something_was_returned() {
         let (replaced, silence) = (Replaced::default(), WriteOutput::default());
         let observed = |sent, written: &WriteOutput| replaced.observed(sent, written, |_| Value::from(1));
-        assert_eq!(observed(Sent::Put, &silence), None);
-        assert_eq!(observed(Sent::Put, &WriteOutput { attributes: Some(Item::default()) }), Some(1.into()));
-        assert_eq!(observed(Sent::Put, &silence), Some(Value::Null));
-        assert_eq!(observed(Sent::Delete, &silence), None);
+        assert_eq!(observed(WriteCall::Put, &silence), None);
+        assert_eq!(
+            observed(WriteCall::Put, &WriteOutput { attributes: Some(Item::default()) }),
+            Some(1.into())
+        );
+        assert_eq!(observed(WriteCall::Put, &silence), Some(Value::Null));
+        assert_eq!(observed(WriteCall::Delete, &silence), None);
     }
 }

@@ -5,9 +5,9 @@
 //! says nothing of versions: one probe before the run tells.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Mutex, PoisonError};
 
 use growler_checker::history::CausalContext;
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -34,26 +34,17 @@ pub(crate) async fn probe(
     workload: &'static str,
     table: &Table,
 ) -> Result<Through, PrepareError> {
-    type Get<'a> = GetItem<'a, ItemKey<'a>>;
     let partition = table.partition("replica-probe");
-    let key = table.only(&partition);
-    let patient = Patient::new(client, workload);
-    let mut node = client.home();
-    loop {
-        let request: Get<'_> = GetItem { table_name: table.name(), key, consistent_read: false };
-        let answer = client.ask(node, &request, &LOCAL).await;
+    let request = &table.get(table.only(&partition), false);
+    let attempt = |node| async move {
+        let answer = client.ask(node, request, &LOCAL).await;
         if is_no_replica(&answer) {
             return Ok(Through::Replicas);
         }
-        match answer.outcome {
-            Outcome::Ok(_) if answer.versioning.is_some() => return Ok(Through::Replicas),
-            Outcome::Ok(_) => return Ok(Through::Reads),
-            Outcome::Fail(failure) | Outcome::Info(failure) => {
-                patient.give_up_or_wait(node, Get::<'_>::OPERATION, failure).await?;
-            }
-        }
-        node += 1;
-    }
+        let through = if answer.versioning.is_some() { Through::Replicas } else { Through::Reads };
+        answer.outcome.into_result().map(|_| through)
+    };
+    Patient::new(client, workload).repeat("GetItem", client.home(), attempt).await
 }
 
 /// Whether the node that was asked for what it holds says that the item is none of its business.
@@ -72,9 +63,7 @@ pub(crate) fn completion(op: &Invocation, no_replica: bool, answer: Answer<Value
 
 /// The tokens of contexts, by the clocks that the history has in their place.
 #[derive(Debug, Default)]
-pub(crate) struct Tokens {
-    kept: Mutex<Kept>,
-}
+pub(crate) struct Tokens(Mutex<Kept>);
 
 #[derive(Debug, Default)]
 struct Kept {
@@ -87,7 +76,7 @@ impl Tokens {
     pub(crate) fn learn(&self, versioning: Option<&Versioning>) {
         let Some(Versioning { token: Some(token), clock: Some(clock), .. }) = versioning else { return };
         let Some(name) = name(clock) else { return };
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.0.lock();
         if kept.tokens.insert(name.clone(), token.clone()).is_some() {
             return;
         }
@@ -101,9 +90,7 @@ impl Tokens {
 
     /// The token that came with this clock.
     pub(crate) fn of(&self, clock: &CausalContext) -> Option<String> {
-        let name = name(clock)?;
-        let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.tokens.get(&name).cloned()
+        self.0.lock().tokens.get(&name(clock)?).cloned()
     }
 }
 

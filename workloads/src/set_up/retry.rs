@@ -62,13 +62,21 @@ impl<'a> Patient<'a> {
     /// # Errors
     /// When it is refused for good, or nobody answers in time.
     pub(crate) async fn ask<R: Request>(&self, request: &R) -> Result<R::Output, PrepareError> {
-        let mut node = self.client.home();
+        let send = |node| async move { self.client.send(node, request).await.outcome.into_result() };
+        self.repeat(R::OPERATION, self.client.home(), send).await
+    }
+
+    /// Makes an attempt on one node after the other, starting with `node`, until one succeeds.
+    pub(crate) async fn repeat<T, F: Future<Output = Result<T, Failure>>>(
+        &self,
+        operation: &'static str,
+        mut node: usize,
+        attempt: impl Fn(usize) -> F,
+    ) -> Result<T, PrepareError> {
         loop {
-            match self.client.send(node, request).await.outcome {
-                Outcome::Ok(output) => return Ok(output),
-                Outcome::Fail(failure) | Outcome::Info(failure) => {
-                    self.give_up_or_wait(node, R::OPERATION, failure).await?;
-                }
+            match attempt(node).await {
+                Ok(output) => return Ok(output),
+                Err(failure) => self.give_up_or_wait(node, operation, failure).await?,
             }
             node += 1;
         }

@@ -6,7 +6,8 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::leftovers::{Left, remove_items, within};
 use super::{ONLY, PK, SK, describe};
@@ -42,7 +43,7 @@ impl Lent {
     /// The partition key under which `key` stands. It is remembered.
     pub(super) fn partition(&self, key: &str) -> String {
         let partition = format!("{}{key}", self.prefix);
-        let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut used = self.used.lock();
         if !used.contains(&partition) {
             used.insert(partition.clone());
         }
@@ -101,7 +102,7 @@ impl Lent {
     /// # Errors
     /// When something stays: the message says how much, and why.
     pub(super) async fn empty(&self, client: &Client) -> Result<(), SetUpError> {
-        let used = self.used.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let used = self.used.lock().clone();
         let items = if self.sorted {
             within(client, &self.name, used.into_iter().collect()).await?
         } else {

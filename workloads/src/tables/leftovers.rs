@@ -49,10 +49,8 @@ pub async fn list(client: &Client, prefix: &str) -> Result<Vec<String>, SetUpErr
     let (mut names, mut pages) = (BTreeSet::new(), BTreeSet::new());
     let mut from: Option<String> = None;
     loop {
-        let page = patient
-            .ask(&ListTables { exclusive_start_table_name: from.as_deref() })
-            .await
-            .map_err(PrepareError::released)?;
+        let request = ListTables { exclusive_start_table_name: from.as_deref() };
+        let page = patient.ask(&request).await.map_err(PrepareError::released)?;
         let is_ours = |name: &String| name.starts_with(prefix) && name.len() <= LONGEST_NAME;
         names.extend(page.table_names.into_iter().filter(is_ours));
         let Some(last) = page.last else { return Ok(names.into_iter().collect()) };
@@ -78,14 +76,9 @@ pub(super) fn endless(client: &Client, operation: &'static str, page: &str) -> S
 /// When that cannot be found out, or is no time.
 pub async fn made_at(client: &Client, table_name: &str) -> Result<Option<i64>, Failure> {
     let table = describe(client, client.home(), table_name).await?;
-    table.creation_date_time.as_ref().map(seconds).transpose()
-}
-
-/// Servers tell a moment as a number, mostly one with a fraction.
-fn seconds(moment: &Value) -> Result<i64, Failure> {
-    let seconds =
-        moment.as_f64().ok_or_else(|| Failure::new("its creation time is invalid", moment.to_string()))?;
-    Ok(seconds as i64)
+    let invalid = |time: &Value| Failure::new("its creation time is invalid", time.to_string());
+    let seconds = |time: Value| time.as_f64().map(|seconds| seconds as i64).ok_or_else(|| invalid(&time));
+    table.creation_date_time.map(seconds).transpose()
 }
 
 /// Removes a table by its name. One that is not there is removed.
@@ -160,27 +153,17 @@ pub(super) async fn within(
     partitions: Vec<String>,
 ) -> Result<Vec<Left>, SetUpError> {
     let lists = stream::iter(partitions).map(|pk| async move {
-        let query = Query {
-            table_name,
-            key_condition_expression: "pk = :pk",
-            expression_attribute_values: Pairs(&[(":pk", Text(&pk))]),
-            consistent_read: true,
-            limit: PAGE,
-            ..Query::default()
-        };
+        let values = [(":pk", Text(&pk))];
         let patient = Patient::new(client, LISTER);
         loop {
-            match pages::whole(client, client.home(), query.clone()).await.outcome {
-                Outcome::Ok(items) => return Ok(items),
-                Outcome::Fail(failure) | Outcome::Info(failure) => {
-                    patient
-                        .give_up_or_wait(client.home(), "Query", failure)
-                        .await
-                        .map_err(PrepareError::released)?;
-                }
+            let query = Query::partition(table_name, Pairs(&values), PAGE);
+            match pages::whole(client, client.home(), query).await.outcome.into_result() {
+                Ok(items) => return Ok(items),
+                Err(failure) => patient.give_up_or_wait(client.home(), "Query", failure).await?,
             }
         }
     });
-    let items: Vec<Vec<Item>> = lists.buffer_unordered(AT_ONCE).try_collect().await?;
+    let lists = lists.buffer_unordered(AT_ONCE).try_collect::<Vec<Vec<Item>>>();
+    let items = lists.await.map_err(PrepareError::released)?;
     Ok(items.iter().flatten().filter_map(left).collect())
 }

@@ -1,14 +1,15 @@
 //! A table that a run makes for itself, and removes.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 use super::{IndexedBy, PK, SK, active, describe, describe_until, replica_deletion, tracker};
+use crate::dynamodb::request::request;
 use crate::dynamodb::request::{
     AttributeDefinition, CreateTable, DeleteTable, Index, IndexUpdate, KeySchema, Projection, RequestKind,
     StreamSpecification, TableDescription, UpdateTable,
@@ -52,11 +53,7 @@ struct Creation<'a> {
     provisioned_throughput: Option<Value>,
 }
 
-impl Request for Creation<'_> {
-    type Output = IgnoredAny;
-    const OPERATION: &'static str = CreateTable::OPERATION;
-    const KIND: RequestKind = CreateTable::KIND;
-}
+request!(Creation as CreateTable, Control, IgnoredAny);
 
 /// What a table's creation has left on the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,14 +77,14 @@ impl Own {
     }
 
     fn trace(&self, client: &Client) -> Trace {
-        let traces = self.traces.lock().unwrap_or_else(PoisonError::into_inner);
+        let traces = self.traces.lock();
         traces.get(&client.region().map(str::to_owned)).copied().unwrap_or(Trace::Nothing)
     }
 
     /// Records whether it exists in the client's region.
     pub(super) fn leave(&self, client: &Client, trace: Trace) {
         let region = client.region();
-        self.traces.lock().unwrap_or_else(PoisonError::into_inner).insert(region.map(str::to_owned), trace);
+        self.traces.lock().insert(region.map(str::to_owned), trace);
         let label = region.map_or_else(|| self.name.clone(), |region| format!("{} in {region}", self.name));
         tracker::note(&label, (trace != Trace::Nothing).then_some(trace == Trace::Made));
     }
@@ -152,22 +149,16 @@ impl Own {
         let before = self.trace(client);
         // Before it is sent: an interruption drops this future in the middle.
         self.leave(client, Trace::Perhaps);
-        let failure = match client.send(node, &request).await.outcome {
-            Outcome::Ok(_) => None,
-            // The name carries the run's id: who has it already is an attempt of ours whose answer got lost.
-            Outcome::Fail(failure) if failure.error == IN_USE => None,
-            Outcome::Fail(failure) => {
-                self.leave(client, before);
-                return Some(failure);
-            }
+        let (trace, failure) = match client.send(node, &request).await.outcome {
+            Outcome::Ok(_) => (Trace::Made, None),
+            // The name has the run's id, so an earlier attempt created the table and its response was lost.
+            Outcome::Fail(failure) if failure.error == IN_USE => (Trace::Made, None),
+            Outcome::Fail(failure) => (before, Some(failure)),
             // An error that growler does not know, or a 4xx status: the server rejected the request.
-            Outcome::Info(failure) if failure.is_refusal() => {
-                self.leave(client, before);
-                return Some(failure);
-            }
+            Outcome::Info(failure) if failure.is_refusal() => (before, Some(failure)),
             Outcome::Info(failure) => return Some(failure),
         };
-        self.leave(client, Trace::Made);
+        self.leave(client, trace);
         failure
     }
 
@@ -181,7 +172,8 @@ impl Own {
         }
         let patient = Patient::new(client, self.owner);
         let mut node = client.home();
-        while let Err(failure) = self.ask_away(client, node).await {
+        let request = DeleteTable { table_name: &self.name };
+        while let Err(failure) = client.send(node, &request).await.outcome.into_result() {
             let late = self.trace(client) == Trace::Perhaps && patient.waited() < SETTLES_WITHIN;
             if failure.error == "ResourceNotFoundException" && !late {
                 break;
@@ -214,16 +206,10 @@ impl Own {
             }
         }
     }
-
-    /// Asks one node to remove it, once.
-    async fn ask_away(&self, client: &Client, node: usize) -> Result<(), Failure> {
-        let request = DeleteTable { table_name: &self.name };
-        client.send(node, &request).await.outcome.into_result().map(drop)
-    }
 }
 
 /// Asks a node to add a global index to a table, once.
-pub(super) async fn add_index(
+pub(crate) async fn add_index(
     client: &Client,
     node: usize,
     table_name: &str,

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use super::list_storage::{Kept, LAST};
 use super::{AGAIN, AT_ONCE, LATER, OTHERWISE, PAUSE};
-use crate::generator::{FinalReads, Recent, Seen, invocation};
+use crate::generator::{FinalPhase, Recent, Seen, invocation};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
 /// Pairs of lists, the first ones.
@@ -65,7 +65,7 @@ pub(super) struct AppendGenerator {
     /// of the clients wait. Left to chance nearly all would, and a fast server would hardly be asked.
     pause_from: Duration,
     between_pauses: Duration,
-    final_reads: Option<FinalReads>,
+    final_phase: FinalPhase,
 }
 
 impl AppendGenerator {
@@ -83,7 +83,7 @@ impl AppendGenerator {
             reads_back,
             pause_from: Duration::ZERO,
             between_pauses: 2 * PAUSE / u32::try_from(shape.concurrency.max(1)).unwrap_or(u32::MAX),
-            final_reads: None,
+            final_phase: FinalPhase::default(),
         }
     }
 
@@ -140,14 +140,9 @@ impl AppendGenerator {
             (EventType::Ok, None) => {
                 let shown = step[2]["last"].as_array().into_iter().flatten();
                 // Where its own append stands is said by nobody but the others.
-                let is_own = |element: &&Value| {
-                    event
-                        .value
-                        .as_array()
-                        .into_iter()
-                        .flatten()
-                        .any(|own| own[1] == step[1] && own[2] == **element)
-                };
+                let steps = event.value.as_array().map(Vec::as_slice).unwrap_or_default();
+                let is_own =
+                    |element: &&Value| steps.iter().any(|own| own[1] == step[1] && own[2] == **element);
                 for element in shown.filter(|element| !is_own(element)).filter_map(Value::as_i64) {
                     unseen.elements.remove(&element);
                 }
@@ -221,7 +216,7 @@ impl AppendGenerator {
                     return invocation("txn", Value::Array(steps));
                 }
                 let other = self.append(place);
-                let other = Invocation { via: Some(OTHERWISE.into()), ..invocation("txn", json!([other])) };
+                let other = invocation("txn", json!([other])).by(OTHERWISE);
                 return Invocation { with: vec![other], ..invocation("txn", Value::Array(steps)) };
             }
             _ => None,
@@ -236,10 +231,7 @@ fn reads(lists: impl Iterator<Item = usize>) -> Invocation {
 
 impl Generator for AppendGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        match &mut self.final_reads {
-            Some(reads) => reads.next(context),
-            None => Next::Op(self.transaction(context.time)),
-        }
+        self.final_phase.next(context).unwrap_or_else(|| Next::Op(self.transaction(context.time)))
     }
 
     fn update(&mut self, event: &Event) {
@@ -265,9 +257,7 @@ impl Generator for AppendGenerator {
                 }
             }
         }
-        if let Some(reads) = &mut self.final_reads {
-            reads.update(event);
-        }
+        self.final_phase.update(event);
     }
 
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
@@ -277,11 +267,8 @@ impl Generator for AppendGenerator {
     }
 
     fn finish(&mut self) {
-        if self.final_reads.is_none() {
-            let pages = (0..self.count).step_by(PAGE);
-            let last = pages.map(|first| reads(first..(first + PAGE).min(self.count))).collect();
-            self.final_reads = Some(FinalReads::new(last));
-        }
+        let pages = (0..self.count).step_by(PAGE);
+        self.final_phase.begin(pages.map(|first| reads(first..(first + PAGE).min(self.count))));
     }
 }
 

@@ -73,7 +73,7 @@ impl BankGenerator {
 }
 
 fn total(via: &str) -> Invocation {
-    Invocation { via: Some(via.into()), ..invocation("read", Value::Null) }
+    invocation("read", Value::Null).by(via)
 }
 
 impl Generator for BankGenerator {

@@ -7,7 +7,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 
 use super::BY_SET;
-use crate::generator::{FinalReads, Recent, invocation};
+use crate::generator::{FinalPhase, Recent, invocation};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
 /// The counters that are often used.
@@ -27,7 +27,7 @@ pub(super) struct CounterGenerator {
     /// How many there were.
     count: usize,
     written: Recent<Key>,
-    final_reads: Option<FinalReads>,
+    final_phase: FinalPhase,
 }
 
 impl CounterGenerator {
@@ -39,7 +39,7 @@ impl CounterGenerator {
             counters,
             count,
             written: Recent::default(),
-            final_reads: None,
+            final_phase: FinalPhase::default(),
         }
     }
 
@@ -76,32 +76,25 @@ fn key(counter: usize) -> Key {
 
 impl Generator for CounterGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        match &mut self.final_reads {
-            Some(reads) => reads.next(context),
-            None => Next::Op(self.operation()),
-        }
+        self.final_phase.next(context).unwrap_or_else(|| Next::Op(self.operation()))
     }
 
     fn update(&mut self, event: &Event) {
         if let Some(key) = event.key.as_ref().filter(|_| event.kind == EventType::Ok && event.f == "add") {
             self.written.note(key);
         }
-        if let Some(reads) = &mut self.final_reads {
-            reads.update(event);
-        }
+        self.final_phase.update(event);
     }
 
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
         let place = |written: &Key| self.counters.iter().position(|(counter, _)| key(*counter) == *written);
         let place = self.written.starting_at(seed).find_map(place)?;
-        Some(Invocation { key: Some(self.take(place)), ..invocation("read", Value::Null) })
+        Some(invocation("read", Value::Null).on(self.take(place)))
     }
 
     fn finish(&mut self) {
-        if self.final_reads.is_none() {
-            let read = |counter| Invocation { key: Some(key(counter)), ..invocation("read", Value::Null) };
-            self.final_reads = Some(FinalReads::new((0..self.count).map(read).collect()));
-        }
+        self.final_phase
+            .begin((0..self.count).map(|counter| invocation("read", Value::Null).on(key(counter))));
     }
 }
 

@@ -79,7 +79,7 @@ impl GlobalGenerator {
         } else {
             self.slots[self.rng.random_range(0..self.slots.len())].key.clone()
         };
-        Some(Invocation { key: Some(key?), ..invocation("read", Value::Null) })
+        Some(invocation("read", Value::Null).on(key?))
     }
 
     /// The slot that this region writes next.
@@ -116,7 +116,7 @@ impl GlobalGenerator {
         self.recent.truncate(RECENT);
         self.last_value += 1;
         let value = if is_delete { Value::Null } else { self.last_value.into() };
-        Invocation { key: Some(key), ..invocation("write", value) }
+        invocation("write", value).on(key)
     }
 }
 

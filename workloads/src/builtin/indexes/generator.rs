@@ -59,7 +59,7 @@ pub(super) struct IndexGenerator {
 }
 
 fn on_index(f: &str, index: &str, value: Value) -> Invocation {
-    Invocation { key: Some(index.into()), via: Some(index.into()), ..invocation(f, value) }
+    invocation(f, value).on(index).by(index)
 }
 
 fn eventual(read: Invocation) -> Invocation {

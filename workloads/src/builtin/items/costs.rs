@@ -59,14 +59,9 @@ impl Items {
         let key = self.habits.keys().next();
         let op = Invocation { key, ..write(PUT, SMALL.into()) };
         let steps = self.steps(&op);
-        let (step, table_name) = (&steps[0], self.table.name());
-        let put = PutItem {
-            table_name,
-            item: self.item(step, SMALL),
-            expressions: Default::default(),
-            return_values: None,
-        };
-        let get = |consistent_read| GetItem { table_name, key: step.key(), consistent_read };
+        let step = &steps[0];
+        let put = self.table.put(self.item(step, SMALL));
+        let get = |consistent_read| self.table.get(step.key(), consistent_read);
         let mut written = None;
         journal.begin(&op);
         let answer = metered(client, put, Some("SIZE")).await.map(|bill| written = Some(bill));

@@ -7,7 +7,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::{BATCH, GET, Offered, PUT, UPDATE, read, write};
-use crate::generator::{FinalReads, KeyPool, invocation};
+use crate::generator::{FinalPhase, KeyPool, invocation};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
 /// Clients that race for one item at most.
@@ -22,7 +22,7 @@ pub(super) struct CreateGenerator {
     /// The item that is raced for, and how many more will.
     race: Option<(Key, usize)>,
     written: i64,
-    final_reads: Option<FinalReads>,
+    final_phase: FinalPhase,
 }
 
 impl CreateGenerator {
@@ -34,7 +34,7 @@ impl CreateGenerator {
             racers: shape.concurrency.clamp(1, RACERS),
             race: None,
             written: 0,
-            final_reads: None,
+            final_phase: FinalPhase::default(),
         }
     }
 
@@ -49,7 +49,7 @@ impl CreateGenerator {
             self.offered.writes.iter().map(|(way, _)| *way).filter(|way| *way != BATCH).collect();
         let way = ways[self.rng.random_range(0..ways.len())];
         let created = json!([null, self.value()]);
-        Invocation { key: Some(key), via: Some(way.into()), ..invocation("cas", created) }
+        invocation("cas", created).on(key).by(way)
     }
 
     fn operation(&mut self) -> Invocation {
@@ -74,30 +74,22 @@ impl CreateGenerator {
             7 => return self.create(key),
             _ => read(GET),
         };
-        Invocation { key: Some(key), ..op }
+        op.on(key)
     }
 }
 
 impl Generator for CreateGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        match &mut self.final_reads {
-            Some(reads) => reads.next(context),
-            None => Next::Op(self.operation()),
-        }
+        self.final_phase.next(context).unwrap_or_else(|| Next::Op(self.operation()))
     }
 
     fn update(&mut self, event: &Event) {
-        match &mut self.final_reads {
-            Some(reads) => reads.update(event),
-            None => self.keys.update(event),
-        }
+        self.keys.update(event);
+        self.final_phase.update(event);
     }
 
     fn finish(&mut self) {
-        if self.final_reads.is_none() {
-            let last = |key: &Key| Invocation { key: Some(key.clone()), ..read(GET) };
-            self.final_reads = Some(FinalReads::new(self.keys.used().iter().map(last).collect()));
-        }
+        self.final_phase.begin(self.keys.used().iter().map(|key| read(GET).on(key.clone())));
     }
 }
 

@@ -13,7 +13,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::{BATCH, GET, Habits, NEVER_WRITTEN, Offered, QUERY, SCAN, TXN, read, write};
-use crate::generator::{FinalReads, Recent, invocation, together};
+use crate::generator::{FinalPhase, Recent, invocation, together};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
 /// Writes of one batch at most: DynamoDB takes no more.
@@ -46,7 +46,7 @@ pub(super) struct ItemsGenerator {
     /// Writes of cold items so far.
     cold: usize,
     overwritten: Recent<Key>,
-    ending: Option<FinalReads>,
+    final_phase: FinalPhase,
 }
 
 impl ItemsGenerator {
@@ -58,7 +58,7 @@ impl ItemsGenerator {
             written: 0,
             cold: 0,
             overwritten: Recent::default(),
-            ending: None,
+            final_phase: FinalPhase::default(),
         }
     }
 
@@ -137,15 +137,12 @@ impl ItemsGenerator {
         };
         // A cold item may not have been there, and then nobody would see that it was not removed.
         let may_remove = matches!(way, super::PUT | BATCH | TXN) && !are_cold;
-        let mut all: Vec<_> = items
-            .into_iter()
-            .map(|item| Invocation { key: Some(item), ..write(way, self.value(may_remove)) })
-            .collect();
+        let mut all: Vec<_> =
+            items.into_iter().map(|item| write(way, self.value(may_remove)).on(item)).collect();
         if way == TXN {
             // What it asks for is never so: it is cancelled, with all that it would write.
             let refused = json!([NEVER_WRITTEN, self.value(false)]);
-            all[0] =
-                Invocation { key: all[0].key.take(), via: Some(TXN.into()), ..invocation("cas", refused) };
+            all[0] = Invocation { key: all[0].key.take(), ..invocation("cas", refused).by(TXN) };
         }
         together(all)
     }
@@ -159,32 +156,33 @@ impl ItemsGenerator {
             TXN => self.some(MOST_TOGETHER),
             _ => vec![self.item()],
         };
-        together(items.into_iter().map(|item| Invocation { key: Some(item), ..read(way) }).collect())
+        read_all(way, items)
     }
 
     /// Every item, in every way that shows it as it is.
     fn last_reads(&self) -> Vec<Invocation> {
-        let all = |way: &'static str, items: Vec<Key>| {
-            together(items.into_iter().map(|item| Invocation { key: Some(item), ..read(way) }).collect())
-        };
-        let mut reads: Vec<_> = self.habits.keys().map(|item| all(GET, vec![item])).collect();
+        let mut reads: Vec<_> = self.habits.keys().map(|item| read_all(GET, vec![item])).collect();
         let in_batches = self.offered.reads.iter().any(|(way, _)| *way == BATCH);
         let way = if in_batches { BATCH } else { QUERY };
         for group in 0..self.cold.min(COLD).div_ceil(COLD_GROUP) {
             let items = 0..COLD_GROUP.min(self.cold - group * COLD_GROUP);
             let items = items.map(|item| Self::cold_key(group * COLD_GROUP + item));
-            reads.push(all(way, items.collect()));
+            reads.push(read_all(way, items.collect()));
         }
         for (way, _) in &self.offered.reads {
             let groups = 0..self.habits.groups;
             match *way {
-                QUERY => reads.extend(groups.map(|group| all(QUERY, of_group(self.habits, group)))),
-                SCAN => reads.push(all(SCAN, self.habits.keys().collect())),
+                QUERY => reads.extend(groups.map(|group| read_all(QUERY, of_group(self.habits, group)))),
+                SCAN => reads.push(read_all(SCAN, self.habits.keys().collect())),
                 _ => {}
             }
         }
         reads
     }
+}
+
+fn read_all(way: &str, items: Vec<Key>) -> Invocation {
+    together(items.into_iter().map(|item| read(way).on(item)).collect())
 }
 
 fn of_group(habits: &Habits, group: usize) -> Vec<Key> {
@@ -193,30 +191,23 @@ fn of_group(habits: &Habits, group: usize) -> Vec<Key> {
 
 impl Generator for ItemsGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        match &mut self.ending {
-            Some(reads) => reads.next(context),
-            None => Next::Op(self.operation()),
-        }
+        self.final_phase.next(context).unwrap_or_else(|| Next::Op(self.operation()))
     }
 
     fn update(&mut self, event: &Event) {
         if let Some(key) = event.key.as_ref().filter(|_| event.kind == EventType::Ok && event.f != "read") {
             self.overwritten.note(key);
         }
-        if let Some(reads) = &mut self.ending {
-            reads.update(event);
-        }
+        self.final_phase.update(event);
     }
 
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
         let item = self.overwritten.starting_at(seed).next()?;
-        Some(Invocation { key: Some(item.clone()), ..read(GET) })
+        Some(read(GET).on(item.clone()))
     }
 
     fn finish(&mut self) {
-        if self.ending.is_none() {
-            self.ending = Some(FinalReads::new(self.last_reads()));
-        }
+        self.final_phase.begin(self.last_reads());
     }
 }
 

@@ -12,7 +12,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::{PUT, TXN};
-use crate::generator::{FinalReads, invocation};
+use crate::generator::{FinalPhase, invocation};
 use crate::workload::{Context, Generator, Invocation, Next};
 
 /// A read chooses among so many items whose writes have begun.
@@ -29,7 +29,7 @@ pub(super) struct ForkGenerator {
     rng: ChaCha8Rng,
     /// Items so far.
     items: usize,
-    final_reads: Option<FinalReads>,
+    final_phase: FinalPhase,
 }
 
 fn item(number: usize) -> String {
@@ -38,19 +38,19 @@ fn item(number: usize) -> String {
 
 fn read(items: impl IntoIterator<Item = usize>) -> Invocation {
     let steps = items.into_iter().map(|number| json!(["r", item(number), null])).collect();
-    Invocation { via: Some(TXN.into()), ..invocation("txn", Value::Array(steps)) }
+    invocation("txn", Value::Array(steps)).by(TXN)
 }
 
 impl ForkGenerator {
     pub(super) fn new(seed: u64) -> Self {
-        Self { rng: ChaCha8Rng::seed_from_u64(seed), items: 0, final_reads: None }
+        Self { rng: ChaCha8Rng::seed_from_u64(seed), items: 0, final_phase: FinalPhase::default() }
     }
 
     fn operation(&mut self) -> Invocation {
         if self.rng.random() {
             self.items += 1;
             let write = invocation("txn", json!([["w", item(self.items - 1), self.items]]));
-            return Invocation { via: Some(PUT.into()), ..write };
+            return write.by(PUT);
         }
         let mut items: Vec<usize> = (self.items.saturating_sub(BEHIND)..self.items + AHEAD).collect();
         items.shuffle(&mut self.rng);
@@ -62,24 +62,16 @@ impl ForkGenerator {
 
 impl Generator for ForkGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        match &mut self.final_reads {
-            Some(reads) => reads.next(context),
-            None => Next::Op(self.operation()),
-        }
+        self.final_phase.next(context).unwrap_or_else(|| Next::Op(self.operation()))
     }
 
     fn update(&mut self, event: &Event) {
-        if let Some(reads) = &mut self.final_reads {
-            reads.update(event);
-        }
+        self.final_phase.update(event);
     }
 
     fn finish(&mut self) {
-        if self.final_reads.is_none() {
-            let pages = (0..self.items).step_by(PAGE);
-            let last = pages.map(|first| read(first..(first + PAGE).min(self.items)));
-            self.final_reads = Some(FinalReads::new(last.collect()));
-        }
+        let pages = (0..self.items).step_by(PAGE);
+        self.final_phase.begin(pages.map(|first| read(first..(first + PAGE).min(self.items))));
     }
 }
 

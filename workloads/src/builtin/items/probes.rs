@@ -53,7 +53,7 @@ impl Items {
         }
         let Offered { writes, reads } = self.offered.clone();
         for (place, (via, _)) in writes.into_iter().enumerate() {
-            let cas = Invocation { via: Some(via.into()), ..invocation("cas", json!([NEVER_WRITTEN, 0])) };
+            let cas = invocation("cas", json!([NEVER_WRITTEN, 0])).by(via);
             let is_needed = place == 0 || habits.groups > 0;
             let op = if via == TXN { cas.clone() } else { write(via, 0.into()) };
             if !self.accepts(client, journal, &key, op, is_needed).await? {
@@ -79,22 +79,16 @@ impl Items {
     async fn probe_page_options(&mut self, client: &Client) -> Result<(), PrepareError> {
         use Feature::{DescendingQuery, ParallelScan, Projection, ScanFilter};
         let (name, node) = (self.description.name, client.home());
-        for (via, feature) in [
-            (QUERY, DescendingQuery),
-            (QUERY, Projection),
-            (SCAN, Projection),
-            (SCAN, ParallelScan),
-            (SCAN, ScanFilter),
-        ] {
+        let of_queries = [DescendingQuery, Projection].map(|feature| (QUERY, feature));
+        let of_scans = [Projection, ParallelScan, ScanFilter].map(|feature| (SCAN, feature));
+        for (via, feature) in of_queries.into_iter().chain(of_scans) {
             let options = Options::PLAIN.with(feature);
             let rejection = match via {
                 _ if !self.reads_by(via) => None,
                 QUERY => {
                     let partition = self.table.partition("g0");
-                    features::rejection(client, name, feature, || {
-                        self.query(client, node, None, &partition, options)
-                    })
-                    .await?
+                    let query = || self.query(client, node, None, &partition, options);
+                    features::rejection(client, name, feature, query).await?
                 }
                 _ => features::rejection(client, name, feature, || self.scan(client, node, options)).await?,
             };
@@ -112,7 +106,7 @@ impl Items {
         op: Invocation,
         is_needed: bool,
     ) -> Result<bool, PrepareError> {
-        let op = Invocation { key: Some(key.clone()), ..op };
+        let op = op.on(key.clone());
         let Some(failure) = self.rejection(client, journal, &op).await? else { return Ok(true) };
         let before = self.features.clone();
         let is_single_write = ["PutItem", "UpdateItem", "DeleteItem"].contains(&api(&op));
@@ -167,7 +161,7 @@ impl Items {
         op: &Invocation,
     ) -> Result<(), Failure> {
         journal.begin(op);
-        let completion = self.send(client, op, Options::PLAIN).await;
+        let completion = self.send(client, client.home(), op, Options::PLAIN).await;
         journal.end(&completion);
         if completion.is_at_work() {
             return Ok(());

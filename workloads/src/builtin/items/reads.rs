@@ -6,6 +6,7 @@ use growler_checker::dynamodb::projection::Reads;
 use serde_json::{Value, json};
 
 use super::{BATCH, Items, QUERY, SCAN, Step, TXN, each, key_of, unprocessed};
+use crate::dynamodb::Item;
 use crate::dynamodb::request::{BatchGetItem, GetItem, Keys, Query, Scan, TransactGetItem, TransactGetItems};
 use crate::dynamodb::{Answer, Client, Outcome, Pairs, Text};
 use crate::pages::{self, Options, Pages};
@@ -14,46 +15,38 @@ use crate::workload::{Completion, Invocation};
 
 impl Items {
     /// Reads the items of an operation and of those that go with it. The options apply to Query and Scan.
-    pub(crate) async fn read(&self, client: &Client, op: &Invocation, options: Options) -> Completion {
-        let (node, steps, table_name) = (op.node.unwrap_or(client.home()), self.steps(op), self.table.name());
+    pub(crate) async fn read(
+        &self,
+        client: &Client,
+        node: usize,
+        op: &Invocation,
+        options: Options,
+    ) -> Completion {
+        let (steps, table_name) = (self.steps(op), self.table.name());
         let mut left = BTreeSet::new();
-        let (answer, projection) = match op.via.as_deref() {
-            Some(QUERY) => {
-                (self.query(client, node, None, &steps[0].partition, options).await, options.projection)
-            }
-            Some(SCAN) => (self.scan(client, node, options).await, options.projection),
+        let projection = options.projection.filter(|_| matches!(op.via.as_deref(), Some(QUERY | SCAN)));
+        let answer = match op.via.as_deref() {
+            Some(QUERY) => self.query(client, node, None, &steps[0].partition, options).await,
+            Some(SCAN) => self.scan(client, node, options).await,
             Some(BATCH) => {
                 let keys: Vec<ItemKey<'_>> = steps.iter().map(Step::key).collect();
-                let keys = Keys { keys: &keys, consistent_read: true };
-                let answer =
-                    client.send(node, &BatchGetItem { request_items: Pairs(&[(table_name, keys)]) }).await;
-                let answer = answer.map(|read| {
-                    left = read
-                        .unprocessed_keys
-                        .values()
-                        .flat_map(|left| &left.keys)
-                        .filter_map(key_of)
-                        .collect();
+                let tables = [(table_name, Keys { keys: &keys, consistent_read: true })];
+                client.send(node, &BatchGetItem { request_items: Pairs(&tables) }).await.map(|read| {
+                    let unprocessed = read.unprocessed_keys.values().flat_map(|left| &left.keys);
+                    left = unprocessed.filter_map(key_of).collect();
                     read.responses.into_values().collect()
-                });
-                (answer, None)
+                })
             }
             Some(TXN) => {
                 let gets: Vec<_> =
                     steps.iter().map(|step| TransactGetItem::new(table_name, step.key())).collect();
                 let answer = client.send(node, &TransactGetItems { transact_items: &gets }).await;
-                (
-                    answer.map(|read| vec![read.responses.into_iter().filter_map(|got| got.item).collect()]),
-                    None,
-                )
+                answer.map(|read| vec![read.responses.into_iter().filter_map(|got| got.item).collect()])
             }
             _ => {
-                let answer = client
-                    .send(node, &GetItem { table_name, key: steps[0].key(), consistent_read: true })
-                    .await;
-                return answer
-                    .map(|got| got.item.map_or(Value::Null, |item| self.value_of(&item)))
-                    .completion(op);
+                let answer = client.send(node, &self.table.get(steps[0].key(), true)).await;
+                let value = |item: Option<Item>| item.map_or(Value::Null, |item| self.value_of(&item));
+                return answer.map(|got| value(got.item)).completion(op);
             }
         };
         let Outcome::Ok(pages) = &answer.outcome else { return answer.map(|_| Value::Null).completion(op) };
@@ -75,14 +68,9 @@ impl Items {
         partition: &str,
         options: Options,
     ) -> Answer<Pages> {
-        let query = Query {
-            table_name: self.table.name(),
-            index_name,
-            key_condition_expression: "pk = :pk",
-            expression_attribute_values: Pairs(&[(":pk", Text(partition))]),
-            consistent_read: true,
-            ..Query::default()
-        };
+        let values = [(":pk", Text(partition))];
+        let query =
+            Query { index_name, ..Query::partition(self.table.name(), Pairs(&values), options.limit) };
         pages::query(client, node, query, options).await
     }
 

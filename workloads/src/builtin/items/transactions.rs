@@ -119,7 +119,7 @@ fn operations(op: &Invocation) -> Vec<Invocation> {
             Some((.., new)) => invocation("cas", json!([old, new])),
             None => invocation(CHECK, (*old).clone()),
         };
-        Invocation { key: Some((*key).into()), via: op.via.clone(), node: op.node, ..on_item }
+        Invocation { key: Some((*key).into()), via: op.via.clone(), ..on_item }
     };
     let reads: Vec<_> = steps.iter().filter(|(act, ..)| *act == "r").map(of).collect();
     // A write that is told nothing.
@@ -153,41 +153,33 @@ fn completed(op: &Invocation, mut first: Completion) -> Completion {
 
 #[async_trait]
 impl Binding for Transactions {
-    fn schema(&self) -> Option<Schema> {
-        self.0.schema()
-    }
-
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
-        self.0.set_up(client).await
+    fn table(&self) -> &Table {
+        &self.0.table
     }
 
     async fn probe(&mut self, client: &Client, _journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         // These probes are no operations of the history: they are about single items that no transaction touches.
         let missing = self.0.probe(client, &Unrecorded).await?;
         // Now there is something that can be replaced.
-        let put = Invocation { key: Some(PROBE.into()), ..write(PUT, 0.into()) };
+        let put = write(PUT, 0.into()).on(PROBE);
         self.0.rejection(client, &Unrecorded, &put).await?;
         Ok(missing)
     }
 
-    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
-        self.0.generator(deadline)
+    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
+        self.0.generator(shape, deadline)
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
         // Items that are read together, but not at one moment, are transactions of their own.
         let all: Vec<_> = std::iter::once(op).chain(&op.with).flat_map(operations).collect();
-        let first = self.0.invoke(client, &together(all)).await;
+        let first = self.0.invoke(client, node, &together(all)).await;
         if op.via.as_deref() == Some(TXN) {
             return completed(op, first);
         }
         let mut others = first.with.clone().into_iter();
         let others: Vec<_> = op.with.iter().filter_map(|op| Some(completed(op, others.next()?))).collect();
         Completion { with: others, ..completed(op, Completion { with: Vec::new(), ..first }) }
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.0.tear_down(client).await
     }
 }
 

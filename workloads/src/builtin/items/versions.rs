@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::{BATCH, GET, Habits, Offered, PUT, QUERY, TXN};
-use crate::generator::{FinalReads, Recent, Seen, invocation, together};
+use crate::generator::{FinalPhase, Recent, Seen, invocation, together};
 use crate::workload::{Context, Generator, Invocation, Next};
 
 /// Items of one transaction.
@@ -27,7 +27,7 @@ pub(super) struct VersionsGenerator {
     /// What was seen of each item.
     seen: Seen<String>,
     overwritten: Recent<String>,
-    final_reads: Option<FinalReads>,
+    final_phase: FinalPhase,
 }
 
 fn read(item: &str) -> Value {
@@ -35,7 +35,7 @@ fn read(item: &str) -> Value {
 }
 
 fn transaction(via: &str, steps: Vec<Value>) -> Invocation {
-    Invocation { via: Some(via.into()), ..invocation("txn", Value::Array(steps)) }
+    invocation("txn", Value::Array(steps)).by(via)
 }
 
 impl VersionsGenerator {
@@ -49,7 +49,7 @@ impl VersionsGenerator {
             tells,
             seen: Seen::default(),
             overwritten: Recent::default(),
-            final_reads: None,
+            final_phase: FinalPhase::default(),
         }
     }
 
@@ -136,10 +136,7 @@ impl VersionsGenerator {
 
 impl Generator for VersionsGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        match &mut self.final_reads {
-            Some(reads) => reads.next(context),
-            None => Next::Op(self.operation()),
-        }
+        self.final_phase.next(context).unwrap_or_else(|| Next::Op(self.operation()))
     }
 
     fn update(&mut self, event: &Event) {
@@ -154,9 +151,7 @@ impl Generator for VersionsGenerator {
                 }
             }
         }
-        if let Some(reads) = &mut self.final_reads {
-            reads.update(event);
-        }
+        self.final_phase.update(event);
     }
 
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
@@ -165,12 +160,8 @@ impl Generator for VersionsGenerator {
     }
 
     fn finish(&mut self) {
-        if self.final_reads.is_none() {
-            let all = |group| (0..self.items).map(move |item| Habits::key(group, item).to_string());
-            let last =
-                (0..self.groups).map(|group| transaction(TXN, all(group).map(|item| read(&item)).collect()));
-            self.final_reads = Some(FinalReads::new(last.collect()));
-        }
+        let reads = |group| (0..self.items).map(move |item| read(&Habits::key(group, item).to_string()));
+        self.final_phase.begin((0..self.groups).map(|group| transaction(TXN, reads(group).collect())));
     }
 }
 

@@ -7,12 +7,13 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{BATCH, CHECK, Items, NESTED, Step, TXN, UPDATE, each, key_of, unprocessed};
+use crate::dynamodb::request::request;
 use crate::dynamodb::request::{
     ALL_OLD, BatchWriteItem, DeleteItem, DeleteRequest, Expressions, PutItem, PutRequest, Request,
     RequestKind, TransactWriteItems, WriteOutput, WriteRequest,
 };
 use crate::dynamodb::{Answer, AttributeValue, Client, Failure, Item, Number, Outcome, Pairs};
-use crate::operations::old_images::Sent;
+use crate::operations::old_images::WriteCall;
 use crate::set_up::features::{Feature, Features};
 use crate::tables::ItemKey;
 use crate::workload::Completion;
@@ -34,30 +35,15 @@ struct Change<'a> {
     return_values_on_condition_check_failure: Option<&'static str>,
 }
 
-impl Request for Change<'_> {
-    type Output = WriteOutput;
-    const OPERATION: &'static str = "UpdateItem";
-    const KIND: RequestKind = RequestKind::Write;
-}
+request!(Change as UpdateItem, Write, WriteOutput);
 
 /// One write of a transaction.
 #[derive(Serialize)]
 enum Part<'a> {
-    Put(Whole<'a, Item>),
-    Delete(Whole<'a, Item>),
-    ConditionCheck(Whole<'a, Item>),
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct Whole<'a, I> {
-    table_name: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    item: Option<I>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    key: Option<I>,
-    #[serde(flatten)]
-    expressions: Expressions<'a>,
+    Put(PutItem<'a, Item>),
+    Delete(DeleteItem<'a, Item>),
+    /// A check has the fields of a delete.
+    ConditionCheck(DeleteItem<'a, Item>),
 }
 
 /// What an operation writes, and on which condition.
@@ -90,15 +76,9 @@ impl Wish {
     }
 
     fn expressions<'a>(&self, value: &'a [(&'static str, Number)], features: &Features) -> Expressions<'a> {
-        Expressions {
-            condition_expression: self.condition(),
-            expression_attribute_values: (!value.is_empty()).then_some(Pairs(value)),
-            return_values_on_condition_check_failure: self
-                .old
-                .filter(|_| features.has(Feature::FailureImages))
-                .map(|_| ALL_OLD),
-            ..Expressions::default()
-        }
+        let image = (self.old.is_some() && features.has(Feature::FailureImages)).then_some(ALL_OLD);
+        let expressions = Expressions::new(self.condition(), value);
+        Expressions { return_values_on_condition_check_failure: image, ..expressions }
     }
 }
 
@@ -115,15 +95,12 @@ impl Items {
     async fn write_one(&self, client: &Client, node: usize, step: &Step<'_>) -> Completion {
         let wish = Wish::of(step);
         let value = wish.value();
-        let (table_name, expressions, return_values) = (
-            self.table.name(),
-            wish.expressions(&value, &self.features),
-            self.features.has(Feature::OldImages).then_some(ALL_OLD),
-        );
+        let (table_name, expressions) = (self.table.name(), wish.expressions(&value, &self.features));
+        let return_values = self.features.has(Feature::OldImages).then_some(ALL_OLD);
         let (sent, answer) = match (wish.new, step.op.via.as_deref()) {
             (None, _) => {
                 let request = DeleteItem { table_name, key: step.key(), expressions, return_values };
-                (Sent::Delete, client.send(node, &request).await)
+                (WriteCall::Delete, client.send(node, &request).await)
             }
             (Some(new), Some(how @ (UPDATE | NESTED))) => {
                 let (update_expression, expression_attribute_values) = self.change(step, &wish, new, how);
@@ -137,12 +114,12 @@ impl Items {
                     return_values_on_condition_check_failure: expressions
                         .return_values_on_condition_check_failure,
                 };
-                (Sent::Update, client.send(node, &request).await)
+                (WriteCall::Update, client.send(node, &request).await)
             }
             (Some(new), _) => {
                 let item = self.item(step, new);
                 let request = PutItem { table_name, item, expressions, return_values };
-                (Sent::Put, client.send(node, &request).await)
+                (WriteCall::Put, client.send(node, &request).await)
             }
         };
         let key = key(step);
@@ -221,15 +198,11 @@ impl Items {
         let values: Vec<_> = wishes.iter().map(Wish::value).collect();
         let part = |((step, wish), value): ((&Step<'_>, &Wish), _)| {
             let (table_name, expressions) = (self.table.name(), wish.expressions(value, &self.features));
+            let on_key = || DeleteItem { table_name, key: key(step), expressions, return_values: None };
             match wish.new {
-                Some(new) => {
-                    let item = Some(self.item(step, new));
-                    Part::Put(Whole { table_name, item, key: None, expressions })
-                }
-                None if wish.only_checks => {
-                    Part::ConditionCheck(Whole { table_name, item: None, key: Some(key(step)), expressions })
-                }
-                None => Part::Delete(Whole { table_name, item: None, key: Some(key(step)), expressions }),
+                Some(new) => Part::Put(PutItem { expressions, ..self.table.put(self.item(step, new)) }),
+                None if wish.only_checks => Part::ConditionCheck(on_key()),
+                None => Part::Delete(on_key()),
             }
         };
         let parts: Vec<_> =
@@ -248,10 +221,7 @@ impl Items {
                 _ => Outcome::Fail(failure.clone()),
             }
         };
-        let met = |place: usize| {
-            let item = failure.reasons.get(place)?.met.as_ref()?;
-            Some(self.value_of(item))
-        };
+        let met = |place: usize| Some(self.value_of(failure.reasons.get(place)?.met.as_ref()?));
         let mut observed = (0..steps.len()).map(met);
         let mut ended = each(steps, of);
         ended.observed = observed.next().flatten();

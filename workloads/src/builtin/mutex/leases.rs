@@ -67,12 +67,11 @@ impl LeaseGenerator {
         if is_old {
             self.leave(&key);
         }
-        let acquire = Invocation { key: Some(key.clone()), ..invocation("acquire", Value::Null) };
+        let acquire = invocation("acquire", Value::Null).on(key.clone());
         if place > 0 || !self.rng.random_ratio(1, LOST) {
             return acquire;
         }
-        let expiry =
-            Invocation { key: Some(key), via: Some(EXPIRY.into()), ..invocation("release", Value::Null) };
+        let expiry = invocation("release", Value::Null).on(key).by(EXPIRY);
         Invocation { via: Some(FOR_A_SECOND.into()), with: vec![expiry], ..acquire }
     }
 }
@@ -80,7 +79,7 @@ impl LeaseGenerator {
 impl Generator for LeaseGenerator {
     fn next(&mut self, context: &Context) -> Next {
         match self.held.remove(&context.client) {
-            Some((key, token)) => Next::Op(Invocation { key: Some(key), ..invocation("release", token) }),
+            Some((key, token)) => Next::Op(invocation("release", token).on(key)),
             None if !self.is_over => Next::Op(self.acquire()),
             None if self.held.is_empty() => Next::Done,
             None => Next::Wait(IDLE),

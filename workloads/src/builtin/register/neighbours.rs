@@ -16,7 +16,7 @@ use crate::descriptor::{
     Binding, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised, table_and,
 };
 use crate::dynamodb::Client;
-use crate::generator::{FinalReads, KeyPool, invocation};
+use crate::generator::{FinalPhase, KeyPool, invocation};
 use crate::workload::{
     Completion, Context, Deadline, Description, Generator, Invocation, Journal, Next, Popularity, SetUpError,
     Shape,
@@ -79,7 +79,7 @@ impl Neighbours {
     pub(crate) fn new(shape: &Shape) -> Self {
         let registers = |table| Registers { table, ..Registers::new(NAME, Pattern::Strong, shape) };
         Self {
-            quiet: registers(shape.tables.table(QUIET, false)),
+            quiet: registers(shape.tables.table(QUIET, false).holding(Layout::Register)),
             noisy: registers(shape.tables.table(NOISY, false).provisioned(UNITS)),
         }
     }
@@ -87,17 +87,14 @@ impl Neighbours {
 
 #[async_trait]
 impl Binding for Neighbours {
-    fn schema(&self) -> Option<Schema> {
-        self.quiet.schema()
+    fn table(&self) -> &Table {
+        &self.quiet.table
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         if !self.quiet.table.is_own() {
-            return Err(PrepareError::untestable(
-                client,
-                NAME,
-                "it needs two tables of its own, not --table",
-            ));
+            let why = "it needs two tables of its own, not --table";
+            return Err(PrepareError::untestable(client, NAME, why));
         }
         self.quiet.set_up(client).await?;
         self.noisy.set_up(client).await
@@ -109,20 +106,20 @@ impl Binding for Neighbours {
         Ok(notes)
     }
 
-    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
-        let shape = Shape { keys: NOISY_KEYS, popularity: Popularity::Uniform, ..self.quiet.shape.clone() };
+    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
+        let noisy = Shape { keys: NOISY_KEYS, popularity: Popularity::Uniform, ..shape.clone() };
         Box::new(NeighbourGenerator {
-            quiet: self.quiet.generator(deadline),
+            quiet: self.quiet.generator(shape, deadline),
             rng: ChaCha8Rng::seed_from_u64(!shape.seed),
-            keys: KeyPool::named(NOISY, &shape),
+            keys: KeyPool::named(NOISY, &noisy),
             written: FIRST_VALUE,
-            final_reads: None,
+            final_phase: FinalPhase::default(),
             is_quiet_done: false,
         })
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        if is_noisy(op.key.as_ref()) { &self.noisy } else { &self.quiet }.invoke(client, op).await
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        if is_noisy(op.key.as_ref()) { &self.noisy } else { &self.quiet }.invoke(client, node, op).await
     }
 
     fn may_repeat(&self, f: &str) -> bool {
@@ -142,12 +139,12 @@ struct NeighbourGenerator {
     keys: KeyPool,
     written: i64,
     /// Those of the noisy table, which follow the quiet table's.
-    final_reads: Option<FinalReads>,
+    final_phase: FinalPhase,
     is_quiet_done: bool,
 }
 
 fn read(key: &Key) -> Invocation {
-    Invocation { key: Some(key.clone()), ..invocation("read", Value::Null) }
+    invocation("read", Value::Null).on(key.clone())
 }
 
 impl Generator for NeighbourGenerator {
@@ -158,7 +155,7 @@ impl Generator for NeighbourGenerator {
                 next => return next,
             }
         }
-        self.final_reads.as_mut().map_or(Next::Done, |reads| reads.next(context))
+        self.final_phase.next(context).unwrap_or(Next::Done)
     }
 
     fn update(&mut self, event: &Event) {
@@ -166,9 +163,7 @@ impl Generator for NeighbourGenerator {
             return self.quiet.update(event);
         }
         self.keys.update(event);
-        if let Some(reads) = &mut self.final_reads {
-            reads.update(event);
-        }
+        self.final_phase.update(event);
     }
 
     fn outage_begins(&mut self) {
@@ -190,7 +185,6 @@ impl Generator for NeighbourGenerator {
 
     fn finish(&mut self) {
         self.quiet.finish();
-        let keys = self.keys.used();
-        self.final_reads.get_or_insert_with(|| FinalReads::new(keys.iter().map(read).collect()));
+        self.final_phase.begin(self.keys.used().iter().map(read));
     }
 }

@@ -22,19 +22,12 @@ use super::{Pattern, Registers, recorded};
 use crate::descriptor::{Binding, PrepareError};
 use crate::dynamodb::{Client, Failure, Item};
 use crate::generator::invocation;
+use crate::operations::old_images::WriteCall;
 use crate::set_up::error::rejects_shape;
 use crate::set_up::retry::Patient;
 use crate::workload::{Invocation, Journal};
 
-/// The operation that a write is sent by.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum By {
-    Put,
-    Update,
-    Delete,
-}
-
-impl By {
+impl WriteCall {
     const ALL: [Self; 3] = [Self::Put, Self::Update, Self::Delete];
 
     /// What sends this write.
@@ -92,17 +85,17 @@ impl OldImages {
     /// For loads that ask for none.
     pub(super) const UNASKED: Self = Self([[Image::Missing; 2]; 3]);
 
-    fn image(&mut self, by: By, old: Old) -> &mut Image {
+    fn image(&mut self, by: WriteCall, old: Old) -> &mut Image {
         &mut self.0[by as usize][old as usize]
     }
 
     /// Whether this image is asked for.
-    pub(super) fn asks(&self, by: By, old: Old) -> bool {
+    pub(super) fn asks(&self, by: WriteCall, old: Old) -> bool {
         self.0[by as usize][old as usize] != Image::Missing
     }
 
     /// What the history records of an answer's image.
-    pub(super) fn observed(&self, by: By, old: Old, item: Option<&Item>) -> Option<Value> {
+    pub(super) fn observed(&self, by: WriteCall, old: Old, item: Option<&Item>) -> Option<Value> {
         match self.0[by as usize][old as usize] {
             Image::Returned => Some(recorded(item)),
             Image::Sought | Image::Silent => item.map(|item| recorded(Some(item))),
@@ -111,7 +104,7 @@ impl OldImages {
     }
 
     /// Learns from an answer with or without an image, where there was an item or was none.
-    fn learn(&mut self, by: By, old: Old, came: bool, was_there: bool) {
+    fn learn(&mut self, by: WriteCall, old: Old, came: bool, was_there: bool) {
         let image = self.image(by, old);
         match image {
             Image::Sought | Image::Silent if came => *image = Image::Returned,
@@ -127,7 +120,7 @@ impl OldImages {
     }
 
     /// Asks no longer for an image that a refused request asked for. False if there was none left.
-    fn give_up(&mut self, by: By, is_conditional: bool) -> bool {
+    fn give_up(&mut self, by: WriteCall, is_conditional: bool) -> bool {
         let asked = [(is_conditional, Old::Met), (true, Old::Replaced)];
         let left = asked.into_iter().find(|(asked, old)| *asked && self.asks(by, *old));
         left.is_some_and(|(_, old)| {
@@ -139,7 +132,8 @@ impl OldImages {
     /// A note for each kind of image that the server does not return.
     fn missing(&self) -> Vec<Note> {
         let note = |(parameter, old): (&str, Old)| {
-            let missing = By::ALL.into_iter().filter(|by| !self.asks(*by, old)).map(By::operation);
+            let missing =
+                WriteCall::ALL.into_iter().filter(|by| !self.asks(*by, old)).map(WriteCall::operation);
             let calls = missing.collect::<Vec<_>>().join(", ");
             (!calls.is_empty()).then(|| {
                 let why = "which the server does not support; the run issues extra reads instead";
@@ -159,24 +153,26 @@ impl OldImages {
 
 /// What is done to one key, absent at first. Each value is written once, and each kind of image asked for after several
 /// writes: of a server that shows an older item than the last, the first would be none.
-fn script(by: By, conditional: bool) -> Vec<Invocation> {
+fn script(by: WriteCall, conditional: bool) -> Vec<Invocation> {
     let read = || invocation("read", Value::Null);
     let write = |value: i64| invocation("write", json!(value));
     let delete = || invocation("write", Value::Null);
     let cas = |old: Value, new: Value| invocation("cas", json!([old, new]));
     let put = |old: i64, new: i64| cas(json!(old), json!(new));
-    let update = |old: i64, new: i64| Invocation { via: Some("update".into()), ..put(old, new) };
+    let update = |old: i64, new: i64| put(old, new).by("update");
     let remove = |old: i64| cas(json!(old), Value::Null);
     let insert = |new: i64| cas(Value::Null, json!(new));
     match (by, conditional) {
-        (By::Put, false) => vec![read(), write(1), write(2), write(3), read()],
-        (By::Put, true) => {
+        (WriteCall::Put, false) => vec![read(), write(1), write(2), write(3), read()],
+        (WriteCall::Put, true) => {
             vec![read(), put(0, 1), insert(2), insert(3), put(2, 4), write(5), put(0, 6), insert(7), read()]
         }
-        (By::Update, false) => Vec::new(),
-        (By::Update, true) => vec![update(0, 1), write(2), update(2, 3), update(3, 4), update(0, 5), read()],
-        (By::Delete, false) => vec![delete(), write(1), write(2), delete(), read()],
-        (By::Delete, true) => vec![
+        (WriteCall::Update, false) => Vec::new(),
+        (WriteCall::Update, true) => {
+            vec![update(0, 1), write(2), update(2, 3), update(3, 4), update(0, 5), read()]
+        }
+        (WriteCall::Delete, false) => vec![delete(), write(1), write(2), delete(), read()],
+        (WriteCall::Delete, true) => vec![
             delete(),
             remove(0),
             write(1),
@@ -210,7 +206,7 @@ impl Registers {
         client: &Client,
         journal: &dyn Journal,
     ) -> Result<Vec<Note>, PrepareError> {
-        for by in By::ALL {
+        for by in WriteCall::ALL {
             // Patience counts from the first failure on: a slow server may take its time for a script.
             let (mut patient, mut attempt) = (None, 1);
             while let Err(stumble) = self.perform(client, journal, by, attempt).await {
@@ -219,7 +215,10 @@ impl Registers {
                 let is_shape = rejects_shape(failure);
                 if patient.is_settling(failure) || !(is_shape || failure.is_refusal()) {
                     patient.give_up_or_wait(client.home(), operation(op), stumble.failure).await?;
-                } else if !is_shape || op.f == "read" || !self.images.give_up(By::of(op), op.f == "cas") {
+                } else if !is_shape
+                    || op.f == "read"
+                    || !self.images.give_up(WriteCall::of(op), op.f == "cas")
+                {
                     return Err(self.refused(client, &stumble));
                 }
                 attempt += 1;
@@ -234,15 +233,15 @@ impl Registers {
         &mut self,
         client: &Client,
         journal: &dyn Journal,
-        by: By,
+        by: WriteCall,
         attempt: u32,
     ) -> Result<(), Stumble> {
         let key = Key::from(format!("probe-{}-{attempt}", by.operation()));
         let mut was_there = false;
         for op in script(by, self.pattern == Pattern::Conditional) {
-            let op = Invocation { key: Some(key.clone()), ..op };
+            let op = op.on(key.clone());
             journal.begin(&op);
-            let completion = self.invoke(client, &op).await;
+            let completion = self.invoke(client, client.home(), &op).await;
             journal.end(&completion);
             let applied = completion.kind == EventType::Ok;
             if !completion.is_at_work() {
@@ -251,7 +250,7 @@ impl Registers {
             }
             if op.f != "read" {
                 let old = if applied { Old::Replaced } else { Old::Met };
-                self.images.learn(By::of(&op), old, completion.observed.is_some(), was_there);
+                self.images.learn(WriteCall::of(&op), old, completion.observed.is_some(), was_there);
                 was_there = if applied { !written(&op).is_null() } else { was_there };
             }
         }
@@ -274,5 +273,5 @@ impl Registers {
 
 /// The name of the operation that sends this.
 fn operation(op: &Invocation) -> &'static str {
-    if op.f == "read" { "GetItem" } else { By::of(op).operation() }
+    if op.f == "read" { "GetItem" } else { WriteCall::of(op).operation() }
 }

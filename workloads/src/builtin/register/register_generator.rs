@@ -20,7 +20,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::generator::{FinalReads, IDLE, KeyPool, KeyState, Recent, invocation};
+use crate::generator::{FinalPhase, IDLE, KeyPool, KeyState, Recent, invocation};
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 use growler_checker::history::CONDITION_FAILED;
 
@@ -48,7 +48,7 @@ pub(super) struct RegisterGenerator {
     written: Recent<Key>,
     /// The values of the keys when the latest outage began.
     before_outage: BTreeMap<Key, Value>,
-    final_reads: Option<FinalReads>,
+    final_phase: FinalPhase,
 }
 
 /// A race that is going on: who comes next joins it.
@@ -73,7 +73,7 @@ impl RegisterGenerator {
             burst: None,
             written: Recent::default(),
             before_outage: BTreeMap::new(),
-            final_reads: None,
+            final_phase: FinalPhase::default(),
         }
     }
 
@@ -88,8 +88,8 @@ impl RegisterGenerator {
 
 impl Generator for RegisterGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        if let Some(reads) = &mut self.final_reads {
-            return reads.next(context);
+        if let Some(next) = self.final_phase.next(context) {
+            return next;
         }
         if let Some(op) = self.join() {
             return Next::Op(op);
@@ -108,7 +108,7 @@ impl Generator for RegisterGenerator {
         } else {
             self.chooser.choose(wish, state, &mut self.rng)
         };
-        Next::Op(Invocation { key: Some(key), ..op })
+        Next::Op(op.on(key))
     }
 
     fn update(&mut self, event: &Event) {
@@ -117,9 +117,7 @@ impl Generator for RegisterGenerator {
         if let Some(key) = event.key.as_ref().filter(|_| event.kind == EventType::Ok && event.f != "read") {
             self.written.note(key);
         }
-        if let Some(reads) = &mut self.final_reads {
-            reads.update(event);
-        }
+        self.final_phase.update(event);
     }
 
     fn outage_begins(&mut self) {
@@ -136,15 +134,11 @@ impl Generator for RegisterGenerator {
         let writes = self.chooser.conditional && rng.random_ratio(1, CONDITIONAL_ON_RETURN);
         let can_match = old.is_i64() || old.is_null();
         let op = if writes && can_match { self.chooser.cas_from(&old, &mut rng) } else { read() };
-        Some(Invocation { key: Some(state.key), ..op })
+        Some(op.on(state.key))
     }
 
     fn finish(&mut self) {
-        if self.final_reads.is_none() {
-            let read =
-                |key: &_| Invocation { key: Some(Clone::clone(key)), ..invocation("read", Value::Null) };
-            self.final_reads = Some(FinalReads::new(self.keys.used().iter().map(read).collect()));
-        }
+        self.final_phase.begin(self.keys.used().iter().map(|key| read().on(key.clone())));
     }
 }
 
@@ -267,19 +261,8 @@ mod tests {
     use std::time::Duration;
 
     fn shape(keys: usize) -> Shape {
-        Shape {
-            keys,
-            popularity: Popularity::Zipf(1.0),
-            ops_per_key: 200,
-            concurrency: 8,
-            seed: 7,
-            tables: Tables::own(""),
-            mode: Mode::Strong,
-            terms: Terms::default(),
-            convergence: Duration::from_secs(10),
-            distrusts_images: false,
-            clocks_jump: false,
-        }
+        let base = crate::registry::tests::shape();
+        Shape { keys, popularity: Popularity::Zipf(1.0), ops_per_key: 200, concurrency: 8, seed: 7, ..base }
     }
 
     /// What a generator was asked for and told, in order, by eight workers on registers that work.

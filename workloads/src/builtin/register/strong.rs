@@ -47,7 +47,10 @@ pub(crate) static GLOBAL_TABLE_STRONG: Descriptor = Descriptor {
             "with multi-region strong consistency, strong reads and conditions see the latest write anywhere",
         ),
     ],
-    dynamodb: |shape, options| Box::new(StrongRegisters::new(shape, options)),
+    dynamodb: |shape, options| {
+        let registers = Registers::new(GLOBAL_TABLE_STRONG.name(), Pattern::Conditional, shape);
+        Box::new(StrongRegisters { registers, regions: Regions::new(&options.regions) })
+    },
     tables: TableKind::StrongGlobal,
     actions: Replicated::ACTIONS,
     cost: conditional_cost,
@@ -65,19 +68,10 @@ pub(crate) struct StrongRegisters {
     regions: Regions,
 }
 
-impl StrongRegisters {
-    pub(crate) fn new(shape: &Shape, options: &Options) -> Self {
-        Self {
-            registers: Registers::new(GLOBAL_TABLE_STRONG.name(), Pattern::Conditional, shape),
-            regions: Regions::new(&options.regions),
-        }
-    }
-}
-
 #[async_trait]
 impl Binding for StrongRegisters {
-    fn schema(&self) -> Option<Schema> {
-        self.registers.schema()
+    fn table(&self) -> &Table {
+        &self.registers.table
     }
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
@@ -92,20 +86,16 @@ impl Binding for StrongRegisters {
         self.registers.probe(client, journal).await
     }
 
-    fn generator(&self, deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(Spread { inner: self.registers.generator(deadline), regions: self.regions.clone() })
+    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
+        Box::new(Spread { inner: self.registers.generator(shape, deadline), regions: self.regions.clone() })
     }
 
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion {
-        self.registers.invoke(client, op).await
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
+        self.registers.invoke(client, node, op).await
     }
 
     fn may_repeat(&self, f: &str) -> bool {
         self.registers.may_repeat(f)
-    }
-
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        self.registers.tear_down(client).await
     }
 }
 

@@ -110,7 +110,7 @@ impl RestoreGenerator {
         }
         let slot = self.rng.random_range(0..self.slots.len());
         let (key, value) = self.step(slot);
-        Invocation { key: Some(Key::from(key)), ..invocation("write", value) }
+        invocation("write", value).on(Key::from(key))
     }
 
     /// The task of the load that is due now, if any. Backups and their restores alternate with restores to a time.

@@ -95,10 +95,8 @@ impl<'a> Restoration<'a> {
     async fn pause(&mut self, why: impl std::fmt::Display) -> Result<(), Failure> {
         let (waited, limit) = (self.began.elapsed(), self.workload.options.table_wait);
         if waited >= limit {
-            return Err(Failure::new(
-                "restore-timeout",
-                format!("not done within {limit:?} (--table-wait): {why}"),
-            ));
+            let why = format!("not done within {limit:?} (--table-wait): {why}");
+            return Err(Failure::new("restore-timeout", why));
         }
         self.node += 1;
         tokio::time::sleep((waited / 10).clamp(PAUSE[0], PAUSE[1])).await;
@@ -144,17 +142,10 @@ impl<'a> Restoration<'a> {
         let arn =
             self.workload.copies.arn(&name).ok_or_else(|| Failure::new("unsendable", "no such backup"))?;
         loop {
-            match self
-                .client
-                .send(self.node, &DescribeBackup { backup_arn: &arn })
-                .await
-                .outcome
-                .into_result()
-            {
-                Ok(backup)
-                    if backup.backup_description.backup_details.backup_status.as_deref()
-                        == Some("CREATING") =>
-                {
+            let answer = self.client.send(self.node, &DescribeBackup { backup_arn: &arn }).await;
+            let status = answer.map(|backup| backup.backup_description.backup_details.backup_status);
+            match status.outcome.into_result() {
+                Ok(Some(status)) if status == "CREATING" => {
                     self.pause(format!("backup {name} is CREATING")).await?;
                 }
                 Ok(_) => break,
@@ -223,7 +214,7 @@ impl<'a> Restoration<'a> {
                 Ok(rows) => {
                     scans += 1;
                     let is_late =
-                        began.elapsed() >= self.workload.shape.convergence && scans >= self.client.nodes();
+                        began.elapsed() >= self.workload.convergence && scans >= self.client.nodes();
                     if rows == items || is_late {
                         return Ok(rows);
                     }

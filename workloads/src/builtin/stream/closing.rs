@@ -66,7 +66,7 @@ impl Closing {
         let key = self.round.pop()?;
         *written += 1;
         let via = if self.is_repeating { CLOSING_AGAIN } else { CLOSING };
-        Some(Invocation { key: Some(key), via: Some(via.into()), ..invocation("write", (*written).into()) })
+        Some(invocation("write", (*written).into()).on(key).by(via))
     }
 
     /// A stream that is only late needs no repeats. So they begin soon after the first closing record, or else halfway to the

@@ -165,10 +165,8 @@ impl<'a> Poll<'a> {
                 self.client.note_odd("GetRecords", "more than 1,000 records at once");
             }
             if page.records.len() > 2 * POLL_MAX {
-                return Err(Failure::new(
-                    "garbled-answer",
-                    format!("GetRecords returned {} records", page.records.len()),
-                ));
+                let why = format!("GetRecords returned {} records", page.records.len());
+                return Err(Failure::new("garbled-answer", why));
             }
             self.records.lock().extend(page.records.iter().map(|record| StreamRecord::new(shard_id, record)));
             if let Some(last) = page.records.last() {

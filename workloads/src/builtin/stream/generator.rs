@@ -89,7 +89,7 @@ impl StreamGenerator {
         if self.rng.random_ratio(1, 4)
             && let Some(latest) = self.latest.remove(&key)
         {
-            return Invocation { key: Some(key), ..invocation("cas", json!([latest, null])) };
+            return invocation("cas", json!([latest, null])).on(key);
         }
         self.written += 1;
         let via = self.rng.random::<bool>().then(|| PUT.into());

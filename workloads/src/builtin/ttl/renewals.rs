@@ -14,7 +14,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::{LASTING, NOT_BEFORE, RENEWED, SOON};
-use crate::generator::{FinalReads, IDLE, invocation};
+use crate::generator::{FinalPhase, IDLE, invocation};
 use crate::operations::expiry::EXPIRY;
 use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
@@ -53,7 +53,7 @@ pub(super) struct RenewalGenerator {
     /// What is to be done, by the time at which it is due.
     agenda: BTreeMap<(Duration, i64), Task>,
     tasks: i64,
-    final_reads: Option<FinalReads>,
+    final_phase: FinalPhase,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -67,17 +67,21 @@ enum Task {
     Look(i64),
 }
 
-fn key(item: i64) -> Option<Key> {
-    Some(Key::from(format!("e{item}")))
+fn key(item: i64) -> Key {
+    Key::from(format!("e{item}"))
 }
 
-/// What is written to an item, each once.
+/// The nth value of an item. Each is written once.
 fn value(item: i64, nth: i64) -> i64 {
     item * VALUES + nth + 1
 }
 
+fn write(item: i64, nth: i64) -> Invocation {
+    invocation("write", value(item, nth).into()).on(key(item))
+}
+
 fn look(item: i64) -> Invocation {
-    Invocation { key: key(item), ..invocation("read", Value::Null) }
+    invocation("read", Value::Null).on(key(item))
 }
 
 impl RenewalGenerator {
@@ -90,7 +94,7 @@ impl RenewalGenerator {
             next_one: Duration::ZERO,
             agenda: BTreeMap::new(),
             tasks: 0,
-            final_reads: None,
+            final_phase: FinalPhase::default(),
         }
     }
 
@@ -114,8 +118,7 @@ impl RenewalGenerator {
         if item % 2 == 0 {
             return self.limit(item, now);
         }
-        let write = invocation("write", value(item, MORE + 2).into());
-        Invocation { key: key(item), via: Some(LASTING.into()), ..write }
+        write(item, MORE + 2).by(LASTING)
     }
 
     /// Gives an item its time, and plans all that will be done to it.
@@ -131,12 +134,9 @@ impl RenewalGenerator {
             self.afterwards(renewed, |_| Task::Look(item));
         }
         self.plan(renewed + Duration::from_millis(AFTERWARDS.end), Task::Look(item));
-        let value = value(item, 0);
-        let removal = invocation("cas", json!([value, null]));
-        let removal =
-            Invocation { key: key(item), via: Some(EXPIRY.into()), after: self.not_before, ..removal };
-        let write = invocation("write", value.into());
-        Invocation { key: key(item), via: Some(SOON.into()), with: vec![removal], ..write }
+        let removal = invocation("cas", json!([value(item, 0), null])).on(key(item)).by(EXPIRY);
+        let removal = Invocation { after: self.not_before, ..removal };
+        Invocation { with: vec![removal], ..write(item, 0).by(SOON) }
     }
 
     fn operation(&mut self, now: Duration) -> Next {
@@ -144,13 +144,8 @@ impl RenewalGenerator {
             return Next::Op(match first.remove() {
                 Task::Look(item) => look(item),
                 Task::Limit(item) => self.limit(item, now),
-                Task::Renew(item) => {
-                    let write = invocation("write", value(item, 1).into());
-                    Invocation { key: key(item), via: Some(RENEWED.into()), ..write }
-                }
-                Task::Write(item, nth) => {
-                    Invocation { key: key(item), ..invocation("write", value(item, nth).into()) }
-                }
+                Task::Renew(item) => write(item, 1).by(RENEWED),
+                Task::Write(item, nth) => write(item, nth),
             });
         }
         if now >= self.next_one {
@@ -166,16 +161,11 @@ impl RenewalGenerator {
 
 impl Generator for RenewalGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        match &mut self.final_reads {
-            Some(reads) => reads.next(context),
-            None => self.operation(context.time),
-        }
+        self.final_phase.next(context).unwrap_or_else(|| self.operation(context.time))
     }
 
     fn update(&mut self, event: &Event) {
-        if let Some(reads) = &mut self.final_reads {
-            reads.update(event);
-        }
+        self.final_phase.update(event);
         let item = event.value.as_i64().unwrap_or_default() / VALUES;
         match event.via.as_deref().filter(|_| event.kind == EventType::Ok) {
             Some(LASTING) => self.plan(Duration::from_nanos(event.time), Task::Limit(item)),
@@ -191,9 +181,7 @@ impl Generator for RenewalGenerator {
     }
 
     fn finish(&mut self) {
-        if self.final_reads.is_none() {
-            self.final_reads = Some(FinalReads::new((0..self.made).map(look).collect()));
-        }
+        self.final_phase.begin((0..self.made).map(look));
     }
 }
 

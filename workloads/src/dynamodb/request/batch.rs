@@ -54,11 +54,7 @@ pub struct BatchWriteItem<'a> {
     pub request_items: Pairs<'a, &'a [WriteRequest]>,
 }
 
-impl Request for BatchWriteItem<'_> {
-    type Output = BatchWriteOutput;
-    const OPERATION: &'static str = "BatchWriteItem";
-    const KIND: RequestKind = RequestKind::Write;
-}
+request!(BatchWriteItem, Write, BatchWriteOutput);
 
 /// One write of a batch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -18,11 +18,7 @@ pub(crate) struct UpdateReplicas<'a> {
     pub(crate) multi_region_consistency: Option<&'static str>,
 }
 
-impl Request for UpdateReplicas<'_> {
-    type Output = IgnoredAny;
-    const OPERATION: &'static str = UpdateTable::OPERATION;
-    const KIND: RequestKind = UpdateTable::KIND;
-}
+request!(UpdateReplicas as UpdateTable, Control, IgnoredAny);
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all_fields = "PascalCase")]
@@ -35,11 +31,7 @@ pub(crate) enum ReplicaUpdate<'a> {
 #[derive(Debug, Serialize)]
 pub(crate) struct DescribeReplicas<'a>(pub(crate) DescribeTable<'a>);
 
-impl Request for DescribeReplicas<'_> {
-    type Output = ReplicationOutput;
-    const OPERATION: &'static str = DescribeTable::OPERATION;
-    const KIND: RequestKind = DescribeTable::KIND;
-}
+request!(DescribeReplicas as DescribeTable, Control, ReplicationOutput);
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]

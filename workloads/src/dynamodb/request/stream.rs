@@ -44,7 +44,6 @@ pub struct Description {
     #[serde(default)]
     pub shards: Vec<Shard>,
     /// The last shard, where there are more.
-    #[serde(default)]
     pub last_evaluated_shard_id: Option<String>,
 }
 
@@ -55,7 +54,6 @@ pub struct Shard {
     /// Its name.
     pub shard_id: String,
     /// The shard that it continues.
-    #[serde(default)]
     pub parent_shard_id: Option<String>,
 }
 
@@ -100,7 +98,6 @@ pub struct Records {
     #[serde(default)]
     pub records: Vec<Record>,
     /// From where to go on. None: the shard has ended.
-    #[serde(default)]
     pub next_shard_iterator: Option<String>,
 }
 
@@ -119,12 +116,9 @@ pub struct Image {
     #[serde(default)]
     pub keys: Item,
     /// Before. None: there was none.
-    #[serde(default)]
     pub old_image: Option<Item>,
     /// After. None: there is none.
-    #[serde(default)]
     pub new_image: Option<Item>,
     /// Its place in the shard.
-    #[serde(default)]
     pub sequence_number: Option<String>,
 }

@@ -120,21 +120,19 @@ pub struct DescribeOutput {
 
 /// A table, as the server describes it.
 #[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "PascalCase")]
 pub struct TableDescription {
     /// `CREATING`, `ACTIVE`, `DELETING` and so on, where the server says.
-    #[serde(rename = "TableStatus", default)]
     pub table_status: Option<String>,
     /// When it was made, where the server says: seconds since 1970, or whatever else it takes for a time.
-    #[serde(rename = "CreationDateTime", default)]
     pub creation_date_time: Option<Value>,
     /// The name of its stream, where it has one.
-    #[serde(rename = "LatestStreamArn", default)]
     pub latest_stream_arn: Option<String>,
     /// Its key, where the server says.
-    #[serde(rename = "KeySchema", default)]
+    #[serde(default)]
     pub key_schema: Vec<KeyPart>,
     /// The types of its key's attributes, where the server says.
-    #[serde(rename = "AttributeDefinitions", default)]
+    #[serde(default)]
     pub attribute_definitions: Vec<KeyAttribute>,
     /// Its global indexes, where it has any.
     #[serde(rename = "GlobalSecondaryIndexes", default)]

@@ -117,12 +117,7 @@ fn not_connected(error: Option<&io::Error>) -> Seen {
 fn causes<'a>(
     error: &'a (dyn std::error::Error + 'static),
 ) -> impl Iterator<Item = &'a (dyn std::error::Error + 'static)> {
-    let mut next = Some(error);
-    std::iter::from_fn(move || {
-        let cause = next?;
-        next = cause.source();
-        Some(cause)
-    })
+    std::iter::successors(Some(error), |&cause| cause.source())
 }
 
 /// The innermost cause's message: what the operating system or hyper said.

@@ -39,10 +39,7 @@ impl Tls {
     /// With the system's roots, and those in `cacert`.
     pub(crate) fn new(cacert: Option<&Path>) -> Result<Self, ClientError> {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let roots = match cacert {
-            Some(path) => read_roots(path)?,
-            None => Vec::new(),
-        };
+        let roots = cacert.map(read_roots).transpose()?.unwrap_or_default();
         let judge = Judge::new(roots, &provider).map_err(|e| ClientError::Tls(e.to_string()))?;
         Ok(Self { provider, judge: Some(judge) })
     }
@@ -92,14 +89,9 @@ impl Judge {
         let all = Verifier::new_with_extra_roots(roots.clone(), provider.clone())?;
         let mut store = RootCertStore::empty();
         store.add_parsable_certificates(roots.iter().cloned());
-        let named = match store.is_empty() {
-            true => None,
-            false => {
-                let built =
-                    WebPkiServerVerifier::builder_with_provider(store.into(), provider.clone()).build();
-                Some(built.map_err(|e| Error::Other(OtherError(Arc::new(e))))?)
-            }
-        };
+        let build = |store| WebPkiServerVerifier::builder_with_provider(store, provider.clone()).build();
+        let named = (!store.is_empty()).then(|| build(store.into())).transpose();
+        let named = named.map_err(|e| Error::Other(OtherError(Arc::new(e))))?;
         Ok(Self { all: Arc::new(all), named, roots: roots.into(), name: None })
     }
 }

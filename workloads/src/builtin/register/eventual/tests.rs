@@ -9,19 +9,8 @@ use growler_checker::promise::Terms;
 use std::collections::{BTreeSet, HashSet};
 
 fn shape() -> Shape {
-    Shape {
-        keys: 6,
-        popularity: Popularity::Zipf(1.0),
-        ops_per_key: 100,
-        concurrency: 4,
-        seed: 7,
-        tables: Tables::own(""),
-        mode: Mode::Eventual,
-        terms: Terms::default(),
-        convergence: Duration::from_secs(10),
-        distrusts_images: false,
-        clocks_jump: false,
-    }
+    let base = crate::registry::tests::shape();
+    Shape { keys: 6, popularity: Popularity::Zipf(1.0), seed: 7, mode: Mode::Eventual, ..base }
 }
 
 fn event(op: &Invocation, client: u64, kind: EventType) -> Event {

@@ -4,7 +4,6 @@
 //! which is no retry, since nothing was sent. Should it close in between, hyper gives the request back
 //! unserialised, and that is a certain *not sent*; nothing dials again for it.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,6 +11,7 @@ use http::{HeaderMap, Request, Response};
 use http_body_util::Full;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
@@ -66,22 +66,20 @@ impl Plain {
         })?;
         let (head, body) = response.into_parts();
         let body = collect(body).await?;
-        *self.idle.lock().unwrap_or_else(PoisonError::into_inner) = Some(live);
+        *self.idle.lock() = Some(live);
         Ok(Response::from_parts(head, body))
     }
 
     /// The idle connection if it is good, else a new one. It belongs to the caller, who gives it back.
     async fn connection(&self) -> Result<Live, (Seen, String)> {
-        let idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let idle = self.idle.lock().take();
         if let Some(mut live) = idle
             && live.sender.ready().await.is_ok()
         {
             return Ok(live);
         }
-        match tokio::time::timeout(self.connect, self.dial()).await {
-            Ok(result) => result,
-            Err(_elapsed) => Err((Seen::ConnectTimeout, String::new())),
-        }
+        let dialled = tokio::time::timeout(self.connect, self.dial()).await;
+        dialled.unwrap_or(Err((Seen::ConnectTimeout, String::new())))
     }
 
     async fn dial(&self) -> Result<Live, (Seen, String)> {
