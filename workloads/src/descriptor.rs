@@ -26,6 +26,25 @@ macro_rules! table_and {
 }
 pub(crate) use table_and;
 
+/// What the file of a workload imports, for its descriptor and its binding to DynamoDB.
+pub(crate) mod prelude {
+    pub(crate) use async_trait::async_trait;
+    pub(crate) use growler_checker::dynamodb::item::Layout;
+    pub(crate) use growler_checker::finding::Note;
+    pub(crate) use serde_json::Value;
+
+    pub(crate) use super::{
+        Audited, Binding, Cause, Cost, Descriptor, External, Load, Object, PrepareError, Scenario, TableKind,
+        model_checks, promised, spending, table_and,
+    };
+    pub(crate) use crate::dynamodb::{Answer, Client, Failure, Item, Number, Outcome, Pairs};
+    pub(crate) use crate::set_up::retry::Patient;
+    pub(crate) use crate::tables::{ItemKey, Table};
+    pub(crate) use crate::workload::{
+        Completion, Deadline, Description, Generator, Invocation, Journal, Service, SetUpError, Shape,
+    };
+}
+
 /// A built-in workload.
 pub struct Descriptor {
     /// What `growler list workloads` shows.

@@ -40,6 +40,17 @@ use growler_checker::history::{Consistency, Key, Name};
 
 use crate::workload::Invocation;
 
+/// What a workload's generator imports. None of it knows a protocol.
+pub(crate) mod prelude {
+    pub(crate) use growler_checker::history::{Event, EventType, Key};
+    pub(crate) use rand::rngs::ChaCha8Rng;
+    pub(crate) use rand::{RngExt, SeedableRng};
+    pub(crate) use serde_json::{Value, json};
+
+    pub(crate) use super::{FinalPhase, IDLE, Recent, invocation};
+    pub(crate) use crate::workload::{Context, Generator, Invocation, Next, Shape};
+}
+
 /// How long a generator lets a worker wait when it has nothing for it now.
 pub const IDLE: Duration = Duration::from_millis(20);
 

@@ -17,29 +17,20 @@ mod transactions;
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
-use growler_checker::dynamodb::item::Layout;
 use growler_checker::dynamodb::projection::retry_decides;
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
+use crate::descriptor::prelude::*;
 use crate::descriptor::promised::ISOLATION;
-use crate::descriptor::{
-    Audited, Binding, Cause, Cost, Descriptor, External, Load, Object, PrepareError, Scenario, TableKind,
-    model_checks, promised, spending, table_and,
-};
 use crate::dynamodb::request::request;
 use crate::dynamodb::request::{
     GetItem, Request, RequestKind, TransactGetItem, TransactGetItems, TransactGetOutput, TransactWriteItems,
     WriteOutput,
 };
-use crate::dynamodb::{Answer, Client, Failure, Item, Outcome, Pairs};
 use crate::generator::TransactionGenerator;
 use crate::operations::request_tokens::RequestTokens;
-use crate::set_up::retry::Patient;
-use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 use list_storage::{Given, Kept, Work};
 use transactions::AppendGenerator;
 

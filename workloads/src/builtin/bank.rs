@@ -9,30 +9,22 @@
 
 mod transfers;
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
-use growler_checker::dynamodb::item::Layout;
 use growler_checker::invariants::bank::{Balances, Bank as Conservation};
 use growler_checker::invariants::transfers::Transfers;
 use growler_checker::provenance::Provenance;
 use growler_checker::verdict::Check;
 use serde::Serialize;
-use serde_json::{Map, Value};
+use serde_json::Map;
 
-use crate::descriptor::{
-    Audited, Binding, Cause, Cost, Descriptor, External, Load, Object, PrepareError, Scenario, TableKind,
-    promised, spending, table_and,
-};
+use crate::descriptor::prelude::*;
+use crate::dynamodb::Text;
 use crate::dynamodb::request::{
     Expressions, PutItem, Query, TransactGetItem, TransactGetItems, TransactGetOutput, TransactWriteItems,
     UpdateItem,
 };
-use crate::dynamodb::{Answer, Client, Failure, Item, Number, Outcome, Pairs, Text};
 use crate::operations::request_tokens::RequestTokens;
 use crate::pages;
-use crate::set_up::retry::Patient;
-use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 use transfers::BankGenerator;
 
 pub(crate) static BANK: Descriptor = Descriptor {

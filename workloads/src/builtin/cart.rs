@@ -11,23 +11,15 @@
 
 use std::collections::BTreeSet;
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
-use growler_checker::dynamodb::item::Layout;
 use serde::Serialize;
-use serde_json::Value;
 
+use crate::descriptor::prelude::*;
 use crate::descriptor::promised::{CONVERGES, EVENTUAL_READS, NO_HINT, NO_REPAIR, Row, When};
-use crate::descriptor::{
-    Binding, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised, spending, table_and,
-};
 use crate::dynamodb::request::{Expressions, GetItem, GetOutput, PutItem};
-use crate::dynamodb::{Answer, Ask, Client, Failure, Item, Numbers, Outcome};
+use crate::dynamodb::{Ask, Numbers};
 use crate::generator::{ElementsGenerator, REPLICA_READ, Share, Through};
 use crate::operations::replicas;
-use crate::probe::Service;
-use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 
 pub(crate) static CART: Descriptor = Descriptor {
     description: Description {

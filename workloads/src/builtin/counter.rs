@@ -5,20 +5,11 @@
 
 mod increments;
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
-use growler_checker::dynamodb::item::Layout;
-use serde_json::Value;
 
-use crate::descriptor::{
-    Audited, Binding, Cause, Cost, Descriptor, External, Object, PrepareError, Scenario, TableKind,
-    model_checks, promised, spending, table_and,
-};
+use crate::descriptor::prelude::*;
+use crate::dynamodb::AttributeValue;
 use crate::dynamodb::request::{ALL_OLD, Expressions, GetItem, UpdateItem, WriteOutput};
-use crate::dynamodb::{AttributeValue, Client, Item, Number, Pairs};
-use crate::set_up::retry::Patient;
-use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 use increments::CounterGenerator;
 
 pub(crate) static COUNTER: Descriptor = Descriptor {

@@ -5,19 +5,13 @@
 mod agreement;
 mod generator;
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::global_table::FINAL_READ;
-use serde_json::Value;
 
 use crate::builtin::register::Registers;
-use crate::descriptor::{
-    Audited, Binding, Cause, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
-    spending,
-};
-use crate::dynamodb::{Answer, Client, Failure, Outcome};
+use crate::descriptor::prelude::*;
 use crate::generator::{Regions, invocation};
 use crate::tables::Replicated;
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Options, SetUpError, Shape};
+use crate::workload::Options;
 use generator::GlobalGenerator;
 
 pub(crate) static GLOBAL_TABLE: Descriptor = Descriptor {

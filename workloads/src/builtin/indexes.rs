@@ -4,31 +4,25 @@
 
 mod generator;
 
-use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_checker::convergence::staleness::Staleness;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::indexes::{self, LOCAL_INDEX, WithIndexEntries};
-use growler_checker::dynamodb::item::{INDEX_KEY, INDEX_KEYS, Layout};
+use growler_checker::dynamodb::item::{INDEX_KEY, INDEX_KEYS};
 use growler_checker::dynamodb::projection::index_entry;
-use growler_checker::finding::Note;
 use growler_checker::history::{INDEX_READ, INDEX_STATUS};
 use growler_checker::verdict::Check;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::builtin::items::{COLD, COLD_PREFIX, GET, Habits, Items, PUT, QUERY, UPDATE};
-use crate::descriptor::{
-    Audited, Binding, Cause, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
-    spending, table_and,
-};
+use crate::descriptor::prelude::*;
+use crate::dynamodb::Text;
 use crate::dynamodb::request::{Query, Scan};
-use crate::dynamodb::{Answer, Client, Item, Outcome, Pairs, Text};
 use crate::pages::{self, Options, Pages};
 use crate::set_up::error::rejects_shape;
 use crate::set_up::features::{self, Feature};
 use crate::tables::{IndexedBy, add_index, describe};
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Journal, SetUpError, Shape};
 use generator::IndexGenerator;
 
 pub(crate) static INDEX: Descriptor = Descriptor {

@@ -7,21 +7,11 @@
 
 mod leases;
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
-use growler_checker::dynamodb::item::Layout;
-use serde_json::Value;
 
-use crate::descriptor::{
-    Audited, Binding, Cause, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
-    spending, table_and,
-};
+use crate::descriptor::prelude::*;
 use crate::dynamodb::request::{Expressions, UpdateItem, WriteOutput};
-use crate::dynamodb::{Answer, Client, Number, Pairs};
 use crate::operations::expiry::{self, MONTH, in_seconds};
-use crate::set_up::retry::Patient;
-use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Service, SetUpError, Shape};
 use leases::LeaseGenerator;
 
 pub(crate) static MUTEX: Descriptor = Descriptor {

@@ -3,23 +3,15 @@
 //! Small limits end the pages of the load. Before it, one partition is filled beyond 1 MB, so that the server has to end a
 //! page by itself.
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::LARGE;
-use growler_checker::finding::Note;
-use serde_json::Value;
 
 use crate::builtin::items::{GET, Habits, Items, PUT, QUERY, SCAN, UPDATE, read, write};
-use crate::descriptor::{
-    Audited, Binding, Cause, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
-    spending, table_and,
-};
-use crate::dynamodb::{Client, Failure};
+use crate::descriptor::prelude::*;
 use crate::generator::together;
 use crate::pages::Options;
 use crate::set_up::error::concerns_access;
 use crate::set_up::features::Feature;
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Journal, SetUpError};
 
 pub(crate) static SCAN_PAGES: Descriptor = Descriptor {
     description: Description {

@@ -15,31 +15,21 @@ mod probes;
 mod register_generator;
 pub(crate) mod strong;
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
-use growler_checker::dynamodb::item::Layout;
-use growler_checker::finding::Note;
-use serde_json::Value;
 
+use crate::descriptor::prelude::*;
 use crate::descriptor::promised::{
     CONVERGES, EVENTUAL_READS, LINEARIZABLE, NO_HINT, NO_REPAIR, ONE_REGION, Row, When,
 };
-use crate::descriptor::{
-    Audited, Binding, Cause, Cost, Descriptor, External, Load, Object, PrepareError, Scenario, TableKind,
-    model_checks, promised, spending, table_and,
-};
+use crate::dynamodb::Ask;
 use crate::dynamodb::request::{
     ALL_OLD, DeleteItem, Expressions, GetItem, GetOutput, PutItem, UpdateItem, WriteOutput,
 };
-use crate::dynamodb::{Answer, Ask, Client, Failure, Item, Number, Outcome, Pairs};
 use crate::generator::{REPLICA_READ, Through};
 use crate::operations::old_images::WriteCall;
 use crate::operations::replicas::{self, Tokens};
-use crate::probe::Service;
-use crate::tables::{Register, Table};
-use crate::workload::{
-    Completion, Deadline, Description, Generator, Invocation, Journal, Mode, SetUpError, Shape,
-};
+use crate::tables::Register;
+use crate::workload::Mode;
 use eventual::{EventualGenerator, Habits};
 use growler_checker::history::CONDITION_FAILED;
 use probes::{Old, OldImages};

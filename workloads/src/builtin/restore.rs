@@ -8,28 +8,19 @@ mod restoration;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::restore::{self as history, Request};
-use growler_checker::finding::Note;
 use growler_checker::history::{EventType, TRANSACTION};
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::descriptor::{
-    Audited, Binding, Cause, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
-    spending, table_and,
-};
+use crate::descriptor::prelude::*;
 use crate::dynamodb::request::backup::{CreateBackup, RecoverySpecification, UpdateContinuousBackups};
 use crate::dynamodb::request::{DeleteItem, Expressions, PutItem, TransactWriteItems};
-use crate::dynamodb::{Answer, Client, Failure, Outcome};
 use crate::generator::invocation;
 use crate::operations::request_tokens::RequestTokens;
 use crate::set_up::error::rejects_shape;
 use crate::set_up::features::{Feature, Features, rejection};
-use crate::set_up::retry::Patient;
-use crate::tables::{Copies, IndexedBy, Table};
-use crate::workload::{
-    Completion, Deadline, Description, Generator, Invocation, Journal, Options, Service, SetUpError, Shape,
-};
+use crate::tables::{Copies, IndexedBy};
+use crate::workload::Options;
 use generator::RestoreGenerator;
 use restoration::{Restoration, scan};
 

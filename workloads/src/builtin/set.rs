@@ -9,25 +9,16 @@
 //! history of a set has none of it. A replica can be asked for single items only: `replica-read` names the
 //! elements that it asks for, and its result are those that the node has.
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
-use growler_checker::dynamodb::item::Layout;
 use serde::Serialize;
-use serde_json::Value;
 
+use crate::descriptor::prelude::*;
 use crate::descriptor::promised::{CONVERGES, EVENTUAL_READS, NO_HINT, NO_REPAIR, Row};
-use crate::descriptor::{
-    Audited, Binding, Cause, Cost, Descriptor, External, Load, Object, PrepareError, Scenario, TableKind,
-    model_checks, promised, spending, table_and,
-};
+use crate::dynamodb::Text;
 use crate::dynamodb::request::{Expressions, GetItem, PutItem, Query};
-use crate::dynamodb::{Answer, Client, Item, Number, Outcome, Pairs, Text};
 use crate::generator::{ElementsGenerator, REPLICA_READ, Share, Through};
 use crate::operations::replicas;
 use crate::pages;
-use crate::probe::Service;
-use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 
 pub(crate) static SET: Descriptor = Descriptor {
     description: Description {

@@ -8,23 +8,15 @@ mod closing;
 mod consumer;
 mod generator;
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::deadline;
-use growler_checker::dynamodb::item::Layout;
 use growler_checker::history::POLL;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::sync::Mutex;
 
-use crate::descriptor::{
-    Audited, Binding, Cause, Cost, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
-    spending, table_and,
-};
+use crate::descriptor::prelude::*;
 use crate::dynamodb::request::{DeleteItem, Expressions, PutItem, UpdateItem};
-use crate::dynamodb::{Answer, Client, Number, Outcome, Pairs};
-use crate::set_up::retry::Patient;
-use crate::tables::{Register, Table, describe};
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
+use crate::tables::{Register, describe};
 use consumer::Consumer;
 use generator::StreamGenerator;
 

@@ -9,25 +9,15 @@ mod renewals;
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
-use growler_checker::dynamodb::item::Layout;
 use serde::Serialize;
-use serde_json::Value;
 
-use crate::descriptor::{
-    Audited, Binding, Cause, Cost, Descriptor, Load, PrepareError, Scenario, TableKind, model_checks,
-    promised, spending, table_and,
-};
+use crate::descriptor::prelude::*;
 use crate::dynamodb::request::{
     ALL_OLD, Expressions, GetItem, PutItem, TimeToLive, UpdateItem, UpdateTimeToLive,
 };
-use crate::dynamodb::{Client, Number, Pairs};
 use crate::operations::expiry::{self, MONTH, in_seconds};
 use crate::operations::old_images::{Replaced, WriteCall};
-use crate::set_up::retry::Patient;
-use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, SetUpError, Shape};
 use renewals::RenewalGenerator;
 
 pub(crate) static TTL: Descriptor = Descriptor {

@@ -10,15 +10,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use growler_checker::history::{Event, EventType};
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
-use serde_json::{Value, json};
-
 use super::list_storage::{Kept, LAST};
 use super::{AGAIN, AT_ONCE, LATER, OTHERWISE, PAUSE};
-use crate::generator::{FinalPhase, Recent, Seen, invocation};
-use crate::workload::{Context, Generator, Invocation, Next, Shape};
+use crate::generator::Seen;
+use crate::generator::prelude::*;
 
 /// Pairs of lists, the first ones.
 const PAIRS: usize = 4;

@@ -5,14 +5,9 @@
 
 use std::time::Duration;
 
-use growler_checker::history::{Event, EventType};
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
-use serde_json::{Value, json};
-
 use super::{BY_QUERY, BY_TRANSACTION};
-use crate::generator::{FinalReads, invocation};
-use crate::workload::{Context, Generator, Invocation, Next};
+use crate::generator::FinalReads;
+use crate::generator::prelude::*;
 
 /// The largest amount of one transfer.
 const MOST: i64 = 5;

@@ -1,14 +1,8 @@
 //! Which counter is changed or read next. Half of all operations are about two counters, so that additions meet. A counter takes
 //! so many operations and is then replaced by another one; in the end all are read.
 
-use growler_checker::history::{Event, EventType, Key};
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
-use serde_json::Value;
-
 use super::BY_SET;
-use crate::generator::{FinalPhase, Recent, invocation};
-use crate::workload::{Context, Generator, Invocation, Next, Shape};
+use crate::generator::prelude::*;
 
 /// The counters that are often used.
 const HOT: usize = 2;

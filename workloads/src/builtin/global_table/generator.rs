@@ -6,14 +6,10 @@
 
 use std::collections::VecDeque;
 
-use growler_checker::history::{Event, EventType, Key};
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
-use serde_json::Value;
-
 use super::agreement::Agreement;
-use crate::generator::{IDLE, Regions, invocation};
-use crate::workload::{Context, Deadline, Generator, Invocation, Next, Shape};
+use crate::generator::Regions;
+use crate::generator::prelude::*;
+use crate::workload::Deadline;
 
 /// The most writes to one key.
 const WRITES_MAX: u64 = 5;

@@ -6,15 +6,13 @@ use std::time::Duration;
 
 use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::item::index_key;
-use growler_checker::history::{Consistency, Event, EventType, INDEX_READ, INDEX_STATUS};
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
-use serde_json::{Value, json};
+use growler_checker::history::{Consistency, INDEX_READ, INDEX_STATUS};
 
 use super::{ADDED, GLOBAL, LOCAL, MIX, REJECTED};
-use crate::generator::{CatchUp, IDLE, Turn, invocation};
+use crate::generator::prelude::*;
+use crate::generator::{CatchUp, Turn};
 use crate::set_up::features::{Feature, Features};
-use crate::workload::{Context, Deadline, Generator, Invocation, Next, Shape};
+use crate::workload::Deadline;
 
 /// When the second global index is added, from the start of the load.
 const ADD_AFTER: Duration = Duration::from_secs(3);

@@ -1,14 +1,9 @@
 //! Which item is created, looked at or removed next, where items live shortly. Where there is none, the next few clients race to create
 //! it, each in another way; what is there is read, removed, or written over.
 
-use growler_checker::history::{Event, Key};
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
-use serde_json::{Value, json};
-
 use super::{BATCH, GET, Offered, PUT, UPDATE, read, write};
-use crate::generator::{FinalPhase, KeyPool, invocation};
-use crate::workload::{Context, Generator, Invocation, Next, Shape};
+use crate::generator::KeyPool;
+use crate::generator::prelude::*;
 
 /// Clients that race for one item at most.
 const RACERS: usize = 6;

@@ -7,14 +7,9 @@
 //! out, so that every other batch is of such items; and since a batch does not say what it replaced, they are read before their turn comes
 //! again.
 
-use growler_checker::history::{Event, EventType, Key};
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
-use serde_json::{Value, json};
-
 use super::{BATCH, GET, Habits, NEVER_WRITTEN, Offered, QUERY, SCAN, TXN, read, write};
-use crate::generator::{FinalPhase, Recent, invocation, together};
-use crate::workload::{Context, Generator, Invocation, Next, Shape};
+use crate::generator::prelude::*;
+use crate::generator::together;
 
 /// Writes of one batch at most: DynamoDB takes no more.
 const MOST_WRITES: usize = 25;

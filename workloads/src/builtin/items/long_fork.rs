@@ -5,15 +5,10 @@
 //! in partitions of their own. A read is of the last items that were written and of the next ones, so that some change for as long as it
 //! takes. In the end all are read once more.
 
-use growler_checker::history::Event;
-use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
-use rand::{RngExt, SeedableRng};
-use serde_json::{Value, json};
 
 use super::{PUT, TXN};
-use crate::generator::{FinalPhase, invocation};
-use crate::workload::{Context, Generator, Invocation, Next};
+use crate::generator::prelude::*;
 
 /// A read chooses among so many items whose writes have begun.
 const BEHIND: usize = 4;

@@ -1,13 +1,9 @@
 //! The workloads of single items, and the mix of operations that describes each load on items.
 
-use growler_checker::dynamodb::item::Layout;
 use growler_checker::history::Key;
 
 use super::{BATCH, COLD, GET, Items, NESTED, PUT, QUERY, SCAN, TXN, UPDATE};
-use crate::descriptor::{
-    Audited, Cause, Cost, Descriptor, Scenario, TableKind, model_checks, promised, spending, table_and,
-};
-use crate::workload::Description;
+use crate::descriptor::prelude::*;
 
 /// Which generator makes a load.
 #[derive(Clone, Copy, PartialEq, Eq)]

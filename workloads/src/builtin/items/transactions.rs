@@ -7,21 +7,15 @@
 //!
 //! How items are asked is [`Items`]' matter: an operation here is translated into its operations, and the answers back.
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
-use growler_checker::finding::Note;
 use growler_checker::history::EventType;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::probes::PROBE;
 use super::{BATCH, CHECK, GET, Habits, Items, PUT, Pattern, QUERY, TXN, write};
-use crate::descriptor::{
-    Audited, Binding, Cause, Cost, Descriptor, External, Object, PrepareError, Scenario, TableKind,
-    Unrecorded, model_checks, promised, spending, table_and,
-};
-use crate::dynamodb::Client;
+use crate::descriptor::Unrecorded;
+use crate::descriptor::prelude::*;
 use crate::generator::{TransactionGenerator, invocation, together};
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Journal, SetUpError};
 
 pub(crate) static RW_REGISTER: Descriptor = Descriptor {
     description: Description {

@@ -3,14 +3,9 @@
 //! one if the other is unchanged, while somebody else does it the other way round, and both cannot be right. In the end all items are
 //! read at one moment, group by group.
 
-use growler_checker::history::{Event, EventType};
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
-use serde_json::{Value, json};
-
 use super::{BATCH, GET, Habits, Offered, PUT, QUERY, TXN};
-use crate::generator::{FinalPhase, Recent, Seen, invocation, together};
-use crate::workload::{Context, Generator, Invocation, Next};
+use crate::generator::prelude::*;
+use crate::generator::{Seen, together};
 
 /// Items of one transaction.
 const MOST: usize = 3;

@@ -3,15 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::history::{CONDITION_FAILED, Event, EventType, Key};
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
-use serde_json::Value;
+use growler_checker::history::CONDITION_FAILED;
 
 use super::FOR_A_SECOND;
-use crate::generator::{IDLE, invocation};
+use crate::generator::prelude::*;
 use crate::operations::expiry::EXPIRY;
-use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
 /// Locks that are in use.
 const LOCKS: usize = 4;

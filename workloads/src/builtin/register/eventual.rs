@@ -10,15 +10,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use growler_checker::history::{CausalContext, Event, EventType, Key};
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
-use serde_json::{Value, json};
+use growler_checker::history::CausalContext;
 
-use crate::generator::{
-    Ending, FinalReads, Hops, KeyPool, OpenWrites, ReplicaReads, Through, eventual_read, invocation,
-};
-use crate::workload::{Context, Generator, Invocation, Next, Shape};
+use crate::generator::prelude::*;
+use crate::generator::{Ending, FinalReads, Hops, KeyPool, OpenWrites, ReplicaReads, Through, eventual_read};
 
 /// How often a workload does what, in percent where nothing else is said.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

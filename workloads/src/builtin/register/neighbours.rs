@@ -3,24 +3,15 @@
 //! The workers run `register` on the quiet table. Clients of their own send the noise ([`Generator::noise`]), so that neither
 //! load can block the other inside growler. Both go into one history, where the key tells the table.
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
-use growler_checker::finding::Note;
 use growler_checker::history::{Event, Key};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use serde_json::Value;
 
 use super::{Pattern, Registers, register_cost};
-use crate::descriptor::{
-    Binding, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised, table_and,
-};
-use crate::dynamodb::Client;
+use crate::descriptor::prelude::*;
 use crate::generator::{FinalPhase, KeyPool, invocation};
-use crate::workload::{
-    Completion, Context, Deadline, Description, Generator, Invocation, Journal, Next, Popularity, SetUpError,
-    Shape,
-};
+use crate::workload::{Context, Next, Popularity};
 
 /// The workload's name.
 pub const NAME: &str = "noisy-neighbour";

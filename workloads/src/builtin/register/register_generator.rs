@@ -15,13 +15,10 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::history::{Event, EventType, Key};
-use rand::rngs::ChaCha8Rng;
-use rand::{Rng, RngExt, SeedableRng};
-use serde_json::{Value, json};
+use rand::Rng;
 
-use crate::generator::{FinalPhase, IDLE, KeyPool, KeyState, Recent, invocation};
-use crate::workload::{Context, Generator, Invocation, Next, Shape};
+use crate::generator::prelude::*;
+use crate::generator::{KeyPool, KeyState};
 use growler_checker::history::CONDITION_FAILED;
 
 /// A value that is never written: a condition on it fails on every key. Written values start at 1.

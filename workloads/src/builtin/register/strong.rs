@@ -1,21 +1,13 @@
 //! The workload `global-table-strong`: `cas-register` in a strongly consistent global table, from three regions at once.
 
-use async_trait::async_trait;
 use growler_checker::dynamodb::call::Schema;
-use growler_checker::finding::Note;
 use growler_checker::history::Event;
 
 use super::{Pattern, Registers, conditional_cost};
-use crate::descriptor::{
-    Audited, Binding, Cause, Descriptor, PrepareError, Scenario, TableKind, model_checks, promised,
-};
-use crate::dynamodb::Client;
+use crate::descriptor::prelude::*;
 use crate::generator::Regions;
 use crate::tables::Replicated;
-use crate::workload::{
-    Completion, Context, Deadline, Description, Generator, Invocation, Journal, Next, Options, SetUpError,
-    Shape,
-};
+use crate::workload::{Context, Next, Options};
 
 pub(crate) static GLOBAL_TABLE_STRONG: Descriptor = Descriptor {
     description: Description {

@@ -8,14 +8,11 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use growler_checker::dynamodb::restore::{BACKUP, RESTORE, Request, Source};
-use growler_checker::history::{Event, EventType, Key, TRANSACTION};
-use rand::rngs::ChaCha8Rng;
+use growler_checker::history::TRANSACTION;
 use rand::seq::index::sample;
-use rand::{RngExt, SeedableRng};
-use serde_json::{Value, json};
 
-use crate::generator::{IDLE, invocation};
-use crate::workload::{Context, Generator, Invocation, Next, Options, Shape};
+use crate::generator::prelude::*;
+use crate::workload::Options;
 
 /// The fewest keys in use. With fewer, the traces of a torn transaction are overwritten too soon.
 const SLOTS_MIN: usize = 64;

@@ -9,17 +9,15 @@ use std::time::Duration;
 
 use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::stream::{Change, StreamRecord};
-use growler_checker::history::{Consistency, Event, EventType, Key, POLL};
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
+use growler_checker::history::{Consistency, POLL};
 use serde::Deserialize;
-use serde_json::{Value, json};
 
 use super::PUT;
 use super::closing::Closing;
 use super::consumer::POLL_LIMIT;
-use crate::generator::{CatchUp, IDLE, OpenWrites, PAUSE, Turn, invocation};
-use crate::workload::{Context, Deadline, Generator, Invocation, Next, Shape};
+use crate::generator::prelude::*;
+use crate::generator::{CatchUp, OpenWrites, PAUSE, Turn};
+use crate::workload::Deadline;
 
 /// Changes of an item, until another one takes its place.
 const LIFE: u32 = 60;

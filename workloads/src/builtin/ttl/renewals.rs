@@ -8,15 +8,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use growler_checker::history::{Event, EventType, Key};
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
-use serde_json::{Value, json};
-
 use super::{LASTING, NOT_BEFORE, RENEWED, SOON};
-use crate::generator::{FinalPhase, IDLE, invocation};
+use crate::generator::prelude::*;
 use crate::operations::expiry::EXPIRY;
-use crate::workload::{Context, Generator, Invocation, Next, Shape};
 
 /// How often an item is made: some thousand are renewed in a minute, and a service that looks for what is over has not too much
 /// to do.
