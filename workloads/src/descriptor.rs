@@ -38,7 +38,7 @@ pub(crate) mod prelude {
         model_checks, promised, spending, table_and,
     };
     pub(crate) use crate::dynamodb::{Answer, Client, Failure, Item, Number, Outcome, Pairs};
-    pub(crate) use crate::set_up::retry::Patient;
+    pub(crate) use crate::set_up::retry::Retrier;
     pub(crate) use crate::tables::{ItemKey, Table};
     pub(crate) use crate::workload::{
         Completion, Deadline, Description, Generator, Invocation, Journal, Service, SetUpError, Shape,

@@ -13,7 +13,7 @@ use serde::Serialize;
 use crate::dynamodb::request::{Expressions, GetItem, PutItem};
 use crate::dynamodb::{Client, Failure, Item, Number, Outcome, Request};
 use crate::set_up::error::{PrepareError, SetUpError};
-use crate::set_up::retry::Patient;
+use crate::set_up::retry::Retrier;
 use crate::tables::{ItemKey, Table, Tables};
 pub use crate::workload::Service;
 
@@ -109,7 +109,7 @@ impl Canary {
         for i in 0..KEYS_TRIED {
             let key = format!("c{i}");
             let write = |node| self.write(client, node, &key);
-            let partition = Patient::new(client, NAME).repeat("PutItem", i % nodes.max(1), write).await?;
+            let partition = Retrier::new(client, NAME).repeat("PutItem", i % nodes.max(1), write).await?;
             let partition = partition.unwrap_or_else(|| WHOLE.to_owned());
             if partition == WHOLE {
                 return Ok(vec![(key, partition)]);

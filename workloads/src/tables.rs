@@ -33,8 +33,8 @@ pub use tracker::{TABLE_WAIT, Tracker};
 use crate::dynamodb::request::{DescribeTable, Expressions, GetItem, PutItem, TableDescription};
 use crate::dynamodb::{Client, Failure, Number, Outcome, Request, Text};
 use crate::set_up::error::{PrepareError, SetUpError};
-use crate::set_up::retry::Patient;
-use existing::Lent;
+use crate::set_up::retry::Retrier;
+use existing::Existing;
 use owned::Own;
 
 /// The attribute that is the partition key of every table.
@@ -67,7 +67,7 @@ impl Tables {
         let name = format!("{}{owner}", self.prefix);
         let place = match &self.existing {
             None => Place::Own(Own::new(name, owner, sorted)),
-            Some(table) => Place::Lent(Lent::new(table.clone(), &name, owner, sorted)),
+            Some(table) => Place::Existing(Existing::new(table.clone(), &name, owner, sorted)),
         };
         Table { place, layout: None }
     }
@@ -122,7 +122,7 @@ pub(crate) struct Table {
 #[derive(Debug)]
 enum Place {
     Own(Own),
-    Lent(Lent),
+    Existing(Existing),
 }
 
 impl Table {
@@ -130,7 +130,7 @@ impl Table {
     pub(crate) fn name(&self) -> &str {
         match &self.place {
             Place::Own(own) => &own.name,
-            Place::Lent(lent) => &lent.name,
+            Place::Existing(existing) => &existing.name,
         }
     }
 
@@ -138,20 +138,20 @@ impl Table {
     pub(crate) fn set_indexes(&mut self, indexes: &'static [IndexedBy]) {
         match &mut self.place {
             Place::Own(own) => own.indexes = indexes,
-            Place::Lent(lent) => lent.lacks = Some("indexes"),
+            Place::Existing(existing) => existing.lacks = Some("indexes"),
         }
     }
 
     /// Describes it to the checker, given what its items hold.
     pub(crate) fn schema(&self, layout: Layout) -> Schema {
-        Schema::new(layout, if let Place::Lent(lent) = &self.place { &lent.prefix } else { "" })
+        Schema::new(layout, if let Place::Existing(existing) = &self.place { &existing.prefix } else { "" })
     }
 
     /// What no other run has: where its items are.
     pub(crate) fn of_run(&self) -> String {
         match &self.place {
             Place::Own(own) => own.name.clone(),
-            Place::Lent(lent) => format!("{}/{}", lent.name, lent.prefix),
+            Place::Existing(existing) => format!("{}/{}", existing.name, existing.prefix),
         }
     }
 
@@ -174,7 +174,7 @@ impl Table {
     pub(crate) fn streamed(mut self) -> Self {
         match &mut self.place {
             Place::Own(own) => own.has_stream = true,
-            Place::Lent(lent) => lent.lacks = Some("a stream"),
+            Place::Existing(existing) => existing.lacks = Some("a stream"),
         }
         self
     }
@@ -196,7 +196,7 @@ impl Table {
     pub(crate) fn partition<'k>(&self, key: &'k str) -> Cow<'k, str> {
         match &self.place {
             Place::Own(_) => Cow::Borrowed(key),
-            Place::Lent(lent) => Cow::Owned(lent.partition(key)),
+            Place::Existing(existing) => Cow::Owned(existing.partition(key)),
         }
     }
 
@@ -204,7 +204,7 @@ impl Table {
     pub(crate) fn only<'k>(&self, partition: &'k str) -> ItemKey<'k> {
         let has_sort_key = match &self.place {
             Place::Own(own) => own.sorted,
-            Place::Lent(lent) => lent.has_sort_key(),
+            Place::Existing(existing) => existing.has_sort_key(),
         };
         ItemKey { pk: Text(partition), sk: has_sort_key.then_some(Text(ONLY)) }
     }
@@ -217,7 +217,7 @@ impl Table {
         match &self.place {
             Place::Own(own) if client.regions().len() > 1 => regions::create_in_each(client, own).await,
             Place::Own(own) => own.create(client).await,
-            Place::Lent(lent) => lent.look_at(client).await,
+            Place::Existing(existing) => existing.look_at(client).await,
         }
     }
 
@@ -228,7 +228,7 @@ impl Table {
     pub(crate) async fn create_global(&self, client: &Client, mode: Replicated) -> Result<(), PrepareError> {
         match &self.place {
             Place::Own(own) => regions::create_global(client, own, mode).await,
-            Place::Lent(lent) => Err(lent.lacking(client, "replicas")),
+            Place::Existing(existing) => Err(existing.lacking(client, "replicas")),
         }
     }
 
@@ -240,7 +240,7 @@ impl Table {
         match &self.place {
             Place::Own(own) if client.regions().len() > 1 => regions::delete(client, own).await,
             Place::Own(own) => own.delete(client).await,
-            Place::Lent(lent) => lent.empty(client).await,
+            Place::Existing(existing) => existing.empty(client).await,
         }
     }
 }
@@ -248,7 +248,7 @@ impl Table {
 /// Waits until a node knows the table as active: how it describes it.
 async fn active(
     client: &Client,
-    patient: &Patient<'_>,
+    retrier: &Retrier<'_>,
     node: usize,
     table_name: &str,
 ) -> Result<TableDescription, PrepareError> {
@@ -257,13 +257,13 @@ async fn active(
         let status = table.table_status.as_ref().filter(|status| !status.eq_ignore_ascii_case("ACTIVE"))?;
         Some(format!("table {table_name} is {status}"))
     };
-    describe_until(client, patient, node, table_name, status).await
+    describe_until(client, retrier, node, table_name, status).await
 }
 
 /// Describes a table until `pending` names nothing to wait for.
 async fn describe_until(
     client: &Client,
-    patient: &Patient<'_>,
+    retrier: &Retrier<'_>,
     node: usize,
     table_name: &str,
     pending: impl Fn(&TableDescription) -> Option<String>,
@@ -271,10 +271,10 @@ async fn describe_until(
     loop {
         match describe(client, node, table_name).await {
             Ok(table) => match pending(&table) {
-                Some(state) => tracker::wait(client, patient, node, "CreateTable", state).await?,
+                Some(state) => tracker::wait(client, retrier, node, "CreateTable", state).await?,
                 None => return Ok(table),
             },
-            Err(failure) => patient.give_up_or_wait(node, DescribeTable::OPERATION, failure).await?,
+            Err(failure) => retrier.give_up_or_wait(node, DescribeTable::OPERATION, failure).await?,
         }
     }
 }

@@ -31,7 +31,7 @@ use crate::dynamodb::request::{
 };
 use crate::generator::TransactionGenerator;
 use crate::operations::request_tokens::RequestTokens;
-use list_storage::{Given, Kept, Work};
+use list_storage::{Action, Operand, Storage};
 use transactions::AppendGenerator;
 
 pub(crate) static LIST_APPEND: Descriptor = Descriptor {
@@ -46,7 +46,7 @@ pub(crate) static LIST_APPEND: Descriptor = Descriptor {
     },
     scenario: Scenario { functions: &["txn"], races: true, checks: model_checks },
     promised: promised::TRANSACTIONS,
-    dynamodb: |shape, _| Box::new(Lists::new(LIST_APPEND.name(), Kept::Whole, shape)),
+    dynamodb: |shape, _| Box::new(Lists::new(LIST_APPEND.name(), Storage::Whole, shape)),
     tables: TableKind::Plain { carries_keys: false },
     actions: &["ConditionCheckItem"],
     cost,
@@ -77,7 +77,7 @@ pub(crate) static RING: Descriptor = Descriptor {
     },
     scenario: Scenario { functions: &["txn"], races: true, checks: model_checks },
     promised: promised::TRANSACTIONS,
-    dynamodb: |shape, _| Box::new(Lists::new(RING.name(), Kept::End, shape)),
+    dynamodb: |shape, _| Box::new(Lists::new(RING.name(), Storage::End, shape)),
     tables: TableKind::Plain { carries_keys: false },
     actions: &["ConditionCheckItem"],
     cost,
@@ -102,7 +102,7 @@ const AGAIN: &str = "again";
 const LATER: &str = "later";
 
 /// With the token of the one that it goes with.
-const OTHERWISE: &str = "used-token";
+const USED_TOKEN: &str = "used-token";
 
 /// How much later.
 const PAUSE: Duration = Duration::from_secs(3);
@@ -119,7 +119,7 @@ const MISMATCH: &str = "IdempotentParameterMismatchException";
 /// The lists.
 pub(crate) struct Lists {
     name: &'static str,
-    kept: Kept,
+    kept: Storage,
     table: Table,
     tokens: RequestTokens,
     /// Whether the server returns what an UpdateItem made.
@@ -133,7 +133,7 @@ struct Append<'a> {
     table_name: &'a str,
     key: ItemKey<'a>,
     update_expression: &'static str,
-    expression_attribute_values: Pairs<'a, Given<'a>>,
+    expression_attribute_values: Pairs<'a, Operand<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     return_values: Option<&'static str>,
 }
@@ -154,40 +154,40 @@ struct Unchanged<'a> {
     table_name: &'a str,
     key: ItemKey<'a>,
     condition_expression: &'static str,
-    expression_attribute_values: Pairs<'a, Given<'a>>,
+    expression_attribute_values: Pairs<'a, Operand<'a>>,
 }
 
 /// What a transaction does to a list.
-struct Step {
+struct ListStep {
     list: Value,
     /// The partition key of its item.
     place: String,
-    work: Work,
+    work: Action,
 }
 
 impl Lists {
-    fn new(name: &'static str, kept: Kept, shape: &Shape) -> Self {
-        let layout = if kept == Kept::Whole { Layout::List } else { Layout::Ring };
+    fn new(name: &'static str, kept: Storage, shape: &Shape) -> Self {
+        let layout = if kept == Storage::Whole { Layout::List } else { Layout::Ring };
         let table = shape.tables.table(name, false).holding(layout);
         Self { name, kept, tokens: RequestTokens::new(&table), table, returns_lists: false }
     }
 
     /// What a transaction of the history does, one step a list.
-    fn steps(&self, op: &Invocation) -> Vec<Step> {
+    fn steps(&self, op: &Invocation) -> Vec<ListStep> {
         let steps = op.value.as_array().map(Vec::as_slice).unwrap_or_default();
-        let mut found: Vec<Step> = Vec::with_capacity(steps.len());
+        let mut found: Vec<ListStep> = Vec::with_capacity(steps.len());
         for step in steps {
             let list = step[1].clone();
             // An append that also reads its list has two steps.
             if found.iter().all(|other| other.list != list) {
                 let place = self.table.partition(&format!("l{list}")).into_owned();
-                found.push(Step { list, place, work: Work::of(step) });
+                found.push(ListStep { list, place, work: Action::of(step) });
             }
         }
         found
     }
 
-    async fn read(&self, client: &Client, node: usize, steps: &[Step]) -> Answer<Value> {
+    async fn read(&self, client: &Client, node: usize, steps: &[ListStep]) -> Answer<Value> {
         if let [step] = steps {
             let request = self.table.get(self.table.only(&step.place), true);
             return client.send(node, &request).await.map(|got| json!([self.shown(step, got.item.as_ref())]));
@@ -202,16 +202,22 @@ impl Lists {
         })
     }
 
-    fn get<'a>(&'a self, step: &'a Step) -> TransactGetItem<'a, ItemKey<'a>> {
+    fn get<'a>(&'a self, step: &'a ListStep) -> TransactGetItem<'a, ItemKey<'a>> {
         TransactGetItem::new(self.table.name(), self.table.only(&step.place))
     }
 
     /// A list as an item shows it.
-    fn shown(&self, step: &Step, item: Option<&Item>) -> Value {
+    fn shown(&self, step: &ListStep, item: Option<&Item>) -> Value {
         json!(["r", step.list, self.kept.shown(item)])
     }
 
-    async fn append_to_one(&self, client: &Client, node: usize, step: &Step, element: i64) -> Answer<Value> {
+    async fn append_to_one(
+        &self,
+        client: &Client,
+        node: usize,
+        step: &ListStep,
+        element: i64,
+    ) -> Answer<Value> {
         let values = step.work.values(self.kept);
         let request = self.append(step, &values, RETURNED);
         let answer = client.send(node, &request).await;
@@ -229,8 +235,8 @@ impl Lists {
 
     fn append<'a>(
         &'a self,
-        step: &'a Step,
-        values: &'a [(&'a str, Given<'a>)],
+        step: &'a ListStep,
+        values: &'a [(&'a str, Operand<'a>)],
         return_values: Option<&'static str>,
     ) -> Append<'a> {
         Append {
@@ -243,9 +249,9 @@ impl Lists {
     }
 
     /// A step of a transaction that writes.
-    fn part<'a>(&'a self, step: &'a Step, values: &'a [(&'a str, Given<'a>)]) -> Part<'a> {
+    fn part<'a>(&'a self, step: &'a ListStep, values: &'a [(&'a str, Operand<'a>)]) -> Part<'a> {
         match step.work {
-            Work::Append(_) => Part::Update(self.append(step, values, None)),
+            Action::Append(_) => Part::Update(self.append(step, values, None)),
             _ => Part::ConditionCheck(Unchanged {
                 table_name: self.table.name(),
                 key: self.table.only(&step.place),
@@ -260,7 +266,7 @@ impl Lists {
         &self,
         client: &Client,
         node: usize,
-        steps: &[Step],
+        steps: &[ListStep],
         op: &Invocation,
         token: &str,
     ) -> Answer<Value> {
@@ -307,7 +313,7 @@ impl Lists {
         };
         // That is as it should be, and no refusal of what the workload needs.
         if matches!(&answer.outcome, Outcome::Fail(failure) if failure.error == MISMATCH) {
-            answer.outcome = not_applied(OTHERWISE);
+            answer.outcome = not_applied(USED_TOKEN);
         }
         answer.completion(op)
     }
@@ -327,14 +333,14 @@ impl Binding for Lists {
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
         let place = self.table.partition("probe").into_owned();
-        let step = Step { list: Value::Null, place, work: Work::Append(1) };
-        let patient = Patient::new(client, self.name);
-        patient.ask(&TransactGetItems { transact_items: &[self.get(&step)] }).await?;
+        let step = ListStep { list: Value::Null, place, work: Action::Append(1) };
+        let retrier = Retrier::new(client, self.name);
+        retrier.ask(&TransactGetItems { transact_items: &[self.get(&step)] }).await?;
         let values = step.work.values(self.kept);
         let token = self.tokens.next();
         let updates = [Part::Update(self.append(&step, &values, None))];
-        patient.ask(&TransactWriteItems { transact_items: &updates, client_request_token: &token }).await?;
-        let written = patient.ask(&self.append(&step, &values, RETURNED)).await?;
+        retrier.ask(&TransactWriteItems { transact_items: &updates, client_request_token: &token }).await?;
+        let written = retrier.ask(&self.append(&step, &values, RETURNED)).await?;
         self.returns_lists = written.attributes.is_some_and(|item| self.kept.is_in(&item));
         Ok(())
     }
@@ -346,10 +352,10 @@ impl Binding for Lists {
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
         let steps = self.steps(op);
         let answer = match steps.as_slice() {
-            [step @ Step { work: Work::Append(element), .. }] => {
+            [step @ ListStep { work: Action::Append(element), .. }] => {
                 self.append_to_one(client, node, step, *element).await
             }
-            all if all.iter().any(|step| matches!(step.work, Work::Append(_))) => {
+            all if all.iter().any(|step| matches!(step.work, Action::Append(_))) => {
                 let token = self.tokens.next();
                 let answer = self.append_to_all(client, node, &steps, op, &token).await;
                 let took_place = matches!(answer.outcome, Outcome::Ok(_));

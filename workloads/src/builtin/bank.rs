@@ -210,16 +210,16 @@ impl Binding for Bank {
     /// Opens every account, and tries both kinds of transaction.
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        let patient = Patient::new(client, BANK.name());
+        let retrier = Retrier::new(client, BANK.name());
         for name in &self.accounts {
             let account = Balance { key: self.account(name), balance: Number(INITIAL_BALANCE) };
-            patient.ask(&self.table.put(account)).await?;
+            retrier.ask(&self.table.put(account)).await?;
         }
         let (from, to, node) = (&self.accounts[0], &self.accounts[1], client.home());
         let get = TransactGetItem::new(self.table.name(), self.account(from));
-        patient.ask(&TransactGetItems { transact_items: &[get] }).await?;
+        retrier.ask(&TransactGetItems { transact_items: &[get] }).await?;
         while let Err(failure) = self.transfer(client, node, from, to, 0).await.outcome.into_result() {
-            patient.give_up_or_wait(node, "TransactWriteItems", failure).await?;
+            retrier.give_up_or_wait(node, "TransactWriteItems", failure).await?;
         }
         Ok(())
     }

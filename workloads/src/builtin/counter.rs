@@ -95,9 +95,9 @@ impl Binding for Counters {
         self.table.create(client).await?;
         let place = self.table.partition("probe").into_owned();
         let values = [(":d", Number(1)), (":none", Number(0))];
-        let patient = Patient::new(client, COUNTER.name());
+        let retrier = Retrier::new(client, COUNTER.name());
         for via in [None, Some(BY_SET)] {
-            let written = patient.ask(&self.addition(&place, via, &values)).await?;
+            let written = retrier.ask(&self.addition(&place, via, &values)).await?;
             self.returns_images = written.attributes.is_some_and(|item| item.0.contains_key("n"));
         }
         Ok(())

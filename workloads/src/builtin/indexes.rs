@@ -15,7 +15,7 @@ use growler_checker::history::{INDEX_READ, INDEX_STATUS};
 use growler_checker::verdict::Check;
 use serde_json::json;
 
-use crate::builtin::items::{COLD, COLD_PREFIX, GET, Habits, Items, PUT, QUERY, UPDATE};
+use crate::builtin::items::{COLD, COLD_PREFIX, GET, Items, Mix, PUT, QUERY, UPDATE};
 use crate::descriptor::prelude::*;
 use crate::dynamodb::Text;
 use crate::dynamodb::request::{Query, Scan};
@@ -57,13 +57,13 @@ pub(crate) static INDEX: Descriptor = Descriptor {
     external: None,
 };
 
-pub(crate) static MIX: Habits = Habits {
+pub(crate) static MIX: Mix = Mix {
     writes: &[(PUT, 6), (UPDATE, 4)],
     reads: &[(QUERY, 2), (GET, 3)],
     layout: Layout::Indexed,
     // The next write would repair an entry that a global index lost.
     cold_writes: 1.0 / 3.0,
-    ..Habits::DEFAULT
+    ..Mix::DEFAULT
 };
 
 fn checks(description: &Description, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> {

@@ -41,7 +41,7 @@ use item_generator::ItemsGenerator;
 pub(crate) use item_generator::{COLD, COLD_PREFIX};
 use long_fork::ForkGenerator;
 use operation_mix::Pattern;
-pub(crate) use operation_mix::{BATCHES, CANCEL, Habits, ITEM, UPSERT};
+pub(crate) use operation_mix::{BATCHES, CANCEL, ITEM, Mix, UPSERT};
 pub(crate) use transactions::{LONG_FORK, RW_REGISTER};
 use versions::VersionsGenerator;
 
@@ -79,12 +79,12 @@ const ONLY: &str = "-";
 /// Items under test.
 pub(crate) struct Items {
     description: &'static Description,
-    habits: &'static Habits,
+    mix: &'static Mix,
     pub(crate) table: Table,
     pub(crate) schema: Schema,
     tokens: RequestTokens,
     replaced: Replaced,
-    /// Ways of the habits that this system offers.
+    /// Ways of the mix that this system offers.
     offered: Offered,
     /// Requests so far: pages of each have another size.
     requests: AtomicU32,
@@ -99,31 +99,31 @@ struct Offered {
 }
 
 /// An operation, and where its item stands.
-struct Step<'a> {
+struct ItemOp<'a> {
     op: &'a Invocation,
     partition: String,
     sort: String,
 }
 
-impl Step<'_> {
+impl ItemOp<'_> {
     fn key(&self) -> ItemKey<'_> {
         ItemKey::sorted(&self.partition, &self.sort)
     }
 }
 
 impl Items {
-    pub(crate) fn new(description: &'static Description, habits: &'static Habits, shape: &Shape) -> Self {
-        let table = shape.tables.table(description.name, true).holding(habits.layout);
-        let mut reads = habits.reads.to_vec();
+    pub(crate) fn new(description: &'static Description, mix: &'static Mix, shape: &Shape) -> Self {
+        let table = shape.tables.table(description.name, true).holding(mix.layout);
+        let mut reads = mix.reads.to_vec();
         // A table of somebody else's may be of any size.
         reads.retain(|(way, _)| *way != SCAN || table.is_own());
         Self {
             description,
-            habits,
+            mix,
             tokens: RequestTokens::new(&table),
             replaced: Replaced::default(),
-            offered: Offered { writes: habits.writes.to_vec(), reads },
-            schema: table.schema(habits.layout),
+            offered: Offered { writes: mix.writes.to_vec(), reads },
+            schema: table.schema(mix.layout),
             table,
             requests: AtomicU32::new(0),
             features: Features::default(),
@@ -131,11 +131,11 @@ impl Items {
     }
 
     /// An operation, and those that go with it.
-    fn steps<'a>(&self, op: &'a Invocation) -> Vec<Step<'a>> {
+    fn steps<'a>(&self, op: &'a Invocation) -> Vec<ItemOp<'a>> {
         let step = |op: &'a Invocation| {
             let key = op.key_text();
             let (group, sort) = key.split_once('/').unwrap_or((&key, ONLY));
-            Step { op, partition: self.table.partition(group).into_owned(), sort: sort.to_owned() }
+            ItemOp { op, partition: self.table.partition(group).into_owned(), sort: sort.to_owned() }
         };
         std::iter::once(op).chain(&op.with).map(step).collect()
     }
@@ -151,7 +151,7 @@ impl Items {
     }
 
     fn value_of(&self, item: &Item) -> Value {
-        register_value(self.habits.layout, &json!(item), None)
+        register_value(self.mix.layout, &json!(item), None)
     }
 
     async fn send(&self, client: &Client, node: usize, op: &Invocation, options: Options) -> Completion {
@@ -172,8 +172,8 @@ pub(crate) fn read(via: &str) -> Invocation {
 }
 
 /// The completion of a request that was served: what came of each of its operations.
-fn each(steps: &[Step<'_>], of: impl Fn(&Step<'_>) -> Outcome<Value>) -> Completion {
-    let ended = |step: &Step<'_>| Answer::from(of(step)).completion(step.op);
+fn each(steps: &[ItemOp<'_>], of: impl Fn(&ItemOp<'_>) -> Outcome<Value>) -> Completion {
+    let ended = |step: &ItemOp<'_>| Answer::from(of(step)).completion(step.op);
     Completion { with: steps[1..].iter().map(ended).collect(), ..ended(&steps[0]) }
 }
 
@@ -196,18 +196,18 @@ impl Binding for Items {
 
     async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         self.probe_requests(client, journal).await?;
-        let costs = if self.habits.removes { Vec::new() } else { self.odd_costs(client, journal).await };
+        let costs = if self.mix.removes { Vec::new() } else { self.odd_costs(client, journal).await };
         Ok(costs.into_iter().map(Note::remark).chain(self.features.notes()).collect())
     }
 
     fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
-        let Self { habits, offered, .. } = self;
-        match habits.pattern {
-            Pattern::Mixed => Box::new(ItemsGenerator::new(habits, shape, offered)),
+        let Self { mix, offered, .. } = self;
+        match mix.pattern {
+            Pattern::Mixed => Box::new(ItemsGenerator::new(mix, shape, offered)),
             Pattern::Creation => Box::new(CreateGenerator::new(shape, offered)),
             Pattern::Versions => {
-                let tells = self.replaced.is_returned_by_put();
-                Box::new(VersionsGenerator::new(habits.groups, habits.items, shape.seed, offered, tells))
+                let returns_images = self.replaced.is_returned_by_put();
+                Box::new(VersionsGenerator::new(mix.groups, mix.items, shape.seed, offered, returns_images))
             }
             Pattern::Forks => Box::new(ForkGenerator::new(shape.seed)),
         }

@@ -95,7 +95,7 @@ impl Binding for Locks {
         self.table.create(client).await?;
         let place = self.table.partition("probe").into_owned();
         let values = acquisition(0);
-        let written = Patient::new(client, MUTEX.name()).ask(&self.acquisition(&place, &values)).await?;
+        let written = Retrier::new(client, MUTEX.name()).ask(&self.acquisition(&place, &values)).await?;
         if token(&written).is_i64() {
             return Ok(());
         }

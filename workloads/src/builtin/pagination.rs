@@ -6,7 +6,7 @@
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::LARGE;
 
-use crate::builtin::items::{GET, Habits, Items, PUT, QUERY, SCAN, UPDATE, read, write};
+use crate::builtin::items::{GET, Items, Mix, PUT, QUERY, SCAN, UPDATE, read, write};
 use crate::descriptor::prelude::*;
 use crate::generator::together;
 use crate::pages::Options;
@@ -44,8 +44,8 @@ pub(crate) static SCAN_PAGES: Descriptor = Descriptor {
     external: None,
 };
 
-pub(crate) static MIX: Habits =
-    Habits { writes: &[(PUT, 8), (UPDATE, 2)], reads: &[(QUERY, 4), (GET, 2), (SCAN, 1)], ..Habits::DEFAULT };
+pub(crate) static MIX: Mix =
+    Mix { writes: &[(PUT, 8), (UPDATE, 2)], reads: &[(QUERY, 4), (GET, 2), (SCAN, 1)], ..Mix::DEFAULT };
 
 /// Large items: one more than fit on a page.
 const LARGE_ITEMS: i64 = 5;

@@ -30,7 +30,7 @@ use crate::operations::old_images::WriteCall;
 use crate::operations::replicas::{self, Tokens};
 use crate::tables::Register;
 use crate::workload::Mode;
-use eventual::{EventualGenerator, Habits};
+use eventual::{EventualGenerator, Mix};
 use growler_checker::history::CONDITION_FAILED;
 use probes::{Old, OldImages};
 use register_generator::RegisterGenerator;
@@ -180,7 +180,7 @@ enum Pattern {
     Strong,
     /// The same, and conditional writes.
     Conditional,
-    Eventual(Habits),
+    Eventual(Mix),
 }
 
 impl Pattern {
@@ -193,7 +193,7 @@ impl Pattern {
         match self {
             Self::Strong => Box::new(RegisterGenerator::new(shape, false, lacks_images)),
             Self::Conditional => Box::new(RegisterGenerator::new(shape, true, lacks_images)),
-            Self::Eventual(habits) => Box::new(EventualGenerator::new(shape, habits, through)),
+            Self::Eventual(mix) => Box::new(EventualGenerator::new(shape, mix, through)),
         }
     }
 }
@@ -355,7 +355,7 @@ impl Binding for Registers {
     fn services(&self) -> &'static [Service] {
         match self.pattern {
             Pattern::Strong | Pattern::Conditional => &[Service::Write, Service::StrongRead],
-            Pattern::Eventual(Habits { strong: 0, .. }) => &[Service::Write, Service::EventualRead],
+            Pattern::Eventual(Mix { strong: 0, .. }) => &[Service::Write, Service::EventualRead],
             Pattern::Eventual(_) => &[Service::Write, Service::StrongRead, Service::EventualRead],
         }
     }

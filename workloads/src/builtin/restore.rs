@@ -159,7 +159,7 @@ impl Restores {
         client: &Client,
         journal: &dyn Journal,
     ) -> Result<Option<String>, PrepareError> {
-        let (patient, mut value) = (Patient::new(client, RESTORE.name()), 0);
+        let (retrier, mut value) = (Retrier::new(client, RESTORE.name()), 0);
         loop {
             value += 1;
             let op = invocation(TRANSACTION, json!([["w", "probe-1", value], ["w", "probe-2", value]]));
@@ -173,7 +173,7 @@ impl Restores {
             if rejects_shape(&failure) {
                 return Ok(Some(failure.to_string()));
             }
-            patient.give_up_or_wait(client.home(), "TransactWriteItems", failure).await?;
+            retrier.give_up_or_wait(client.home(), "TransactWriteItems", failure).await?;
         }
     }
 }
@@ -192,7 +192,7 @@ impl Binding for Restores {
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        Patient::new(client, RESTORE.name()).ask(&self.recovery(true)).await?;
+        Retrier::new(client, RESTORE.name()).ask(&self.recovery(true)).await?;
         self.has_recovery.store(true, Ordering::Relaxed);
         let read = || scan(client, client.home(), self.table.name(), Some(INDEX.name));
         let rejected = rejection(client, RESTORE.name(), Feature::IndexScan, read).await?;

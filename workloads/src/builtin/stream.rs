@@ -115,7 +115,7 @@ impl Binding for Streamed {
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        let patient = Patient::new(client, STREAM.name());
+        let retrier = Retrier::new(client, STREAM.name());
         loop {
             let found = match describe(client, client.home(), self.table.name()).await {
                 Ok(table) => {
@@ -129,7 +129,7 @@ impl Binding for Streamed {
             };
             match found {
                 Ok(()) => return Ok(()),
-                Err(failure) => patient.give_up_or_wait(client.home(), "DescribeStream", failure).await?,
+                Err(failure) => retrier.give_up_or_wait(client.home(), "DescribeStream", failure).await?,
             }
         }
     }

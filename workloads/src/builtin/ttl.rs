@@ -123,13 +123,13 @@ impl Binding for Expiring {
             return Err(PrepareError::untestable(client, TTL.name(), &why));
         }
         self.table.create(client).await?;
-        let patient = Patient::new(client, TTL.name());
+        let retrier = Retrier::new(client, TTL.name());
         let time_to_live_specification = TimeToLive { attribute_name: EXPIRES, enabled: true };
-        patient.ask(&UpdateTimeToLive { table_name: self.table.name(), time_to_live_specification }).await?;
-        patient.ask(&self.put("probe", 1, SOON)).await?;
-        let began = patient.waited();
-        while patient.ask(&self.table.get(self.table.only("probe"), true)).await?.item.is_some() {
-            if patient.waited() - began > LONGEST {
+        retrier.ask(&UpdateTimeToLive { table_name: self.table.name(), time_to_live_specification }).await?;
+        retrier.ask(&self.put("probe", 1, SOON)).await?;
+        let began = retrier.waited();
+        while retrier.ask(&self.table.get(self.table.only("probe"), true)).await?.item.is_some() {
+            if retrier.waited() - began > LONGEST {
                 let why = format!(
                     "an expired item was still present {} s later, as DynamoDB allows",
                     LONGEST.as_secs()

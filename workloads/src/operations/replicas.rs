@@ -15,7 +15,7 @@ use crate::dynamodb::request::{GetItem, GetOutput, Request};
 use crate::dynamodb::{Answer, Ask, Client, Outcome, Versioning};
 use crate::generator::{NOT_A_REPLICA, Through};
 use crate::set_up::error::PrepareError;
-use crate::set_up::retry::Patient;
+use crate::set_up::retry::Retrier;
 use crate::tables::{ItemKey, Table};
 use crate::workload::{Completion, Invocation};
 
@@ -44,7 +44,7 @@ pub(crate) async fn probe(
         let through = if answer.versioning.is_some() { Through::Replicas } else { Through::Reads };
         answer.outcome.into_result().map(|_| through)
     };
-    Patient::new(client, workload).repeat("GetItem", client.home(), attempt).await
+    Retrier::new(client, workload).repeat("GetItem", client.home(), attempt).await
 }
 
 /// Whether the node that was asked for what it holds says that the item is none of its business.

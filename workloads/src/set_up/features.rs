@@ -6,7 +6,7 @@ use growler_checker::finding::{Note, NoteKind};
 
 use crate::dynamodb::{Answer, Client};
 use crate::set_up::error::{PrepareError, rejects_shape};
-use crate::set_up::retry::Patient;
+use crate::set_up::retry::Retrier;
 
 /// A request shape that a workload can do without.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -77,12 +77,12 @@ pub(crate) async fn rejection<T, F: Future<Output = Answer<T>>>(
     feature: Feature,
     read: impl Fn() -> F,
 ) -> Result<Option<String>, PrepareError> {
-    let patient = Patient::new(client, workload);
+    let retrier = Retrier::new(client, workload);
     loop {
         let Err(failure) = read().await.outcome.into_result() else { return Ok(None) };
         if rejects_shape(&failure) {
             return Ok(Some(failure.to_string()));
         }
-        patient.give_up_or_wait(client.home(), feature.name(), failure).await?;
+        retrier.give_up_or_wait(client.home(), feature.name(), failure).await?;
     }
 }

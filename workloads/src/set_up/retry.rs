@@ -29,7 +29,7 @@ const SILENT_FOR: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// Sends requests of set-up and tear-down until they are answered.
-pub(crate) struct Patient<'a> {
+pub(crate) struct Retrier<'a> {
     client: &'a Client,
     workload: &'static str,
     began: Instant,
@@ -37,7 +37,7 @@ pub(crate) struct Patient<'a> {
     renewed: Mutex<Instant>,
 }
 
-impl<'a> Patient<'a> {
+impl<'a> Retrier<'a> {
     pub(crate) fn new(client: &'a Client, workload: &'static str) -> Self {
         Self { client, workload, began: Instant::now(), renewed: Mutex::new(Instant::now()) }
     }
@@ -108,16 +108,16 @@ impl<'a> Patient<'a> {
         }
         let obstacle = kind_of(&failure);
         let patience = match obstacle {
-            Obstacle::Stranger => Duration::ZERO,
-            Obstacle::Nobody | Obstacle::Babble => UNREACHABLE_AFTER,
-            Obstacle::Silence => SILENT_FOR,
+            Obstacle::Untrusted => Duration::ZERO,
+            Obstacle::Unreachable | Obstacle::Malformed => UNREACHABLE_AFTER,
+            Obstacle::Timeout => SILENT_FOR,
             Obstacle::NotYet => PATIENCE,
             Obstacle::Refusal => return Err(SetUpError::Refused { endpoint, operation, reason }.into()),
         };
         if self.renewed.lock().elapsed() >= patience {
             return Err(PrepareError::Other(match obstacle {
                 Obstacle::NotYet => SetUpError::NotReady { endpoint, operation, patience, reason },
-                Obstacle::Babble => SetUpError::NotUnderstood { endpoint, reason },
+                Obstacle::Malformed => SetUpError::NotUnderstood { endpoint, reason },
                 _ => SetUpError::Unreachable { endpoint, reason },
             }));
         }
@@ -129,13 +129,13 @@ impl<'a> Patient<'a> {
 /// What is in the way of a request.
 enum Obstacle {
     /// Somebody else answers there.
-    Stranger,
+    Untrusted,
     /// Nobody is there, or nobody who speaks HTTP.
-    Nobody,
+    Unreachable,
     /// Somebody answers, and not as DynamoDB does.
-    Babble,
+    Malformed,
     /// Requests are taken, and not answered.
-    Silence,
+    Timeout,
     /// The system is there and not ready.
     NotYet,
     /// It will never do this.
@@ -143,9 +143,9 @@ enum Obstacle {
 }
 
 fn kind_of(failure: &Failure) -> Obstacle {
-    let nobody =
+    let unreachable =
         [Seen::Refused, Seen::NotConnected, Seen::ConnectTimeout, Seen::ClosedBefore, Seen::ConnectionLost];
-    let babble = [Seen::Garbage, Seen::Oversized, Seen::Truncated, Seen::Checksum];
+    let malformed = [Seen::Garbage, Seen::Oversized, Seen::Truncated, Seen::Checksum];
     let later = [
         Seen::Service("ResourceInUseException"),
         Seen::Service("ResourceNotFoundException"),
@@ -161,13 +161,13 @@ fn kind_of(failure: &Failure) -> Obstacle {
     ];
     let is = |seen: &Seen| seen.row().error == failure.error;
     if is(&Seen::Untrusted) {
-        Obstacle::Stranger
+        Obstacle::Untrusted
     } else if is(&Seen::Timeout) {
-        Obstacle::Silence
-    } else if nobody.iter().any(is) {
-        Obstacle::Nobody
-    } else if babble.iter().any(is) {
-        Obstacle::Babble
+        Obstacle::Timeout
+    } else if unreachable.iter().any(is) {
+        Obstacle::Unreachable
+    } else if malformed.iter().any(is) {
+        Obstacle::Malformed
     } else if later.iter().any(is) || failure.error.starts_with("http-5") || is_cancelled_for_now(failure) {
         Obstacle::NotYet
     } else {

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 
 use super::leftovers::{LISTER, PAGES_OF_NAMES, endless};
-use super::owned::{Own, Trace};
+use super::owned::{Existence, Own};
 use super::tracker;
 use crate::dynamodb::request::DeleteTable;
 use crate::dynamodb::request::backup::{DeleteBackup, ListBackups};
 use crate::dynamodb::{Client, Request};
 use crate::set_up::error::{PrepareError, SetUpError, concerns_access, rejects_shape};
-use crate::set_up::retry::Patient;
+use crate::set_up::retry::Retrier;
 
 const NOT_FOUND: &str = "BackupNotFoundException";
 
@@ -35,7 +35,7 @@ pub async fn backups(client: &Client, prefix: &str) -> Result<Vec<Backup>, SetUp
 
 /// None if backups cannot be listed.
 async fn list(client: &Client, prefix: &str) -> Result<Option<Vec<Backup>>, SetUpError> {
-    let patient = Patient::new(client, LISTER);
+    let retrier = Retrier::new(client, LISTER);
     let (mut found, mut from, mut pages) = (Vec::new(), None::<String>, 0);
     while pages < PAGES_OF_NAMES {
         let request = ListBackups { exclusive_start_backup_arn: from.as_deref() };
@@ -47,7 +47,7 @@ async fn list(client: &Client, prefix: &str) -> Result<Option<Vec<Backup>>, SetU
                 return Ok(None);
             }
             Err(failure) => {
-                patient
+                retrier
                     .give_up_or_wait(client.home(), ListBackups::OPERATION, failure)
                     .await
                     .map_err(PrepareError::released)?;
@@ -71,16 +71,16 @@ async fn list(client: &Client, prefix: &str) -> Result<Option<Vec<Backup>>, SetU
 /// # Errors
 /// When it could not be deleted.
 pub async fn remove_backup(client: &Client, backup: &Backup) -> Result<(), SetUpError> {
-    let (patient, request) = (Patient::new(client, LISTER), DeleteBackup { backup_arn: &backup.arn });
+    let (retrier, request) = (Retrier::new(client, LISTER), DeleteBackup { backup_arn: &backup.arn });
     let mut node = client.home();
     while let Err(failure) = client.send(node, &request).await.outcome.into_result() {
         match failure.error.as_str() {
             NOT_FOUND => break,
             "BackupInUseException" => {
                 let why = format!("cannot delete backup {} yet: {failure}", backup.name);
-                tracker::wait(client, &patient, node, DeleteBackup::OPERATION, why).await?;
+                tracker::wait(client, &retrier, node, DeleteBackup::OPERATION, why).await?;
             }
-            _ => patient
+            _ => retrier
                 .give_up_or_wait(node, DeleteBackup::OPERATION, failure)
                 .await
                 .map_err(PrepareError::released)?,
@@ -163,7 +163,7 @@ impl Copies {
         backups.iter().for_each(|(name, arn)| tracker::note(&label(name), Some(arn.is_some())));
         let register = |(name, exists)| {
             let table = Own::new(name, owner, false);
-            table.leave(client, if exists { Trace::Made } else { Trace::Perhaps });
+            table.leave(client, if exists { Existence::Created } else { Existence::Unknown });
             table
         };
         let tables: Vec<_> = tables.into_iter().map(register).collect();

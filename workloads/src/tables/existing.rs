@@ -14,11 +14,11 @@ use super::{ONLY, PK, SK, describe};
 use crate::dynamodb::request::{DescribeTable, TableDescription};
 use crate::dynamodb::{Client, Request};
 use crate::set_up::error::{PrepareError, SetUpError};
-use crate::set_up::retry::Patient;
+use crate::set_up::retry::Retrier;
 
 /// A table of somebody else's.
 #[derive(Debug)]
-pub(super) struct Lent {
+pub(super) struct Existing {
     pub(super) name: String,
     /// What the run's partition keys begin with.
     pub(super) prefix: String,
@@ -34,7 +34,7 @@ pub(super) struct Lent {
     used: Mutex<BTreeSet<String>>,
 }
 
-impl Lent {
+impl Existing {
     pub(super) fn new(name: String, run: &str, owner: &'static str, sorted: bool) -> Self {
         let (has_sort_key, used) = (AtomicBool::new(sorted), Mutex::default());
         Self { name, prefix: format!("{run}/"), owner, sorted, has_sort_key, lacks: None, used }
@@ -63,16 +63,16 @@ impl Lent {
         if let Some(lacks) = self.lacks {
             return Err(self.lacking(client, lacks));
         }
-        let patient = Patient::new(client, self.owner);
+        let retrier = Retrier::new(client, self.owner);
         for node in 0..client.nodes() {
             match describe(client, node, &self.name).await {
                 Err(failure) if failure.error == "ResourceNotFoundException" => {
                     return Err(self.unfit(client, node, format!("it has no table {}", self.name)));
                 }
-                Err(failure) => patient.give_up_or_wait(node, DescribeTable::OPERATION, failure).await?,
+                Err(failure) => retrier.give_up_or_wait(node, DescribeTable::OPERATION, failure).await?,
                 Ok(_) => {}
             }
-            let table = super::active(client, &patient, node, &self.name).await?;
+            let table = super::active(client, &retrier, node, &self.name).await?;
             let sorted = sort_key(&table, self.sorted).map_err(|why| {
                 let why = format!("its table {} {why}", self.name);
                 // A table that lacks only the sort key still serves other workloads.

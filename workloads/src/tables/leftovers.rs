@@ -11,7 +11,7 @@ use crate::dynamodb::request::{DeleteItem, Expressions, ListTables, Query, Scan}
 use crate::dynamodb::{Client, Failure, Item, Outcome, Pairs, Request, Text};
 use crate::pages;
 use crate::set_up::error::{PrepareError, SetUpError};
-use crate::set_up::retry::Patient;
+use crate::set_up::retry::Retrier;
 
 /// Who speaks, in messages about tables that no workload is at.
 pub(super) const LISTER: &str = "clean";
@@ -45,12 +45,12 @@ pub struct Left {
 /// # Errors
 /// When nobody answers, the list is refused, or it has no end.
 pub async fn list(client: &Client, prefix: &str) -> Result<Vec<String>, SetUpError> {
-    let patient = Patient::new(client, LISTER);
+    let retrier = Retrier::new(client, LISTER);
     let (mut names, mut pages) = (BTreeSet::new(), BTreeSet::new());
     let mut from: Option<String> = None;
     loop {
         let request = ListTables { exclusive_start_table_name: from.as_deref() };
-        let page = patient.ask(&request).await.map_err(PrepareError::released)?;
+        let page = retrier.ask(&request).await.map_err(PrepareError::released)?;
         let is_ours = |name: &String| name.starts_with(prefix) && name.len() <= LONGEST_NAME;
         names.extend(page.table_names.into_iter().filter(is_ours));
         let Some(last) = page.last else { return Ok(names.into_iter().collect()) };
@@ -108,7 +108,7 @@ pub async fn items(client: &Client, table_name: &str, prefix: &str) -> Result<Ve
             ..Scan::default()
         };
         // Each page has its own patience: a great table takes its time.
-        let page = Patient::new(client, LISTER).ask(&scan).await.map_err(PrepareError::released)?;
+        let page = Retrier::new(client, LISTER).ask(&scan).await.map_err(PrepareError::released)?;
         found.extend(page.items.iter().filter_map(left).filter(|item| item.pk.starts_with(prefix)));
         let Some(last) = page.last_evaluated_key else { return Ok(found) };
         let key = serde_json::to_string(&last).unwrap_or_default();
@@ -134,7 +134,7 @@ pub async fn remove_items(client: &Client, table_name: &str, items: Vec<Left>) -
         let key = ItemKey { pk: Text(&item.pk), sk: item.sk.as_deref().map(Text) };
         let (expressions, return_values) = (Expressions::default(), None);
         let request = DeleteItem { table_name, key, expressions, return_values };
-        Patient::new(client, LISTER).ask(&request).await.map(drop)
+        Retrier::new(client, LISTER).ask(&request).await.map(drop)
     });
     let results: Vec<_> = removals.buffer_unordered(AT_ONCE).collect().await;
     let mut failures = results.into_iter().filter_map(Result::err);
@@ -154,12 +154,12 @@ pub(super) async fn within(
 ) -> Result<Vec<Left>, SetUpError> {
     let lists = stream::iter(partitions).map(|pk| async move {
         let values = [(":pk", Text(&pk))];
-        let patient = Patient::new(client, LISTER);
+        let retrier = Retrier::new(client, LISTER);
         loop {
             let query = Query::partition(table_name, Pairs(&values), PAGE);
             match pages::whole(client, client.home(), query).await.outcome.into_result() {
                 Ok(items) => return Ok(items),
-                Err(failure) => patient.give_up_or_wait(client.home(), "Query", failure).await?,
+                Err(failure) => retrier.give_up_or_wait(client.home(), "Query", failure).await?,
             }
         }
     });

@@ -16,7 +16,7 @@ use crate::dynamodb::request::{
 };
 use crate::dynamodb::{Client, Failure, Outcome, Request};
 use crate::set_up::error::{PrepareError, SetUpError};
-use crate::set_up::retry::Patient;
+use crate::set_up::retry::Retrier;
 
 /// How long a creation that was not answered may take to have its effect.
 const SETTLES_WITHIN: Duration = Duration::from_secs(1);
@@ -40,7 +40,7 @@ pub(super) struct Own {
     /// Its provisioned read units, and write units. None: it is billed on demand.
     pub(super) units: Option<u32>,
     /// By region. A table of this name may exist in each.
-    traces: Mutex<BTreeMap<Option<String>, Trace>>,
+    existence: Mutex<BTreeMap<Option<String>, Existence>>,
 }
 
 /// A [`CreateTable`], which may provision capacity.
@@ -57,36 +57,44 @@ request!(Creation as CreateTable, Control, IgnoredAny);
 
 /// What a table's creation has left on the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Trace {
-    Nothing,
+pub(super) enum Existence {
+    Absent,
     /// It was asked for, and that was not answered.
-    Perhaps,
-    Made,
+    Unknown,
+    Created,
 }
 
 impl Own {
     /// A table that is not there yet; `sorted`: with a sort key.
     pub(super) fn new(name: String, owner: &'static str, sorted: bool) -> Self {
-        Self { name, owner, sorted, indexes: &[], has_stream: false, units: None, traces: Mutex::default() }
+        Self {
+            name,
+            owner,
+            sorted,
+            indexes: &[],
+            has_stream: false,
+            units: None,
+            existence: Mutex::default(),
+        }
     }
 
     /// One that somebody has made in the client's region.
     pub(super) fn made(client: &Client, name: String, owner: &'static str) -> Self {
-        let traces = Mutex::new([(client.region().map(str::to_owned), Trace::Made)].into());
-        Self { traces, ..Self::new(name, owner, false) }
+        let existence = Mutex::new([(client.region().map(str::to_owned), Existence::Created)].into());
+        Self { existence, ..Self::new(name, owner, false) }
     }
 
-    fn trace(&self, client: &Client) -> Trace {
-        let traces = self.traces.lock();
-        traces.get(&client.region().map(str::to_owned)).copied().unwrap_or(Trace::Nothing)
+    fn existence(&self, client: &Client) -> Existence {
+        let existence = self.existence.lock();
+        existence.get(&client.region().map(str::to_owned)).copied().unwrap_or(Existence::Absent)
     }
 
     /// Records whether it exists in the client's region.
-    pub(super) fn leave(&self, client: &Client, trace: Trace) {
+    pub(super) fn leave(&self, client: &Client, existence: Existence) {
         let region = client.region();
-        self.traces.lock().insert(region.map(str::to_owned), trace);
+        self.existence.lock().insert(region.map(str::to_owned), existence);
         let label = region.map_or_else(|| self.name.clone(), |region| format!("{} in {region}", self.name));
-        tracker::note(&label, (trace != Trace::Nothing).then_some(trace == Trace::Made));
+        tracker::note(&label, (existence != Existence::Absent).then_some(existence == Existence::Created));
     }
 
     /// Makes it, and waits until every node knows it as active.
@@ -94,10 +102,10 @@ impl Own {
     /// # Errors
     /// When it is refused, or nobody answers in time.
     pub(super) async fn create(&self, client: &Client) -> Result<(), PrepareError> {
-        let patient = Patient::new(client, self.owner);
+        let retrier = Retrier::new(client, self.owner);
         let mut node = client.home();
         while let Some(failure) = self.ask_for(client, node).await {
-            patient.give_up_or_wait(node, CreateTable::OPERATION, failure).await?;
+            retrier.give_up_or_wait(node, CreateTable::OPERATION, failure).await?;
             node += 1;
         }
         let building = |table: &TableDescription| {
@@ -105,8 +113,8 @@ impl Own {
             Some(format!("index {} of table {} is CREATING", index.index_name, self.name))
         };
         for node in 0..client.nodes() {
-            if building(&active(client, &patient, node, &self.name).await?).is_some() {
-                describe_until(client, &patient, node, &self.name, building).await?;
+            if building(&active(client, &retrier, node, &self.name).await?).is_some() {
+                describe_until(client, &retrier, node, &self.name, building).await?;
             }
         }
         Ok(())
@@ -146,19 +154,19 @@ impl Own {
         };
         let throughput = |units| json!({"ReadCapacityUnits": units, "WriteCapacityUnits": units});
         let request = Creation { table: request, provisioned_throughput: self.units.map(throughput) };
-        let before = self.trace(client);
+        let before = self.existence(client);
         // Before it is sent: an interruption drops this future in the middle.
-        self.leave(client, Trace::Perhaps);
-        let (trace, failure) = match client.send(node, &request).await.outcome {
-            Outcome::Ok(_) => (Trace::Made, None),
+        self.leave(client, Existence::Unknown);
+        let (existence, failure) = match client.send(node, &request).await.outcome {
+            Outcome::Ok(_) => (Existence::Created, None),
             // The name has the run's id, so an earlier attempt created the table and its response was lost.
-            Outcome::Fail(failure) if failure.error == IN_USE => (Trace::Made, None),
+            Outcome::Fail(failure) if failure.error == IN_USE => (Existence::Created, None),
             Outcome::Fail(failure) => (before, Some(failure)),
             // An error that growler does not know, or a 4xx status: the server rejected the request.
             Outcome::Info(failure) if failure.is_refusal() => (before, Some(failure)),
             Outcome::Info(failure) => return Some(failure),
         };
-        self.leave(client, trace);
+        self.leave(client, existence);
         failure
     }
 
@@ -167,40 +175,44 @@ impl Own {
     /// # Errors
     /// When no node could be brought to remove it: the message names it.
     pub(super) async fn delete(&self, client: &Client) -> Result<(), SetUpError> {
-        if self.trace(client) == Trace::Nothing {
+        if self.existence(client) == Existence::Absent {
             return Ok(());
         }
-        let patient = Patient::new(client, self.owner);
+        let retrier = Retrier::new(client, self.owner);
         let mut node = client.home();
         let request = DeleteTable { table_name: &self.name };
         while let Err(failure) = client.send(node, &request).await.outcome.into_result() {
-            let late = self.trace(client) == Trace::Perhaps && patient.waited() < SETTLES_WITHIN;
+            let late = self.existence(client) == Existence::Unknown && retrier.waited() < SETTLES_WITHIN;
             if failure.error == "ResourceNotFoundException" && !late {
                 break;
             }
             let message = format!("{} (table {})", failure.message, self.name).trim_start().to_owned();
             let failure = Failure { message, ..failure };
             if failure.error == IN_USE || replica_deletion::unblock(client, &self.name, &failure).await? {
-                self.leave(client, Trace::Made);
+                self.leave(client, Existence::Created);
                 let state = format!("cannot delete yet: {failure}");
-                tracker::wait(client, &patient, node, DeleteTable::OPERATION, state).await?;
-            } else if let Err(error) = patient.give_up_or_wait(node, DeleteTable::OPERATION, failure).await {
+                tracker::wait(client, &retrier, node, DeleteTable::OPERATION, state).await?;
+            } else if let Err(error) = retrier.give_up_or_wait(node, DeleteTable::OPERATION, failure).await {
                 self.find_out(client, node).await;
-                return if self.trace(client) == Trace::Nothing { Ok(()) } else { Err(error.released()) };
+                return if self.existence(client) == Existence::Absent {
+                    Ok(())
+                } else {
+                    Err(error.released())
+                };
             }
             node += 1;
         }
-        self.leave(client, Trace::Nothing);
+        self.leave(client, Existence::Absent);
         Ok(())
     }
 
     /// If its creation was never answered, asks whether it exists.
     async fn find_out(&self, client: &Client, node: usize) {
-        if self.trace(client) == Trace::Perhaps {
+        if self.existence(client) == Existence::Unknown {
             match describe(client, node, &self.name).await {
-                Ok(_) => self.leave(client, Trace::Made),
+                Ok(_) => self.leave(client, Existence::Created),
                 Err(failure) if failure.error == "ResourceNotFoundException" => {
-                    self.leave(client, Trace::Nothing);
+                    self.leave(client, Existence::Absent);
                 }
                 Err(_) => {}
             }

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use super::owned::{Own, Trace};
+use super::owned::{Existence, Own};
 use super::tracker;
 use crate::dynamodb::request::DescribeTable;
 use crate::dynamodb::request::replica::{ReplicaUpdate, Replication, STRONG, UpdateReplicas};
 use crate::dynamodb::{Client, Outcome, Request};
 use crate::set_up::error::{PrepareError, SetUpError, rejects_shape};
-use crate::set_up::retry::Patient;
+use crate::set_up::retry::Retrier;
 
 /// How long an active table may omit a replica whose creation was accepted. After that, the server has ignored the request.
 const LISTED_WITHIN: Duration = Duration::from_secs(5);
@@ -51,7 +51,7 @@ pub(super) async fn create_global(
     for added in others.chunks(if mode == Replicated::Strongly { others.len().max(1) } else { 1 }) {
         add(seed, table, added, mode).await?;
         await_replicas(seed, seed.home(), table, added, mode).await?;
-        added.iter().for_each(|region| table.leave(region, Trace::Made));
+        added.iter().for_each(|region| table.leave(region, Existence::Created));
     }
     for region in &regions {
         for node in region.regions().iter().flat_map(|region| &region.nodes) {
@@ -70,10 +70,10 @@ async fn add(seed: &Client, table: &Own, added: &[Client], mode: Replicated) -> 
         replica_updates: creations.collect(),
         multi_region_consistency: (mode == Replicated::Strongly).then_some(STRONG),
     };
-    let note = |trace| added.iter().for_each(|region| table.leave(region, trace));
+    let note = |existence| added.iter().for_each(|region| table.leave(region, existence));
     // Before it is sent: an interruption drops this future in the middle.
-    note(Trace::Perhaps);
-    let (patient, node, mut may_be_applied) = (Patient::new(seed, table.owner), seed.home(), false);
+    note(Existence::Unknown);
+    let (retrier, node, mut may_be_applied) = (Retrier::new(seed, table.owner), seed.home(), false);
     loop {
         let outcome = seed.send(node, &request).await.outcome;
         may_be_applied |= matches!(outcome, Outcome::Info(_));
@@ -87,16 +87,16 @@ async fn add(seed: &Client, table: &Own, added: &[Client], mode: Replicated) -> 
         }
         if failure.error == "ResourceInUseException" {
             let why = format!("table {} cannot get a replica yet: {failure}", table.name);
-            tracker::wait(seed, &patient, node, UpdateReplicas::OPERATION, why).await?;
+            tracker::wait(seed, &retrier, node, UpdateReplicas::OPERATION, why).await?;
         } else if rejects_shape(&failure) && !may_be_applied {
-            note(Trace::Nothing);
+            note(Existence::Absent);
             return Err(PrepareError::unsupported(
                 seed,
                 table.owner,
                 format!("it rejects ReplicaUpdates: {failure}"),
             ));
         } else {
-            patient.give_up_or_wait(node, UpdateReplicas::OPERATION, failure).await?;
+            retrier.give_up_or_wait(node, UpdateReplicas::OPERATION, failure).await?;
         }
     }
 }
@@ -115,13 +115,13 @@ async fn await_replicas(
     added: &[Client],
     mode: Replicated,
 ) -> Result<(), PrepareError> {
-    let (patient, name) = (Patient::new(client, table.owner), &table.name);
+    let (retrier, name) = (Retrier::new(client, table.owner), &table.name);
     let mut busy_until = Duration::ZERO;
     loop {
         let now = match Replication::describe(client, node, name).await {
             Ok(now) => now,
             Err(failure) => {
-                patient.give_up_or_wait(node, DescribeTable::OPERATION, failure).await?;
+                retrier.give_up_or_wait(node, DescribeTable::OPERATION, failure).await?;
                 continue;
             }
         };
@@ -134,13 +134,13 @@ async fn await_replicas(
         let why = match (now.pending(), ignored) {
             (None, None) => return Ok(()),
             (Some(pending), _) => {
-                busy_until = patient.waited();
+                busy_until = retrier.waited();
                 pending
             }
-            (None, Some(ignored)) if patient.waited() < busy_until + LISTED_WITHIN => ignored,
+            (None, Some(ignored)) if retrier.waited() < busy_until + LISTED_WITHIN => ignored,
             (None, Some(ignored)) => return Err(PrepareError::unsupported(client, table.owner, ignored)),
         };
-        tracker::wait(client, &patient, node, UpdateReplicas::OPERATION, format!("table {name}: {why}"))
+        tracker::wait(client, &retrier, node, UpdateReplicas::OPERATION, format!("table {name}: {why}"))
             .await?;
     }
 }

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::dynamodb::Client;
 use crate::set_up::error::SetUpError;
-use crate::set_up::retry::Patient;
+use crate::set_up::retry::Retrier;
 
 /// How long a table may take to become active, or deletable, by default. AWS's SDKs wait 500 s.
 pub const TABLE_WAIT: Duration = Duration::from_secs(600);
@@ -94,20 +94,20 @@ pub(super) fn note(table: &str, exists: Option<bool>) {
 /// When the time is up.
 pub(super) async fn wait(
     client: &Client,
-    patient: &Patient<'_>,
+    retrier: &Retrier<'_>,
     node: usize,
     operation: &'static str,
     why: String,
 ) -> Result<(), SetUpError> {
     let patience = TRACKER.try_with(|tracker| tracker.limit).unwrap_or(TABLE_WAIT);
-    let left = patience.saturating_sub(patient.waited());
+    let left = patience.saturating_sub(retrier.waited());
     if left.is_zero() {
         let (endpoint, reason) =
             (client.endpoint(node).url.clone(), format!("{why}; --table-wait waits longer"));
         return Err(SetUpError::NotReady { endpoint, operation, patience, reason });
     }
-    tokio::time::sleep((patient.waited() / 10).clamp(PAUSE[0], PAUSE[1]).min(left)).await;
-    let _ = TRACKER.try_with(|tracker| tracker.waiting(patient.waited(), &why));
-    patient.renew();
+    tokio::time::sleep((retrier.waited() / 10).clamp(PAUSE[0], PAUSE[1]).min(left)).await;
+    let _ = TRACKER.try_with(|tracker| tracker.waiting(retrier.waited(), &why));
+    retrier.renew();
     Ok(())
 }

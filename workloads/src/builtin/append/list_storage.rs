@@ -11,7 +11,7 @@ use crate::dynamodb::{AttributeValue, Item, Number, Numbers};
 
 /// How a list is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kept {
+pub(super) enum Storage {
     Whole,
     End,
 }
@@ -25,13 +25,13 @@ const PLACES: [&str; LAST] = ["e1", "e2", "e3", "e4", "e5", "e6", "e7", "e8"];
 /// A value in an expression.
 #[derive(Debug, Clone, Copy, Serialize)]
 #[serde(untagged)]
-pub(super) enum Given<'a> {
+pub(super) enum Operand<'a> {
     List(Numbers<'a>),
     Number(Number),
 }
 
 /// What a transaction does to a list.
-pub(super) enum Work {
+pub(super) enum Action {
     Read,
     Append(i64),
     /// It must still have these elements.
@@ -40,7 +40,7 @@ pub(super) enum Work {
     CheckLength(i64),
 }
 
-impl Work {
+impl Action {
     /// What a step of the history asks for.
     pub(super) fn of(step: &Value) -> Self {
         match &step[2] {
@@ -58,24 +58,24 @@ impl Work {
     }
 
     /// What the expression of an append or a check names.
-    pub(super) fn values(&self, kept: Kept) -> Vec<(&'static str, Given<'_>)> {
-        let number = |number| Given::Number(Number(number));
+    pub(super) fn values(&self, kept: Storage) -> Vec<(&'static str, Operand<'_>)> {
+        let number = |number| Operand::Number(Number(number));
         match (self, kept) {
             (Self::Read, _) => Vec::new(),
-            (Self::CheckElements(seen), _) => vec![(":e", Given::List(Numbers(seen)))],
+            (Self::CheckElements(seen), _) => vec![(":e", Operand::List(Numbers(seen)))],
             (Self::CheckLength(length), _) => vec![(":n", number(*length))],
-            (Self::Append(element), Kept::Whole) => vec![
-                (":e", Given::List(Numbers(std::slice::from_ref(element)))),
-                (":none", Given::List(Numbers(&[]))),
+            (Self::Append(element), Storage::Whole) => vec![
+                (":e", Operand::List(Numbers(std::slice::from_ref(element)))),
+                (":none", Operand::List(Numbers(&[]))),
             ],
-            (Self::Append(element), Kept::End) => {
+            (Self::Append(element), Storage::End) => {
                 vec![(":e", number(*element)), (":none", number(0)), (":one", number(1))]
             }
         }
     }
 }
 
-impl Kept {
+impl Storage {
     /// The update that appends `:e`.
     pub(super) fn append(self) -> &'static str {
         match self {
@@ -119,29 +119,29 @@ mod tests {
     #[test]
     fn an_item_that_keeps_the_end_shows_the_last_elements_and_how_many_there_are() {
         let item = |value| serde_json::from_value::<Item>(value).unwrap();
-        assert_eq!(Kept::End.shown(None), json!([]));
+        assert_eq!(Storage::End.shown(None), json!([]));
         let short = item(json!({"n": {"N": "2"}, "e1": {"N": "7"}, "e2": {"N": "4"}, "e3": {"N": "0"}}));
-        assert_eq!(Kept::End.shown(Some(&short)), json!({"length": 2, "last": [4, 7]}));
+        assert_eq!(Storage::End.shown(Some(&short)), json!({"length": 2, "last": [4, 7]}));
         let mut long = json!({"n": {"N": "20"}});
         for (place, element) in PLACES.iter().zip(1..) {
             long[place] = json!({"N": element.to_string()});
         }
         let last = json!([8, 7, 6, 5, 4, 3, 2, 1]);
-        assert_eq!(Kept::End.shown(Some(&item(long))), json!({"length": 20, "last": last}));
+        assert_eq!(Storage::End.shown(Some(&item(long))), json!({"length": 20, "last": last}));
     }
 
     #[test]
     fn every_expression_names_each_of_its_values_and_no_other() {
-        let named = |expression: &str, values: &[(&str, Given<'_>)]| {
+        let named = |expression: &str, values: &[(&str, Operand<'_>)]| {
             let words = expression.split([' ', ',', '(', ')']).filter(|word| word.starts_with(':'));
             let words: std::collections::BTreeSet<_> = words.collect();
             assert_eq!(words, values.iter().map(|(name, _)| *name).collect());
         };
-        for kept in [Kept::Whole, Kept::End] {
-            named(kept.append(), &Work::Append(1).values(kept));
+        for kept in [Storage::Whole, Storage::End] {
+            named(kept.append(), &Action::Append(1).values(kept));
         }
-        for check in [Work::CheckElements(vec![1]), Work::CheckLength(3)] {
-            named(check.condition(), &check.values(Kept::End));
+        for check in [Action::CheckElements(vec![1]), Action::CheckLength(3)] {
+            named(check.condition(), &check.values(Storage::End));
         }
     }
 }

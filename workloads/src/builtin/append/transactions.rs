@@ -10,8 +10,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::list_storage::{Kept, LAST};
-use super::{AGAIN, AT_ONCE, LATER, OTHERWISE, PAUSE};
+use super::list_storage::{LAST, Storage};
+use super::{AGAIN, AT_ONCE, LATER, PAUSE, USED_TOKEN};
 use crate::generator::Seen;
 use crate::generator::prelude::*;
 
@@ -53,7 +53,7 @@ pub(super) struct AppendGenerator {
     written: Recent<usize>,
     /// Of the lists in use whose end alone can be read.
     unseen: BTreeMap<usize, Unseen>,
-    kept: Kept,
+    kept: Storage,
     /// Whether a single append also reads its list.
     reads_back: bool,
     /// From when on another transaction may be sent again after a pause, and how long after that the next one: so at most half
@@ -64,7 +64,7 @@ pub(super) struct AppendGenerator {
 }
 
 impl AppendGenerator {
-    pub(super) fn new(shape: &Shape, kept: Kept, reads_back: bool) -> Self {
+    pub(super) fn new(shape: &Shape, kept: Storage, reads_back: bool) -> Self {
         let count = 2 * PAIRS + shape.keys.max(HOT) * LISTS_A_KEY;
         let lists = (0..count).map(|list| (list, 1)).collect();
         Self {
@@ -100,9 +100,9 @@ impl AppendGenerator {
         let (list, element) = self.lists[place];
         self.lists[place].1 += 1;
         match self.kept {
-            Kept::Whole if element == LIFE => self.replace(place),
-            Kept::Whole => {}
-            Kept::End => {
+            Storage::Whole if element == LIFE => self.replace(place),
+            Storage::Whole => {}
+            Storage::End => {
                 self.unseen.entry(list).or_default().elements.insert(element);
             }
         }
@@ -211,7 +211,7 @@ impl AppendGenerator {
                     return invocation("txn", Value::Array(steps));
                 }
                 let other = self.append(place);
-                let other = invocation("txn", json!([other])).by(OTHERWISE);
+                let other = invocation("txn", json!([other])).by(USED_TOKEN);
                 return Invocation { with: vec![other], ..invocation("txn", Value::Array(steps)) };
             }
             _ => None,
@@ -277,7 +277,7 @@ mod tests {
     use crate::registry::tests::shape;
 
     fn operations(seed: u64) -> Vec<Invocation> {
-        let mut generator = AppendGenerator::new(&Shape { seed, ..shape() }, Kept::Whole, true);
+        let mut generator = AppendGenerator::new(&Shape { seed, ..shape() }, Storage::Whole, true);
         let context = Context { time: Duration::ZERO, client: 0, nodes: 2 };
         let mut next = || match generator.next(&context) {
             Next::Op(op) => op,
@@ -307,14 +307,14 @@ mod tests {
 
     #[test]
     fn half_of_the_clients_never_pause_however_fast_the_server_is() {
-        let mut generator = AppendGenerator::new(&Shape { concurrency: 12, ..shape() }, Kept::Whole, true);
+        let mut generator = AppendGenerator::new(&Shape { concurrency: 12, ..shape() }, Storage::Whole, true);
         let within_a_pause = (0..30_000).map(|step| generator.transaction(PAUSE * step / 30_000));
         assert_eq!(within_a_pause.filter(|op| op.via.as_deref() == Some(LATER)).count(), 6);
     }
 
     #[test]
     fn who_appended_an_element_has_not_shown_it_to_anybody() {
-        let mut generator = AppendGenerator::new(&shape(), Kept::End, true);
+        let mut generator = AppendGenerator::new(&shape(), Storage::End, true);
         let (list, _) = generator.lists[0];
         let append = generator.append(0);
         let mut told = |steps| {
@@ -329,7 +329,7 @@ mod tests {
     /// Nobody answers before more is appended than the next read shows.
     #[test]
     fn what_is_appended_to_a_list_whose_end_alone_is_read_is_seen_or_waits() {
-        let mut generator = AppendGenerator::new(&shape(), Kept::End, true);
+        let mut generator = AppendGenerator::new(&shape(), Storage::End, true);
         let context = Context { time: Duration::ZERO, client: 0, nodes: 1 };
         let mut appended: BTreeMap<String, usize> = BTreeMap::new();
         for _ in 0..5000 {
@@ -343,7 +343,7 @@ mod tests {
 
     #[test]
     fn every_list_is_read_in_the_end() {
-        let mut generator = AppendGenerator::new(&shape(), Kept::Whole, false);
+        let mut generator = AppendGenerator::new(&shape(), Storage::Whole, false);
         let context = Context { time: Duration::ZERO, client: 0, nodes: 1 };
         for _ in 0..2000 {
             generator.next(&context);

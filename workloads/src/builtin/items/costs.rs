@@ -56,7 +56,7 @@ const SMALL: i64 = -20_000;
 impl Items {
     /// Where this server's bills are not DynamoDB's, as sentences.
     pub(super) async fn odd_costs(&self, client: &Client, journal: &dyn Journal) -> Vec<String> {
-        let key = self.habits.keys().next();
+        let key = self.mix.keys().next();
         let op = Invocation { key, ..write(PUT, SMALL.into()) };
         let steps = self.steps(&op);
         let step = &steps[0];
@@ -69,7 +69,7 @@ impl Items {
         let told = [
             written.as_ref().and_then(|bill| bill.odd(PUT, 1.0)),
             written.and_then(|bill| {
-                odd_collection(bill.collection, self.habits.layout == Layout::Indexed, &step.partition)
+                odd_collection(bill.collection, self.mix.layout == Layout::Indexed, &step.partition)
             }),
             bill(client, get(true)).await.and_then(|bill| bill.odd(GET, 1.0)),
             bill(client, get(false)).await.and_then(|bill| bill.odd("eventual get", 0.5)),

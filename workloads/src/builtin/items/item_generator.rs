@@ -7,7 +7,7 @@
 //! out, so that every other batch is of such items; and since a batch does not say what it replaced, they are read before their turn comes
 //! again.
 
-use super::{BATCH, GET, Habits, NEVER_WRITTEN, Offered, QUERY, SCAN, TXN, read, write};
+use super::{BATCH, GET, Mix, NEVER_WRITTEN, Offered, QUERY, SCAN, TXN, read, write};
 use crate::generator::prelude::*;
 use crate::generator::together;
 
@@ -34,7 +34,7 @@ pub(crate) const COLD_PREFIX: &str = "h";
 /// The generator of all items that stay.
 pub(super) struct ItemsGenerator {
     rng: ChaCha8Rng,
-    habits: &'static Habits,
+    mix: &'static Mix,
     offered: Offered,
     /// The value that was written last.
     written: i64,
@@ -45,10 +45,10 @@ pub(super) struct ItemsGenerator {
 }
 
 impl ItemsGenerator {
-    pub(super) fn new(habits: &'static Habits, shape: &Shape, offered: &Offered) -> Self {
+    pub(super) fn new(mix: &'static Mix, shape: &Shape, offered: &Offered) -> Self {
         Self {
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
-            habits,
+            mix,
             offered: offered.clone(),
             written: 0,
             cold: 0,
@@ -75,11 +75,11 @@ impl ItemsGenerator {
     }
 
     fn group(&mut self) -> usize {
-        if self.rng.random() { 0 } else { self.rng.random_range(0..self.habits.groups) }
+        if self.rng.random() { 0 } else { self.rng.random_range(0..self.mix.groups) }
     }
 
     fn item(&mut self) -> Key {
-        Habits::key(self.group(), self.rng.random_range(0..self.habits.items))
+        Mix::key(self.group(), self.rng.random_range(0..self.mix.items))
     }
 
     /// The next cold item.
@@ -102,14 +102,14 @@ impl ItemsGenerator {
 
     /// Between one and `most` different items, mostly few.
     fn some(&mut self, most: usize) -> Vec<Key> {
-        let mut items: Vec<_> = self.habits.keys().collect();
+        let mut items: Vec<_> = self.mix.keys().collect();
         let at_most = self.rng.random_range(1..=most.min(items.len()));
         let wanted = self.rng.random_range(1..=at_most);
         (0..wanted).map(|_| items.swap_remove(self.rng.random_range(0..items.len()))).collect()
     }
 
     fn value(&mut self, may_remove: bool) -> Value {
-        if may_remove && self.habits.removes && self.rng.random_ratio(1, REMOVAL) {
+        if may_remove && self.mix.removes && self.rng.random_ratio(1, REMOVAL) {
             return Value::Null;
         }
         self.written += 1;
@@ -125,7 +125,7 @@ impl ItemsGenerator {
             }
             BATCH => self.some(MOST_WRITES),
             TXN => self.some(MOST_TOGETHER),
-            _ if self.habits.cold_writes > 0.0 && self.rng.random_bool(self.habits.cold_writes) => {
+            _ if self.mix.cold_writes > 0.0 && self.rng.random_bool(self.mix.cold_writes) => {
                 vec![self.cold_item()]
             }
             _ => vec![self.item()],
@@ -144,8 +144,8 @@ impl ItemsGenerator {
 
     fn read(&mut self, way: &'static str) -> Invocation {
         let items = match way {
-            QUERY => of_group(self.habits, self.group()),
-            SCAN => self.habits.keys().collect(),
+            QUERY => of_group(self.mix, self.group()),
+            SCAN => self.mix.keys().collect(),
             BATCH if self.cold > 0 && self.rng.random() => self.oldest_cold(),
             BATCH => self.some(MOST_READS),
             TXN => self.some(MOST_TOGETHER),
@@ -156,7 +156,7 @@ impl ItemsGenerator {
 
     /// Every item, in every way that shows it as it is.
     fn last_reads(&self) -> Vec<Invocation> {
-        let mut reads: Vec<_> = self.habits.keys().map(|item| read_all(GET, vec![item])).collect();
+        let mut reads: Vec<_> = self.mix.keys().map(|item| read_all(GET, vec![item])).collect();
         let in_batches = self.offered.reads.iter().any(|(way, _)| *way == BATCH);
         let way = if in_batches { BATCH } else { QUERY };
         for group in 0..self.cold.min(COLD).div_ceil(COLD_GROUP) {
@@ -165,10 +165,10 @@ impl ItemsGenerator {
             reads.push(read_all(way, items.collect()));
         }
         for (way, _) in &self.offered.reads {
-            let groups = 0..self.habits.groups;
+            let groups = 0..self.mix.groups;
             match *way {
-                QUERY => reads.extend(groups.map(|group| read_all(QUERY, of_group(self.habits, group)))),
-                SCAN => reads.push(read_all(SCAN, self.habits.keys().collect())),
+                QUERY => reads.extend(groups.map(|group| read_all(QUERY, of_group(self.mix, group)))),
+                SCAN => reads.push(read_all(SCAN, self.mix.keys().collect())),
                 _ => {}
             }
         }
@@ -180,8 +180,8 @@ fn read_all(way: &str, items: Vec<Key>) -> Invocation {
     together(items.into_iter().map(|item| read(way).on(item)).collect())
 }
 
-fn of_group(habits: &Habits, group: usize) -> Vec<Key> {
-    (0..habits.items).map(|item| Habits::key(group, item)).collect()
+fn of_group(mix: &Mix, group: usize) -> Vec<Key> {
+    (0..mix.items).map(|item| Mix::key(group, item)).collect()
 }
 
 impl Generator for ItemsGenerator {
@@ -216,9 +216,9 @@ mod tests {
     use crate::builtin::{indexes, pagination};
     use crate::registry::tests::shape;
 
-    fn operations(habits: &'static Habits, seed: u64) -> Vec<Invocation> {
-        let offered = Offered { writes: habits.writes.to_vec(), reads: habits.reads.to_vec() };
-        let mut generator = ItemsGenerator::new(habits, &Shape { seed, ..shape() }, &offered);
+    fn operations(mix: &'static Mix, seed: u64) -> Vec<Invocation> {
+        let offered = Offered { writes: mix.writes.to_vec(), reads: mix.reads.to_vec() };
+        let mut generator = ItemsGenerator::new(mix, &Shape { seed, ..shape() }, &offered);
         let context = Context { time: Duration::ZERO, client: 0, nodes: 2 };
         let next = (0..2000).map(|_| generator.next(&context));
         next.filter_map(|next| if let Next::Op(op) = next { Some(op) } else { None }).collect()
@@ -226,9 +226,9 @@ mod tests {
 
     #[test]
     fn every_request_is_about_different_items_and_every_value_is_written_once() {
-        for habits in [&ITEM_MIX, &pagination::MIX, &BATCH_MIX, &indexes::MIX, &CANCEL_MIX] {
+        for mix in [&ITEM_MIX, &pagination::MIX, &BATCH_MIX, &indexes::MIX, &CANCEL_MIX] {
             let (mut values, mut ways) = (BTreeSet::new(), BTreeSet::new());
-            for op in operations(habits, 1) {
+            for op in operations(mix, 1) {
                 let all: Vec<_> = std::iter::once(&op).chain(&op.with).collect();
                 let items: BTreeSet<_> = all.iter().map(|op| op.key.clone().unwrap()).collect();
                 assert_eq!(items.len(), all.len());
@@ -238,7 +238,7 @@ mod tests {
                 }
                 ways.insert((op.f.clone(), op.via.clone()));
             }
-            assert!(ways.len() >= habits.writes.len() + habits.reads.len(), "{ways:?}");
+            assert!(ways.len() >= mix.writes.len() + mix.reads.len(), "{ways:?}");
         }
         assert_eq!(operations(&pagination::MIX, 3), operations(&pagination::MIX, 3));
     }

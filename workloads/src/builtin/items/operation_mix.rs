@@ -19,7 +19,7 @@ pub(crate) enum Pattern {
 }
 
 /// The mix of operations of one workload.
-pub(crate) struct Habits {
+pub(crate) struct Mix {
     pub(crate) pattern: Pattern,
     /// Groups of items, and the items of each.
     pub(crate) groups: usize,
@@ -60,13 +60,13 @@ pub(crate) static ITEM: Descriptor = Descriptor {
     external: None,
 };
 
-pub(super) static ITEM_MIX: Habits = Habits {
+pub(super) static ITEM_MIX: Mix = Mix {
     groups: 4,
     items: 4,
     writes: &[(NESTED, 4), (UPDATE, 2)],
     reads: &[(GET, 4), (QUERY, 2), (SCAN, 1), (BATCH, 1), (TXN, 1)],
     removes: false,
-    ..Habits::DEFAULT
+    ..Mix::DEFAULT
 };
 
 pub(crate) static BATCHES: Descriptor = Descriptor {
@@ -97,12 +97,12 @@ pub(crate) static BATCHES: Descriptor = Descriptor {
     external: None,
 };
 
-pub(super) static BATCH_MIX: Habits = Habits {
+pub(super) static BATCH_MIX: Mix = Mix {
     groups: 4,
     items: 25,
     writes: &[(BATCH, 2), (PUT, 5)],
     reads: &[(GET, 3), (BATCH, 2)],
-    ..Habits::DEFAULT
+    ..Mix::DEFAULT
 };
 
 pub(crate) static CANCEL: Descriptor = Descriptor {
@@ -130,12 +130,12 @@ pub(crate) static CANCEL: Descriptor = Descriptor {
     external: None,
 };
 
-pub(super) static CANCEL_MIX: Habits = Habits {
+pub(super) static CANCEL_MIX: Mix = Mix {
     groups: 4,
     items: 8,
     writes: &[(PUT, 2), (TXN, 1)],
     reads: &[(GET, 3), (QUERY, 1)],
-    ..Habits::DEFAULT
+    ..Mix::DEFAULT
 };
 
 pub(crate) static UPSERT: Descriptor = Descriptor {
@@ -163,16 +163,16 @@ pub(crate) static UPSERT: Descriptor = Descriptor {
     external: None,
 };
 
-pub(super) static UPSERT_MIX: Habits = Habits {
+pub(super) static UPSERT_MIX: Mix = Mix {
     pattern: Pattern::Creation,
     groups: 0,
     items: 0,
     writes: &[(PUT, 3), (UPDATE, 2), (TXN, 1), (BATCH, 1)],
     reads: &[(GET, 1)],
-    ..Habits::DEFAULT
+    ..Mix::DEFAULT
 };
 
-impl Habits {
+impl Mix {
     pub(crate) const DEFAULT: Self = Self {
         pattern: Pattern::Mixed,
         groups: 4,

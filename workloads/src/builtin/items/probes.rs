@@ -12,7 +12,7 @@ use crate::generator::invocation;
 use crate::pages::Options;
 use crate::set_up::error::{PrepareError, is_unsupported, rejects_shape};
 use crate::set_up::features::{self, Feature};
-use crate::set_up::retry::Patient;
+use crate::set_up::retry::Retrier;
 use crate::workload::{Invocation, Journal};
 
 /// The item of the probes, in a partition that the load does not read.
@@ -44,21 +44,21 @@ impl Items {
         client: &Client,
         journal: &dyn Journal,
     ) -> Result<(), PrepareError> {
-        let habits = self.habits;
+        let mix = self.mix;
         let mut key = Key::from(PROBE);
         // Updates need an item to change.
-        for item in habits.keys().filter(|_| !habits.removes).collect::<Vec<_>>() {
+        for item in mix.keys().filter(|_| !mix.removes).collect::<Vec<_>>() {
             key = item;
             self.accepts(client, journal, &key, write(PUT, 0.into()), true).await?;
         }
         let Offered { writes, reads } = self.offered.clone();
         for (place, (via, _)) in writes.into_iter().enumerate() {
             let cas = invocation("cas", json!([NEVER_WRITTEN, 0])).by(via);
-            let is_needed = place == 0 || habits.groups > 0;
+            let is_needed = place == 0 || mix.groups > 0;
             let op = if via == TXN { cas.clone() } else { write(via, 0.into()) };
             if !self.accepts(client, journal, &key, op, is_needed).await? {
                 self.offered.writes.retain(|(offered, _)| *offered != via);
-            } else if habits.pattern == Pattern::Creation && matches!(via, PUT | UPDATE) {
+            } else if mix.pattern == Pattern::Creation && matches!(via, PUT | UPDATE) {
                 self.accepts(client, journal, &key, Invocation { value: json!([null, 0]), ..cas }, true)
                     .await?;
             }
@@ -135,7 +135,7 @@ impl Items {
         journal: &dyn Journal,
         op: &Invocation,
     ) -> Result<Option<Failure>, PrepareError> {
-        let (patient, mut op) = (Patient::new(client, self.description.name), op.clone());
+        let (retrier, mut op) = (Retrier::new(client, self.description.name), op.clone());
         loop {
             let written = if op.f == "cas" { &mut op.value[1] } else { &mut op.value };
             if written.is_number() {
@@ -145,10 +145,10 @@ impl Items {
                 Ok(()) => return Ok(None),
                 Err(failure) if failure.error == UNPROCESSED => return Ok(None),
                 Err(failure) if is_unsupported(&failure) => return Ok(Some(failure)),
-                Err(failure) if failure.is_refusal() && !patient.is_settling(&failure) => {
+                Err(failure) if failure.is_refusal() && !retrier.is_settling(&failure) => {
                     return Ok(Some(failure));
                 }
-                Err(failure) => patient.give_up_or_wait(client.home(), api(&op), failure).await?,
+                Err(failure) => retrier.give_up_or_wait(client.home(), api(&op), failure).await?,
             }
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use growler_checker::dynamodb::projection::Reads;
 use serde_json::{Value, json};
 
-use super::{BATCH, Items, QUERY, SCAN, Step, TXN, each, key_of, unprocessed};
+use super::{BATCH, ItemOp, Items, QUERY, SCAN, TXN, each, key_of, unprocessed};
 use crate::dynamodb::Item;
 use crate::dynamodb::request::{BatchGetItem, GetItem, Keys, Query, Scan, TransactGetItem, TransactGetItems};
 use crate::dynamodb::{Answer, Client, Outcome, Pairs, Text};
@@ -29,7 +29,7 @@ impl Items {
             Some(QUERY) => self.query(client, node, None, &steps[0].partition, options).await,
             Some(SCAN) => self.scan(client, node, options).await,
             Some(BATCH) => {
-                let keys: Vec<ItemKey<'_>> = steps.iter().map(Step::key).collect();
+                let keys: Vec<ItemKey<'_>> = steps.iter().map(ItemOp::key).collect();
                 let tables = [(table_name, Keys { keys: &keys, consistent_read: true })];
                 client.send(node, &BatchGetItem { request_items: Pairs(&tables) }).await.map(|read| {
                     let unprocessed = read.unprocessed_keys.values().flat_map(|left| &left.keys);

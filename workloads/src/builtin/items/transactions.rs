@@ -12,7 +12,7 @@ use growler_checker::history::EventType;
 use serde_json::json;
 
 use super::probes::PROBE;
-use super::{BATCH, CHECK, GET, Habits, Items, PUT, Pattern, QUERY, TXN, write};
+use super::{BATCH, CHECK, GET, Items, Mix, PUT, Pattern, QUERY, TXN, write};
 use crate::descriptor::Unrecorded;
 use crate::descriptor::prelude::*;
 use crate::generator::{TransactionGenerator, invocation, together};
@@ -48,13 +48,13 @@ pub(crate) static RW_REGISTER: Descriptor = Descriptor {
     }),
 };
 
-pub(super) static RW_MIX: Habits = Habits {
+pub(super) static RW_MIX: Mix = Mix {
     pattern: Pattern::Versions,
     groups: 8,
     items: 6,
     writes: &[(PUT, 1), (TXN, 4)],
     reads: &[(GET, 1), (TXN, 3), (QUERY, 1), (BATCH, 1)],
-    ..Habits::DEFAULT
+    ..Mix::DEFAULT
 };
 
 pub(crate) static LONG_FORK: Descriptor = Descriptor {
@@ -83,13 +83,13 @@ pub(crate) static LONG_FORK: Descriptor = Descriptor {
     external: None,
 };
 
-static FORK_MIX: Habits = Habits {
+static FORK_MIX: Mix = Mix {
     pattern: Pattern::Forks,
     groups: 0,
     items: 0,
     writes: &[(PUT, 1)],
     reads: &[(TXN, 1)],
-    ..Habits::DEFAULT
+    ..Mix::DEFAULT
 };
 
 /// Transactions over items.

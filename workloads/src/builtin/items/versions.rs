@@ -3,7 +3,7 @@
 //! one if the other is unchanged, while somebody else does it the other way round, and both cannot be right. In the end all items are
 //! read at one moment, group by group.
 
-use super::{BATCH, GET, Habits, Offered, PUT, QUERY, TXN};
+use super::{BATCH, GET, Mix, Offered, PUT, QUERY, TXN};
 use crate::generator::prelude::*;
 use crate::generator::{Seen, together};
 
@@ -18,7 +18,7 @@ pub(super) struct VersionsGenerator {
     offered: Offered,
     written: i64,
     /// Whether a PutItem says what it replaced.
-    tells: bool,
+    returns_images: bool,
     /// What was seen of each item.
     seen: Seen<String>,
     overwritten: Recent<String>,
@@ -34,14 +34,20 @@ fn transaction(via: &str, steps: Vec<Value>) -> Invocation {
 }
 
 impl VersionsGenerator {
-    pub(super) fn new(groups: usize, items: usize, seed: u64, offered: &Offered, tells: bool) -> Self {
+    pub(super) fn new(
+        groups: usize,
+        items: usize,
+        seed: u64,
+        offered: &Offered,
+        returns_images: bool,
+    ) -> Self {
         Self {
             rng: ChaCha8Rng::seed_from_u64(seed),
             groups,
             items,
             offered: offered.clone(),
             written: 0,
-            tells,
+            returns_images,
             seen: Seen::default(),
             overwritten: Recent::default(),
             final_phase: FinalPhase::default(),
@@ -50,7 +56,7 @@ impl VersionsGenerator {
 
     fn item(&mut self) -> String {
         let (group, item) = (self.rng.random_range(0..self.groups), self.rng.random_range(0..self.items));
-        Habits::key(group, item).to_string()
+        Mix::key(group, item).to_string()
     }
 
     /// Different items.
@@ -91,7 +97,7 @@ impl VersionsGenerator {
     fn on_a_pair(&mut self) -> Invocation {
         // The first items of two groups, which mostly lie in different partitions.
         let (pair, side) = (2 * self.rng.random_range(0..self.groups / 2), self.rng.random_range(0..2));
-        let [one, other] = [pair + side, pair + 1 - side].map(|group| Habits::key(group, 0).to_string());
+        let [one, other] = [pair + side, pair + 1 - side].map(|group| Mix::key(group, 0).to_string());
         if self.rng.random_range(0..3) == 0 {
             return transaction(TXN, vec![read(&one), read(&other)]);
         }
@@ -116,11 +122,11 @@ impl VersionsGenerator {
             4 => {
                 let item = self.item();
                 let steps = self.write(&item, &Value::Null);
-                transaction(PUT, steps[usize::from(!self.tells)..].to_vec())
+                transaction(PUT, steps[usize::from(!self.returns_images)..].to_vec())
             }
             5 if offers(QUERY) => {
                 let group = self.rng.random_range(0..self.groups);
-                by_itself(QUERY, (0..self.items).map(|item| Habits::key(group, item).to_string()).collect())
+                by_itself(QUERY, (0..self.items).map(|item| Mix::key(group, item).to_string()).collect())
             }
             6 if offers(BATCH) => by_itself(BATCH, self.some(2 * MOST)),
             7 => by_itself(GET, vec![self.item()]),
@@ -155,7 +161,7 @@ impl Generator for VersionsGenerator {
     }
 
     fn finish(&mut self) {
-        let reads = |group| (0..self.items).map(move |item| read(&Habits::key(group, item).to_string()));
+        let reads = |group| (0..self.items).map(move |item| read(&Mix::key(group, item).to_string()));
         self.final_phase.begin((0..self.groups).map(|group| transaction(TXN, reads(group).collect())));
     }
 }

@@ -6,7 +6,7 @@ use growler_checker::dynamodb::item::{INDEX_KEY, Layout};
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{BATCH, CHECK, Items, NESTED, Step, TXN, UPDATE, each, key_of, unprocessed};
+use super::{BATCH, CHECK, ItemOp, Items, NESTED, TXN, UPDATE, each, key_of, unprocessed};
 use crate::dynamodb::request::request;
 use crate::dynamodb::request::{
     ALL_OLD, BatchWriteItem, DeleteItem, DeleteRequest, Expressions, PutItem, PutRequest, Request,
@@ -47,7 +47,7 @@ enum Part<'a> {
 }
 
 /// What an operation writes, and on which condition.
-struct Wish {
+struct Intent {
     /// The value that must be there; `Some(None)`: there must be no item.
     old: Option<Option<i64>>,
     /// None: the item goes.
@@ -56,8 +56,8 @@ struct Wish {
     only_checks: bool,
 }
 
-impl Wish {
-    fn of(step: &Step<'_>) -> Self {
+impl Intent {
+    fn of(step: &ItemOp<'_>) -> Self {
         let (value, only_checks) = (&step.op.value, step.op.f == CHECK);
         match value.as_array().map(Vec::as_slice) {
             Some([old, new]) => Self { old: Some(old.as_i64()), new: new.as_i64(), only_checks },
@@ -66,7 +66,7 @@ impl Wish {
         }
     }
 
-    /// The condition, and its value, for [`Wish::expressions`].
+    /// The condition, and its value, for [`Intent::expressions`].
     fn value(&self) -> Vec<(&'static str, Number)> {
         self.old.flatten().map(|old| (":old", Number(old))).into_iter().collect()
     }
@@ -84,7 +84,7 @@ impl Wish {
 
 impl Items {
     /// Writes what the steps of one request ask for.
-    pub(super) async fn write(&self, client: &Client, node: usize, steps: &[Step<'_>]) -> Completion {
+    pub(super) async fn write(&self, client: &Client, node: usize, steps: &[ItemOp<'_>]) -> Completion {
         match steps[0].op.via.as_deref() {
             Some(BATCH) => self.write_batch(client, node, steps).await,
             Some(TXN) => self.write_together(client, node, steps).await,
@@ -92,23 +92,23 @@ impl Items {
         }
     }
 
-    async fn write_one(&self, client: &Client, node: usize, step: &Step<'_>) -> Completion {
-        let wish = Wish::of(step);
-        let value = wish.value();
-        let (table_name, expressions) = (self.table.name(), wish.expressions(&value, &self.features));
+    async fn write_one(&self, client: &Client, node: usize, step: &ItemOp<'_>) -> Completion {
+        let intent = Intent::of(step);
+        let value = intent.value();
+        let (table_name, expressions) = (self.table.name(), intent.expressions(&value, &self.features));
         let return_values = self.features.has(Feature::OldImages).then_some(ALL_OLD);
-        let (sent, answer) = match (wish.new, step.op.via.as_deref()) {
+        let (sent, answer) = match (intent.new, step.op.via.as_deref()) {
             (None, _) => {
                 let request = DeleteItem { table_name, key: step.key(), expressions, return_values };
                 (WriteCall::Delete, client.send(node, &request).await)
             }
             (Some(new), Some(how @ (UPDATE | NESTED))) => {
-                let (update_expression, expression_attribute_values) = self.change(step, &wish, new, how);
+                let (update_expression, expression_attribute_values) = self.change(step, &intent, new, how);
                 let request = Change {
                     table_name,
                     key: step.key(),
                     update_expression: &update_expression,
-                    condition_expression: wish.condition(),
+                    condition_expression: intent.condition(),
                     expression_attribute_values,
                     return_values,
                     return_values_on_condition_check_failure: expressions
@@ -139,7 +139,7 @@ impl Items {
     }
 
     /// An expression that sets all attributes to those of `new`, and its values.
-    fn change(&self, step: &Step<'_>, wish: &Wish, new: i64, how: &str) -> (String, Item) {
+    fn change(&self, step: &ItemOp<'_>, intent: &Intent, new: i64, how: &str) -> (String, Item) {
         let number = AttributeValue::from(new);
         let mut attributes = self.attributes(step, new);
         let (mut sets, mut values) = (Vec::new(), BTreeMap::new());
@@ -147,12 +147,12 @@ impl Items {
             attributes.remove(name);
             sets.push(format!("{path} = :v"));
         }
-        let removes = self.habits.layout == Layout::Indexed && !attributes.contains_key(INDEX_KEY);
+        let removes = self.mix.layout == Layout::Indexed && !attributes.contains_key(INDEX_KEY);
         for (name, value) in attributes {
             sets.push(format!("{name} = :{name}"));
             values.insert(format!(":{name}"), value);
         }
-        if let Some(old) = wish.old.flatten() {
+        if let Some(old) = intent.old.flatten() {
             values.insert(":old".to_owned(), old.into());
         }
         values.insert(":v".to_owned(), number);
@@ -160,21 +160,21 @@ impl Items {
         (format!("SET {}{removes}", sets.join(", ")), Item(values))
     }
 
-    fn attributes(&self, step: &Step<'_>, value: i64) -> BTreeMap<String, AttributeValue> {
-        let attributes = self.habits.layout.attributes(&step.sort, value);
+    fn attributes(&self, step: &ItemOp<'_>, value: i64) -> BTreeMap<String, AttributeValue> {
+        let attributes = self.mix.layout.attributes(&step.sort, value);
         serde_json::from_value(attributes.into())
             .expect("a layout has only types that `AttributeValue` holds")
     }
 
     /// The whole item that holds `new`.
-    pub(super) fn item(&self, step: &Step<'_>, new: i64) -> Item {
+    pub(super) fn item(&self, step: &ItemOp<'_>, new: i64) -> Item {
         let mut item = self.attributes(step, new);
         item.append(&mut key(step).0);
         Item(item)
     }
 
-    async fn write_batch(&self, client: &Client, node: usize, steps: &[Step<'_>]) -> Completion {
-        let write = |step: &Step<'_>| match Wish::of(step).new {
+    async fn write_batch(&self, client: &Client, node: usize, steps: &[ItemOp<'_>]) -> Completion {
+        let write = |step: &ItemOp<'_>| match Intent::of(step).new {
             Some(new) => WriteRequest::Put(PutRequest { item: self.item(step, new) }),
             None => WriteRequest::Delete(DeleteRequest { key: key(step) }),
         };
@@ -193,20 +193,20 @@ impl Items {
     }
 
     /// All of them, or none.
-    async fn write_together(&self, client: &Client, node: usize, steps: &[Step<'_>]) -> Completion {
-        let wishes: Vec<_> = steps.iter().map(Wish::of).collect();
-        let values: Vec<_> = wishes.iter().map(Wish::value).collect();
-        let part = |((step, wish), value): ((&Step<'_>, &Wish), _)| {
-            let (table_name, expressions) = (self.table.name(), wish.expressions(value, &self.features));
+    async fn write_together(&self, client: &Client, node: usize, steps: &[ItemOp<'_>]) -> Completion {
+        let intents: Vec<_> = steps.iter().map(Intent::of).collect();
+        let values: Vec<_> = intents.iter().map(Intent::value).collect();
+        let part = |((step, intent), value): ((&ItemOp<'_>, &Intent), _)| {
+            let (table_name, expressions) = (self.table.name(), intent.expressions(value, &self.features));
             let on_key = || DeleteItem { table_name, key: key(step), expressions, return_values: None };
-            match wish.new {
+            match intent.new {
                 Some(new) => Part::Put(PutItem { expressions, ..self.table.put(self.item(step, new)) }),
-                None if wish.only_checks => Part::ConditionCheck(on_key()),
+                None if intent.only_checks => Part::ConditionCheck(on_key()),
                 None => Part::Delete(on_key()),
             }
         };
         let parts: Vec<_> =
-            steps.iter().zip(&wishes).zip(values.iter().map(Vec::as_slice)).map(part).collect();
+            steps.iter().zip(&intents).zip(values.iter().map(Vec::as_slice)).map(part).collect();
         let token = self.tokens.next();
         let request = TransactWriteItems { transact_items: &parts, client_request_token: &token };
         let answer = client.send(node, &request).await;
@@ -214,7 +214,7 @@ impl Items {
             return answer.map(|_| steps[0].op.value.clone()).completion(steps[0].op);
         };
         // Each reason is that of one item.
-        let of = |step: &Step<'_>| {
+        let of = |step: &ItemOp<'_>| {
             let place = steps.iter().position(|other| std::ptr::eq(other, step)).unwrap_or_default();
             match failure.reasons.get(place).map(|reason| reason.code.as_str()) {
                 Some("ConditionalCheckFailed") => Outcome::Fail(Failure::new(CONDITION_FAILED, "")),
@@ -233,7 +233,7 @@ impl Items {
 }
 
 /// The key of a step's item, as an item.
-fn key(step: &Step<'_>) -> Item {
+fn key(step: &ItemOp<'_>) -> Item {
     let part = |(name, text): (&str, &str)| (name.to_owned(), AttributeValue::from(text));
     Item([("pk", step.partition.as_str()), ("sk", &step.sort)].into_iter().map(part).collect())
 }

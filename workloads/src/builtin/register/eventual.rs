@@ -5,7 +5,7 @@
 //! or read. Some writes say what their client had seen of the item (its *context*, the clock of the answer that
 //! it got last), so that they replace that and nothing else; the others say nothing.
 //!
-//! What is done how often is data: [`Habits`], one row a workload.
+//! What is done how often is data: [`Mix`], one row a workload.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::generator::{Ending, FinalReads, Hops, KeyPool, OpenWrites, ReplicaRea
 
 /// How often a workload does what, in percent where nothing else is said.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Habits {
+pub(super) struct Mix {
     /// Operations that read.
     pub(super) reads: u32,
     /// Reads that are strong.
@@ -35,20 +35,20 @@ pub(super) struct Habits {
 }
 
 /// The workload `register`.
-pub(super) const REGISTER: Habits =
-    Habits { reads: 50, strong: 0, deletes: 4, contexts: 50, again: 25, stays: (8, 64), life: 120 };
+pub(super) const REGISTER: Mix =
+    Mix { reads: 50, strong: 0, deletes: 4, contexts: 50, again: 25, stays: (8, 64), life: 120 };
 
 /// The workload `session`.
-pub(super) const SESSION: Habits =
-    Habits { reads: 50, strong: 10, deletes: 2, contexts: 50, again: 70, stays: (1, 5), life: u64::MAX };
+pub(super) const SESSION: Mix =
+    Mix { reads: 50, strong: 10, deletes: 2, contexts: 50, again: 70, stays: (1, 5), life: u64::MAX };
 
 /// The workload `lww`: blind writes through all nodes, on keys that many write at once.
-pub(super) const LWW: Habits =
-    Habits { reads: 50, strong: 0, deletes: 6, contexts: 0, again: 0, stays: (1, 1), life: 40 };
+pub(super) const LWW: Mix =
+    Mix { reads: 50, strong: 0, deletes: 6, contexts: 0, again: 0, stays: (1, 1), life: 40 };
 
 /// The generator of registers in eventual mode.
 pub(super) struct EventualGenerator {
-    habits: Habits,
+    mix: Mix,
     rng: ChaCha8Rng,
     keys: KeyPool,
     hops: Hops,
@@ -61,13 +61,13 @@ pub(super) struct EventualGenerator {
 }
 
 impl EventualGenerator {
-    pub(super) fn new(shape: &Shape, habits: Habits, through: Through) -> Self {
-        let life = shape.ops_per_key.min(habits.life);
+    pub(super) fn new(shape: &Shape, mix: Mix, through: Through) -> Self {
+        let life = shape.ops_per_key.min(mix.life);
         Self {
-            habits,
+            mix,
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
             keys: KeyPool::new(&Shape { ops_per_key: life, ..shape.clone() }),
-            hops: Hops::new(habits.stays.0, habits.stays.1),
+            hops: Hops::new(mix.stays.0, mix.stays.1),
             sessions: Sessions::default(),
             open: OpenWrites::default(),
             written: 0,
@@ -84,7 +84,7 @@ impl EventualGenerator {
 
     /// The key that this client touched last, or any; for a look mostly one that is at rest.
     fn key(&mut self, client: u64, looks: bool) -> Key {
-        if self.happens(self.habits.again)
+        if self.happens(self.mix.again)
             && let Some(key) = self.sessions.latest.get(&client)
             && let Some(state) = self.keys.pick_again(key)
         {
@@ -97,13 +97,13 @@ impl EventualGenerator {
     }
 
     fn write(&mut self, client: u64, key: &Key) -> Invocation {
-        let value = if self.happens(self.habits.deletes) {
+        let value = if self.happens(self.mix.deletes) {
             Value::Null
         } else {
             self.written += 1;
             json!(self.written)
         };
-        let carries = self.happens(self.habits.contexts);
+        let carries = self.happens(self.mix.contexts);
         let context = self.sessions.seen(client, key).filter(|_| carries).cloned();
         Invocation { context, ..invocation("write", value) }
     }
@@ -115,10 +115,10 @@ impl Generator for EventualGenerator {
             return ending.next(context);
         }
         let node = self.hops.node(context, &mut self.rng);
-        let reads = self.happens(self.habits.reads);
+        let reads = self.happens(self.mix.reads);
         let key = self.key(context.client, reads);
         let op = if reads {
-            let strong = self.happens(self.habits.strong);
+            let strong = self.happens(self.mix.strong);
             let read = eventual_read(&key);
             Invocation { consistency: read.consistency.filter(|_| !strong), ..read }
         } else {

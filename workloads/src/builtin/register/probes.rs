@@ -24,7 +24,7 @@ use crate::dynamodb::{Client, Failure, Item};
 use crate::generator::invocation;
 use crate::operations::old_images::WriteCall;
 use crate::set_up::error::rejects_shape;
-use crate::set_up::retry::Patient;
+use crate::set_up::retry::Retrier;
 use crate::workload::{Invocation, Journal};
 
 impl WriteCall {
@@ -188,7 +188,7 @@ fn script(by: WriteCall, conditional: bool) -> Vec<Invocation> {
 }
 
 /// An operation that was not served.
-struct Stumble {
+struct FailedProbe {
     op: Invocation,
     /// Whether an item was there, as far as anybody knows.
     was_there: bool,
@@ -208,18 +208,18 @@ impl Registers {
     ) -> Result<Vec<Note>, PrepareError> {
         for by in WriteCall::ALL {
             // Patience counts from the first failure on: a slow server may take its time for a script.
-            let (mut patient, mut attempt) = (None, 1);
-            while let Err(stumble) = self.perform(client, journal, by, attempt).await {
-                let Stumble { op, failure, .. } = &stumble;
-                let patient = patient.get_or_insert_with(|| Patient::new(client, self.name));
+            let (mut retrier, mut attempt) = (None, 1);
+            while let Err(failed) = self.perform(client, journal, by, attempt).await {
+                let FailedProbe { op, failure, .. } = &failed;
+                let retrier = retrier.get_or_insert_with(|| Retrier::new(client, self.name));
                 let is_shape = rejects_shape(failure);
-                if patient.is_settling(failure) || !(is_shape || failure.is_refusal()) {
-                    patient.give_up_or_wait(client.home(), operation(op), stumble.failure).await?;
+                if retrier.is_settling(failure) || !(is_shape || failure.is_refusal()) {
+                    retrier.give_up_or_wait(client.home(), operation(op), failed.failure).await?;
                 } else if !is_shape
                     || op.f == "read"
                     || !self.images.give_up(WriteCall::of(op), op.f == "cas")
                 {
-                    return Err(self.refused(client, &stumble));
+                    return Err(self.refused(client, &failed));
                 }
                 attempt += 1;
             }
@@ -235,7 +235,7 @@ impl Registers {
         journal: &dyn Journal,
         by: WriteCall,
         attempt: u32,
-    ) -> Result<(), Stumble> {
+    ) -> Result<(), FailedProbe> {
         let key = Key::from(format!("probe-{}-{attempt}", by.operation()));
         let mut was_there = false;
         for op in script(by, self.pattern == Pattern::Conditional) {
@@ -246,7 +246,7 @@ impl Registers {
             let applied = completion.kind == EventType::Ok;
             if !completion.is_at_work() {
                 let failure = Failure::read_back(&completion.error.unwrap_or_default());
-                return Err(Stumble { op, was_there, failure });
+                return Err(FailedProbe { op, was_there, failure });
             }
             if op.f != "read" {
                 let old = if applied { Old::Replaced } else { Old::Met };
@@ -258,8 +258,8 @@ impl Registers {
     }
 
     /// That this workload cannot be run here, and what was refused.
-    fn refused(&self, client: &Client, stumble: &Stumble) -> PrepareError {
-        let Stumble { op, was_there, failure } = stumble;
+    fn refused(&self, client: &Client, failed: &FailedProbe) -> PrepareError {
+        let FailedProbe { op, was_there, failure } = failed;
         let condition = match op.value.get(0) {
             None => String::new(),
             Some(Value::Null) => " on the condition that there is no item".to_owned(),

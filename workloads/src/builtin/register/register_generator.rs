@@ -91,8 +91,8 @@ impl Generator for RegisterGenerator {
         if let Some(op) = self.join() {
             return Next::Op(op);
         }
-        let wish = self.chooser.wish(&mut self.rng);
-        let looks = matches!(wish, Wish::Read | Wish::Refusal);
+        let intent = self.chooser.intent(&mut self.rng);
+        let looks = matches!(intent, Intent::Read | Intent::Refusal);
         let Some((state, begins)) = self.keys.pick_in_turn(looks, &mut self.rng) else {
             return Next::Wait(IDLE);
         };
@@ -103,7 +103,7 @@ impl Generator for RegisterGenerator {
             self.burst = Some(Burst { key: key.clone(), from, left: self.racers - 1 });
             op
         } else {
-            self.chooser.choose(wish, state, &mut self.rng)
+            self.chooser.choose(intent, state, &mut self.rng)
         };
         Next::Op(op.on(key))
     }
@@ -141,7 +141,7 @@ impl Generator for RegisterGenerator {
 
 /// What is to be done, before a key is chosen.
 #[derive(Debug, Clone, Copy)]
-enum Wish {
+enum Intent {
     Read,
     Write,
     Delete,
@@ -162,31 +162,31 @@ struct Chooser {
 }
 
 impl Chooser {
-    fn wish(&self, rng: &mut impl Rng) -> Wish {
+    fn intent(&self, rng: &mut impl Rng) -> Intent {
         if self.reads_more && rng.random_bool(READS_MORE) {
-            return Wish::Read;
+            return Intent::Read;
         }
         let roll = rng.random_range(0..100);
         match (self.conditional, roll) {
-            (false, 0..50) | (true, 0..35) => Wish::Read,
-            (false, 50..97) | (true, 35..54) => Wish::Write,
-            (false, _) | (true, 54) => Wish::Delete,
-            (true, _) if rng.random_bool(if self.held <= self.failed { 0.9 } else { 0.1 }) => Wish::Update,
-            (true, _) => Wish::Refusal,
+            (false, 0..50) | (true, 0..35) => Intent::Read,
+            (false, 50..97) | (true, 35..54) => Intent::Write,
+            (false, _) | (true, 54) => Intent::Delete,
+            (true, _) if rng.random_bool(if self.held <= self.failed { 0.9 } else { 0.1 }) => Intent::Update,
+            (true, _) => Intent::Refusal,
         }
     }
 
-    fn choose(&mut self, wish: Wish, key: &KeyState, rng: &mut impl Rng) -> Invocation {
+    fn choose(&mut self, intent: Intent, key: &KeyState, rng: &mut impl Rng) -> Invocation {
         let is_gone = key.latest.as_ref().is_some_and(Value::is_null);
-        match wish {
-            Wish::Write | Wish::Delete if self.reads_more && is_gone && rng.random_bool(LOOKS_FIRST) => {
+        match intent {
+            Intent::Write | Intent::Delete if self.reads_more && is_gone && rng.random_bool(LOOKS_FIRST) => {
                 read()
             }
-            Wish::Read => read(),
-            Wish::Write => self.write(),
-            Wish::Delete => invocation("write", Value::Null),
-            Wish::Update => self.cas(true, key, rng),
-            Wish::Refusal => self.cas(false, key, rng),
+            Intent::Read => read(),
+            Intent::Write => self.write(),
+            Intent::Delete => invocation("write", Value::Null),
+            Intent::Update => self.cas(true, key, rng),
+            Intent::Refusal => self.cas(false, key, rng),
         }
     }
 

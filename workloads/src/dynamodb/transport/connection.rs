@@ -23,7 +23,7 @@ use http::{HeaderMap, Response};
 use http_body_util::BodyExt;
 use hyper::body::Body;
 
-use super::endpoint::{Route, Way};
+use super::endpoint::{Route, Transport};
 use super::tls::Tls;
 use crate::dynamodb::error::ClientError;
 use crate::dynamodb::outcome::Seen;
@@ -44,14 +44,14 @@ pub(crate) enum Connection {
 impl Connection {
     /// A connection along `route`, which may take `connect` to come about.
     pub(crate) fn new(route: &Route, tls: &Tls, connect: Duration) -> Result<Self, ClientError> {
-        match &route.way {
-            Way::Plain(address) => Ok(Self::Plain(plain::Plain::new(address.clone(), connect))),
-            Way::Secure { url, resolve, certified } => {
+        match &route.transport {
+            Transport::Plain(address) => Ok(Self::Plain(plain::Plain::new(address.clone(), connect))),
+            Transport::Secure { url, resolve, certified } => {
                 let config = tls.config(certified.as_ref())?;
                 let secure = secure::Secure::new(url.clone(), resolve.as_ref(), None, config, connect)?;
                 Ok(Self::Secure(secure))
             }
-            Way::Tunnel { url, proxy } => Ok(Self::Secure(secure::Secure::new(
+            Transport::Tunnel { url, proxy } => Ok(Self::Secure(secure::Secure::new(
                 url.clone(),
                 None,
                 Some(proxy),

@@ -72,12 +72,12 @@ pub(crate) struct Route {
     /// The region that is given for it, or that an AWS host name has. AWS rejects a signature for any other.
     pub(crate) region: Option<String>,
     /// How the connection is made.
-    pub(crate) way: Way,
+    pub(crate) transport: Transport,
 }
 
 /// How a connection is made.
 #[derive(Debug, Clone)]
-pub(crate) enum Way {
+pub(crate) enum Transport {
     /// Plain http to this `host:port`.
     Plain(String),
     /// Https by reqwest.
@@ -141,33 +141,38 @@ impl Endpoint {
         let path = url.path().to_owned();
         let region = AwsHost::of(&self.url).map(|host| host.region);
         if let Some(proxy) = proxy.tunnel(&url, self.connect_to).map_err(|e| wrong(&e))? {
-            return Ok(Route { host, path, region, way: Way::Tunnel { url, proxy: Box::new(proxy) } });
+            return Ok(Route {
+                host,
+                path,
+                region,
+                transport: Transport::Tunnel { url, proxy: Box::new(proxy) },
+            });
         }
-        let way = match self.connect_to {
+        let transport = match self.connect_to {
             None if url.scheme() == "http" => {
-                Way::Plain(format!("{name}:{}", url.port_or_known_default().unwrap_or(80)))
+                Transport::Plain(format!("{name}:{}", url.port_or_known_default().unwrap_or(80)))
             }
-            None => Way::Secure { url, resolve: None, certified: None },
-            Some(address) if url.scheme() == "http" => Way::Plain(address.to_string()),
+            None => Transport::Secure { url, resolve: None, certified: None },
+            Some(address) if url.scheme() == "http" => Transport::Plain(address.to_string()),
             Some(address) => secure_through(url, &name, address)
                 .map_err(|()| wrong("it cannot be routed through a proxy"))?,
         };
-        Ok(Route { host, path, region, way })
+        Ok(Route { host, path, region, transport })
     }
 }
 
 /// Https to what `url` names, over a connection to `address`.
-fn secure_through(mut url: Url, name: &str, address: SocketAddr) -> Result<Way, ()> {
+fn secure_through(mut url: Url, name: &str, address: SocketAddr) -> Result<Transport, ()> {
     match ip_address(name) {
         None => {
             // Without a port in the URL, the resolved address brings its own.
             url.set_port(None)?;
-            Ok(Way::Secure { url, resolve: Some((name.to_owned(), address)), certified: None })
+            Ok(Transport::Secure { url, resolve: Some((name.to_owned(), address)), certified: None })
         }
         Some(ip) => {
             url.set_ip_host(address.ip())?;
             url.set_port(Some(address.port()))?;
-            Ok(Way::Secure { url, resolve: None, certified: Some(ServerName::IpAddress(ip.into())) })
+            Ok(Transport::Secure { url, resolve: None, certified: Some(ServerName::IpAddress(ip.into())) })
         }
     }
 }
@@ -187,7 +192,7 @@ mod tests {
     }
 
     fn plain(route: &Route) -> (&str, &str) {
-        let Way::Plain(address) = &route.way else { panic!("{route:?}") };
+        let Transport::Plain(address) = &route.way else { panic!("{route:?}") };
         (address, route.host.to_str().unwrap())
     }
 
@@ -204,12 +209,12 @@ mod tests {
 
         let named = route("https://db.example:8443/", proxy);
         assert_eq!(named.host, "db.example:8443");
-        let Way::Secure { url, resolve, certified } = named.way else { panic!() };
+        let Transport::Secure { url, resolve, certified } = named.way else { panic!() };
         assert_eq!((url.as_str(), resolve.unwrap().1.port(), certified), ("https://db.example/", 4000, None));
 
         let bare = route("https://10.0.0.7:8443", proxy);
         assert_eq!(bare.host, "10.0.0.7:8443");
-        let Way::Secure { url, resolve, certified } = bare.way else { panic!() };
+        let Transport::Secure { url, resolve, certified } = bare.way else { panic!() };
         assert_eq!((url.as_str(), resolve), ("https://127.0.0.1:4000/", None));
         assert_eq!(certified, ServerName::try_from("10.0.0.7").ok());
     }

@@ -1,7 +1,7 @@
 //! TLS by rustls with ring: the system's roots, and one more where the user names it.
 //!
 //! The configuration is built once for a run, because reading the system's roots costs milliseconds.
-//! [`Judge`] differs from rustls's own verifier in two things, and weakens neither. For an endpoint that is a
+//! [`CertificateVerifier`] differs from rustls's own verifier in two things, and weakens neither. For an endpoint that is a
 //! bare address behind a proxy of our own, it holds the certificate to the real address. And it accepts a
 //! server that shows the very certificate that the user named with `--cacert`, although that one may also
 //! sign others: `openssl req -x509` makes such certificates, every other client takes them, and webpki
@@ -27,21 +27,22 @@ use crate::dynamodb::error::ClientError;
 #[derive(Debug, Clone)]
 pub(crate) struct Tls {
     provider: Arc<CryptoProvider>,
-    judge: Option<Judge>,
+    verifier: Option<CertificateVerifier>,
 }
 
 impl Tls {
     /// For plain http alone.
     pub(crate) fn none() -> Self {
-        Self { provider: Arc::new(rustls::crypto::ring::default_provider()), judge: None }
+        Self { provider: Arc::new(rustls::crypto::ring::default_provider()), verifier: None }
     }
 
     /// With the system's roots, and those in `cacert`.
     pub(crate) fn new(cacert: Option<&Path>) -> Result<Self, ClientError> {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let roots = cacert.map(read_roots).transpose()?.unwrap_or_default();
-        let judge = Judge::new(roots, &provider).map_err(|e| ClientError::Tls(e.to_string()))?;
-        Ok(Self { provider, judge: Some(judge) })
+        let verifier =
+            CertificateVerifier::new(roots, &provider).map_err(|e| ClientError::Tls(e.to_string()))?;
+        Ok(Self { provider, verifier: Some(verifier) })
     }
 
     /// The configuration for one endpoint.
@@ -52,11 +53,11 @@ impl Tls {
         let builder = ClientConfig::builder_with_provider(self.provider.clone())
             .with_safe_default_protocol_versions()
             .map_err(|e| ClientError::Tls(e.to_string()))?;
-        let Some(judge) = &self.judge else {
+        let Some(verifier) = &self.verifier else {
             return Ok(builder.with_root_certificates(RootCertStore::empty()).with_no_client_auth());
         };
-        let judge = Judge { name: certified.cloned(), ..judge.clone() };
-        Ok(builder.dangerous().with_custom_certificate_verifier(Arc::new(judge)).with_no_client_auth())
+        let verifier = CertificateVerifier { name: certified.cloned(), ..verifier.clone() };
+        Ok(builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier)).with_no_client_auth())
     }
 }
 
@@ -74,7 +75,7 @@ pub(crate) fn read_roots(path: &Path) -> Result<Vec<CertificateDer<'static>>, Cl
 
 /// Decides whether a server is who it should be.
 #[derive(Debug, Clone)]
-struct Judge {
+struct CertificateVerifier {
     /// The system's roots, and those that the user named.
     all: Arc<Verifier>,
     /// Those that the user named with `--cacert`, alone.
@@ -84,7 +85,7 @@ struct Judge {
     name: Option<ServerName<'static>>,
 }
 
-impl Judge {
+impl CertificateVerifier {
     fn new(roots: Vec<CertificateDer<'static>>, provider: &Arc<CryptoProvider>) -> Result<Self, Error> {
         let all = Verifier::new_with_extra_roots(roots.clone(), provider.clone())?;
         let mut store = RootCertStore::empty();
@@ -96,7 +97,7 @@ impl Judge {
     }
 }
 
-impl ServerCertVerifier for Judge {
+impl ServerCertVerifier for CertificateVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -115,7 +116,7 @@ impl ServerCertVerifier for Judge {
                 rustls::client::verify_server_name(&ParsedCertificate::try_from(end_entity)?, name)?;
                 Ok(ServerCertVerified::assertion())
             }
-            judged => judged,
+            verified => verified,
         }
     }
 

@@ -24,8 +24,8 @@ fn event(op: &Invocation, client: u64, kind: EventType) -> Event {
 }
 
 /// What four clients are told to do by a store that numbers its answers, one after the other.
-fn operations(habits: Habits, shape: &Shape, count: usize) -> Vec<(u64, Invocation)> {
-    let mut generator = EventualGenerator::new(shape, habits, Through::Replicas);
+fn operations(mix: Mix, shape: &Shape, count: usize) -> Vec<(u64, Invocation)> {
+    let mut generator = EventualGenerator::new(shape, mix, Through::Replicas);
     let mut operations = Vec::new();
     for step in 0..count {
         let client = (step % shape.concurrency) as u64;
@@ -50,25 +50,25 @@ fn near(actual: f64, expected: f64) {
 
 #[test]
 fn the_same_seed_and_completions_give_the_same_operations() {
-    for habits in [REGISTER, SESSION, LWW] {
-        assert_eq!(operations(habits, &shape(), 500), operations(habits, &shape(), 500));
-        let other = operations(habits, &Shape { seed: 8, ..shape() }, 500);
-        assert_ne!(operations(habits, &shape(), 500), other);
+    for mix in [REGISTER, SESSION, LWW] {
+        assert_eq!(operations(mix, &shape(), 500), operations(mix, &shape(), 500));
+        let other = operations(mix, &Shape { seed: 8, ..shape() }, 500);
+        assert_ne!(operations(mix, &shape(), 500), other);
     }
 }
 
 #[test]
 fn shares_are_what_the_habits_say() {
-    for habits in [REGISTER, SESSION, LWW] {
-        let all = operations(habits, &shape(), 8_000);
+    for mix in [REGISTER, SESSION, LWW] {
+        let all = operations(mix, &shape(), 8_000);
         let percent = |n: u32| f64::from(n) / 100.0;
-        let reads = percent(habits.reads);
+        let reads = percent(mix.reads);
         near(share(&all, |op| op.f == "read"), reads);
         let strong = |op: &Invocation| op.f == "read" && op.consistency.is_none();
-        near(share(&all, strong), reads * percent(habits.strong));
+        near(share(&all, strong), reads * percent(mix.strong));
         let deletes = |op: &Invocation| op.f == "write" && op.value.is_null();
-        near(share(&all, deletes), (1.0 - reads) * percent(habits.deletes));
-        if habits.contexts == 0 {
+        near(share(&all, deletes), (1.0 - reads) * percent(mix.deletes));
+        if mix.contexts == 0 {
             assert!(all.iter().all(|(_, op)| op.context.is_none()));
         }
     }
