@@ -1,8 +1,7 @@
-//! What an endpoint offers: which workloads it can run, found out by their own set-up.
+//! Finds out which workloads an endpoint can run, by their own set-up.
 //!
-//! Each workload makes its tables, tries every kind of operation that it needs, and removes the tables again: some
-//! dozens of requests. So the answer is that of a run, without its load. An interruption ends it between two workloads,
-//! with nothing left behind; a second one ends it at once.
+//! Each workload creates its tables, tries every operation that it needs, and deletes the tables: a few dozen requests. An
+//! interruption ends this between two workloads and leaves nothing behind; a second one ends it at once.
 
 use std::path::Path;
 use std::time::Duration;
@@ -20,7 +19,7 @@ use crate::terminal::say;
 /// One workload, and whether it can be run.
 pub(crate) struct Offer {
     pub(crate) workload: &'static Description,
-    /// What it would do without there, as sentences; or why it cannot be run.
+    /// A sentence for each optional feature that the endpoint lacks, or why the workload cannot run.
     pub(crate) answer: Result<Vec<String>, SetUpError>,
     /// What could not be removed again, as a sentence.
     pub(crate) left: Option<String>,
@@ -70,7 +69,7 @@ async fn offer(client: &Client, mut workload: Box<dyn Workload>) -> Offer {
     Offer { workload: workload.description(), answer, left }
 }
 
-/// The least load there is.
+/// The smallest load.
 fn shape(workload: &Description, tables: &Tables) -> Shape {
     Shape {
         keys: 2,

@@ -149,7 +149,7 @@ pub(crate) struct External {
     pub(crate) object: Object,
     /// The functions of the protocol that a client must offer.
     pub(crate) needs: &'static [&'static str],
-    /// The promises that it can be held to, the default first.
+    /// The promises that it can be checked against, the default first.
     pub(crate) promises: &'static [&'static str],
     pub(crate) generator: fn(&Shape) -> Box<dyn Generator>,
 }

@@ -1,14 +1,12 @@
-//! The DynamoDB client: one request in, one sorted answer out.
+//! The DynamoDB client: it sends one request, and classifies its outcome.
 //!
-//! A consistency test stands on knowing which requests certainly had no effect. So this client sends every
-//! request at most once, follows no redirect, keeps a deadline on every call, and
-//! sorts whatever comes back through one explicit table ([`outcome::TABLE`]) into *ok*, *fail* (certainly
-//! not applied) and *info* (unknown).
+//! A consistency test must know which requests certainly had no effect. So the client sends each request at most once,
+//! follows no redirect, and gives each call a deadline. One table ([`outcome::TABLE`]) classifies every result as *ok*,
+//! *fail* (certainly not applied) or *info* (indeterminate).
 //!
-//! A [`ClientFactory`] holds what all sessions share: endpoints, credentials, the TLS set-up and the
-//! [`Caps`]. A [`Client`] is one logical client, with its own connections, so that one session never waits
-//! in another one's queue. It shares no code with the bundled store on purpose: a tester that reads the wire
-//! with the tested system's own parser cannot see that parser's faults.
+//! A [`ClientFactory`] holds what all sessions share: endpoints, credentials, TLS and the [`Caps`]. A [`Client`] is one
+//! session with its own connections, so it never queues behind another. It deliberately shares no code with the bundled
+//! store: a shared parser would hide its own bugs.
 
 pub(crate) mod auth;
 pub mod caps;

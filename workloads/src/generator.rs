@@ -1,7 +1,7 @@
-//! Parts that generators are made of: which key, through which node, and the reads at the end.
+//! The parts of generators: the choice of keys and nodes, and the final reads.
 //!
-//! All of them are pure: what comes out follows from the seed, the clock that is shown and the completions
-//! that are told, so a test drives them without threads, and a run can be repeated from its seed.
+//! All are pure functions of the seed, the clock and the completions that they are given. So tests drive them without
+//! threads, and a seed repeats a run.
 
 mod catch_up;
 mod elements;
@@ -54,7 +54,7 @@ pub(crate) mod prelude {
 /// How long a generator lets a worker wait when it has nothing for it now.
 pub const IDLE: Duration = Duration::from_millis(20);
 
-/// An operation with function and argument, and nothing else said.
+/// An operation with only a function and an argument.
 #[must_use]
 pub fn invocation(f: impl Into<Name>, value: serde_json::Value) -> Invocation {
     Invocation {

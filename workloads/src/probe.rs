@@ -1,9 +1,8 @@
-//! The canary: small writes and reads beside the load, which show when the system serves again.
+//! The canary: small writes and reads beside the load, which show when the system has recovered.
 //!
-//! They go to a table of their own and are no part of the history. One key stands for each partition that
-//! the server tells of; a server that tells of none counts as one partition. A system serves again when it
-//! does everything that the workload asks of it ([`Service`]): one that takes writes and refuses every read
-//! would leave nothing to be judged.
+//! They use their own table, and are not in the history. There is one key for each partition that the server reports, or
+//! one in all if it reports none. A system has recovered when it serves everything that the workload needs ([`Service`]):
+//! one that accepts writes and rejects every read leaves nothing to check.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +16,7 @@ use crate::set_up::retry::Retrier;
 use crate::tables::{ItemKey, Table, Tables};
 pub use crate::workload::Service;
 
-/// The name of the one partition of a server that tells of none.
+/// The partition name for a server that reports none.
 pub const WHOLE: &str = "all";
 
 /// Keys that are tried when partitions are looked for. With three partitions, all but one run in 10^10 find
@@ -27,7 +26,7 @@ pub const KEYS_TRIED: usize = 64;
 /// The key under which a run marks itself as alive.
 const MARK: &str = "alive";
 
-/// The moment that a mark tells.
+/// The time of a heartbeat.
 fn moment(mark: &Item) -> Result<i64, Failure> {
     let told = mark.recorded("alive");
     told.as_i64().ok_or_else(|| Failure::new("its heartbeat is not a timestamp", told.to_string()))
@@ -40,7 +39,7 @@ struct Mark<'a> {
     alive: Number,
 }
 
-/// Who speaks, in messages about set-up and tear-down.
+/// Its name in messages about set-up and tear-down.
 const NAME: &str = "canary";
 
 /// The canary's table.
@@ -59,13 +58,12 @@ impl Canary {
     /// Makes its table.
     ///
     /// # Errors
-    /// When it is refused, or nobody answers in time.
+    /// When it is refused, or no node responds in time.
     pub async fn create_table(&self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await
     }
 
-    /// Asks `node` for one service of the partition that this key is in, once. What a read returns is for the
-    /// history to judge, which has reads enough: here it counts that it was answered.
+    /// Requests one service from `node`, once, for the partition of this key. The value of a read is not checked.
     ///
     /// # Errors
     /// When it was not served.
@@ -84,8 +82,8 @@ impl Canary {
         client.send_uncapped(node, &request).await.outcome.into_result().map(drop)
     }
 
-    /// One write through `node`, once; `Ok` with the partition that acknowledged it, where the server says.
-    /// No cap refuses it: else a run that used up its cap would take a system for dead that serves.
+    /// Sends one write to `node`, and returns the partition that acknowledged it, if the server reports one. Caps do not
+    /// apply, or a run that reached one would report a healthy system as down.
     ///
     /// # Errors
     /// When it was not acknowledged.
@@ -95,11 +93,11 @@ impl Canary {
         answer.outcome.into_result().map(|_| answer.partition)
     }
 
-    /// One key for each partition, as `(key, partition)`, ordered by partition. The questions go round the
-    /// first `nodes` nodes.
+    /// One key for each partition, as `(key, partition)`, ordered by partition. The writes go to the first `nodes` nodes in
+    /// turn.
     ///
     /// # Errors
-    /// When a write is refused for good, or nobody answers in time.
+    /// When a write is refused for good, or no node responds in time.
     pub async fn find_keys(
         &self,
         client: &Client,
@@ -119,7 +117,7 @@ impl Canary {
         Ok(keys.into_iter().map(|(partition, key)| (key, partition)).collect())
     }
 
-    /// Marks the run as alive at this moment, in seconds since 1970, in every region: whoever finds its tables leaves them.
+    /// Writes a heartbeat with this Unix time in every region, so that `growler clean` leaves the run's tables alone.
     ///
     /// # Errors
     /// When the mark was not acknowledged.
@@ -132,7 +130,7 @@ impl Canary {
         answers.into_iter().try_for_each(|answer| answer.outcome.into_result().map(drop))
     }
 
-    /// When the run marked itself last. None: it never did, or its canary is gone.
+    /// The time of the last heartbeat. None if there was none, or the canary's table is gone.
     ///
     /// # Errors
     /// When that cannot be found out, or the mark is none that a run makes.

@@ -1,12 +1,10 @@
-//! What a system promises, as data with the reason of each row: from the style of the store, its settings and
-//! the faults of the run to the strongest promise of each workload.
+//! Maps a store's replication mode, settings and faults to the strongest consistency model that it promises each workload.
 //!
-//! A promise that a system never made proves nothing when it breaks, so a run is held, when the user names no
-//! promise, to what its makers promise. The first row of [`PROMISES`] that applies decides; a row may say that
-//! nothing is promised, and then the user has to name what is to be judged. [`guarantees()`] takes a promise of
-//! the quorum style apart: which of the four session guarantees hold, and why the others do not.
+//! Violating a model that a system never promised proves nothing, so that is the default of `--promise`. The first row of
+//! [`PROMISES`] that applies decides; if it promises nothing, the user must name a model. [`guarantees()`] says which of
+//! the four session guarantees the quorum mode gives, and why it lacks the others.
 //!
-//! Rows only say what follows from how a store works. What was measured belongs into reports.
+//! Rows state only what follows from a store's design. Measurements belong in reports.
 
 mod guarantees;
 
@@ -24,7 +22,7 @@ pub use guarantees::{GUARANTEES, Guarantee, GuaranteeRow, guarantees};
 /// What is tested, as far as promises go.
 #[derive(Debug, Clone, Copy)]
 pub struct System<'a> {
-    /// Style of the bundled store. None: endpoints.
+    /// Replication mode of the bundled store. None: endpoints.
     pub store: Option<&'a str>,
     /// All its settings.
     pub settings: &'a BTreeMap<String, String>,
@@ -100,7 +98,7 @@ impl System<'_> {
         when.iter().all(|when| self.has(*when))
     }
 
-    /// What checks are to be told of this system.
+    /// The properties of this system that checks rely on.
     #[must_use]
     pub fn rules(&self) -> Rules {
         let quorum = self.store == Some("quorum");
@@ -171,7 +169,7 @@ pub fn of_workload(workload: &str, stores: &[&str]) -> Vec<Listed> {
     listed
 }
 
-/// Which session guarantees the quorum style gives, row by row. Of each guarantee the first row that applies
+/// Which session guarantees the quorum mode gives, row by row. Of each guarantee the first row that applies
 /// counts.
 #[must_use]
 pub fn of_sessions() -> Vec<Listed> {

@@ -35,7 +35,7 @@ impl SharedTable {
     /// Creates the table unless it exists.
     ///
     /// # Errors
-    /// When it is refused or unfit, or nobody responds in time.
+    /// When it is refused or unfit, or no node responds in time.
     pub async fn create(&self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await.map_err(PrepareError::released)
     }

@@ -1,11 +1,10 @@
-//! Where the items of a run stand: in tables that it makes and removes, or in one that was there before.
+//! The tables of a run: its own, or one that exists already.
 //!
-//! A workload writes to its [`Table`] and need not know which it is. A table of the run's own ([`owned`]) is made at the
-//! start and removed at the end. Where the user names an existing table ([`existing`]), everything of the run goes there,
-//! under partition keys that carry the run's id: what earlier runs left is never met, and nothing of anybody else's is
-//! touched.
+//! A workload uses its [`Table`] without knowing which. An own table ([`owned`]) is created at the start and deleted at the
+//! end. In an [`existing`] table all partition keys carry the run's id, so the run never touches the items of earlier runs
+//! or other users.
 //!
-//! All keys are strings, called [`PK`] and, where there is a sort key, [`SK`].
+//! All keys are strings, called [`PK`] and, if there is a sort key, [`SK`].
 
 mod backups;
 mod existing;
@@ -49,7 +48,7 @@ const ONLY: &str = "-";
 /// Where the items of a run go.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tables {
-    /// What everything begins with that the run names on the server: it carries the run's id.
+    /// The prefix of every name that the run creates on the server. It has the run's id.
     pub prefix: String,
     /// An existing table that takes all items, rather than tables of the run's own.
     pub existing: Option<String>,
@@ -147,7 +146,7 @@ impl Table {
         Schema::new(layout, if let Place::Existing(existing) = &self.place { &existing.prefix } else { "" })
     }
 
-    /// What no other run has: where its items are.
+    /// A name that is unique to this run.
     pub(crate) fn of_run(&self) -> String {
         match &self.place {
             Place::Own(own) => own.name.clone(),
@@ -192,7 +191,7 @@ impl Table {
         matches!(self.place, Place::Own(_))
     }
 
-    /// The partition key under which the workload's `key` stands.
+    /// The partition key of the workload's `key`.
     pub(crate) fn partition<'k>(&self, key: &'k str) -> Cow<'k, str> {
         match &self.place {
             Place::Own(_) => Cow::Borrowed(key),
@@ -209,10 +208,8 @@ impl Table {
         ItemKey { pk: Text(partition), sk: has_sort_key.then_some(Text(ONLY)) }
     }
 
-    /// Makes it, separately in each region, and waits until every node knows it as active. One that exists is looked at.
-    ///
-    /// # Errors
-    /// When it is refused or unfit, or nobody answers in time.
+    /// Creates it, separately in each region, and waits until every node shows it as active. An existing table is
+    /// validated.
     pub(crate) async fn create(&self, client: &Client) -> Result<(), PrepareError> {
         match &self.place {
             Place::Own(own) if client.regions().len() > 1 => regions::create_in_each(client, own).await,
@@ -221,10 +218,7 @@ impl Table {
         }
     }
 
-    /// Makes it a global table with a replica in each of the client's regions.
-    ///
-    /// # Errors
-    /// As [`Table::create`], and when the server does not replicate in this mode.
+    /// Creates it as a global table with a replica in each of the client's regions.
     pub(crate) async fn create_global(&self, client: &Client, mode: Replicated) -> Result<(), PrepareError> {
         match &self.place {
             Place::Own(own) => regions::create_global(client, own, mode).await,
@@ -232,10 +226,7 @@ impl Table {
         }
     }
 
-    /// Removes it, or, of one that existed, what the run has put there.
-    ///
-    /// # Errors
-    /// When something stays: the message names it.
+    /// Deletes it, or the run's items from an existing table. An error names what remains.
     pub(crate) async fn delete(&self, client: &Client) -> Result<(), SetUpError> {
         match &self.place {
             Place::Own(own) if client.regions().len() > 1 => regions::delete(client, own).await,
@@ -245,7 +236,7 @@ impl Table {
     }
 }
 
-/// Waits until a node knows the table as active: how it describes it.
+/// Waits until a node shows the table as active, and returns its description.
 async fn active(
     client: &Client,
     retrier: &Retrier<'_>,

@@ -1,17 +1,15 @@
-//! The seam between the driver and what is done to the system under test.
+//! The interface between the driver and a workload.
 //!
-//! A [`Workload`] says which tables it needs, which operations it makes (its [`Generator`]), how one of them
-//! is sent, and which checks judge the recorded history. The driver knows nothing else of it: an operation
-//! may touch one key or many, and take one request or several.
+//! A [`Workload`] defines its tables, its operations (a [`Generator`]), how each is sent, and the checks of its history. An
+//! operation may touch one key or many, in one request or several.
 //!
-//! The load itself sees a [`Generator`], which says what to do next, and for each worker an [`Executor`], which does it.
-//! Neither knows the other, so anything else that answers operations can stand in the executor's place.
+//! The load sees only a [`Generator`], which chooses operations, and one [`Executor`] per worker, which sends them. Neither
+//! knows the other, so any client can be an executor.
 //!
-//! A request about several objects is several operations: one, and those that go [`with`](Invocation::with) it. So whatever holds of a
-//! single object is checked in the same way, however it was asked for.
+//! A request on several objects is one operation and those that go [`with`](Invocation::with) it. So each object is checked
+//! in the same way, whichever call accessed it.
 //!
-//! A generator is a pure function of its seed, the clock that it is shown and the completions that it is
-//! told: it never blocks, reads no clock and draws from no other source of randomness.
+//! A generator is a pure function of its seed, and of the clock and completions that it is given. It never blocks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -45,11 +43,11 @@ pub struct Description {
     pub name: &'static str,
     /// One sentence for people.
     pub about: &'static str,
-    /// Styles of the bundled store that can run it.
+    /// Replication modes of the bundled store that can run it.
     pub stores: &'static [&'static str],
     /// The model in `growler list models` that its history follows.
     pub model: &'static str,
-    /// Promises it can be held to.
+    /// Promises it can be checked against.
     pub promises: &'static [&'static str],
     /// DynamoDB operations that the system must offer.
     pub needs: &'static [&'static str],
@@ -57,10 +55,10 @@ pub struct Description {
     pub lags: bool,
 }
 
-/// What is done to the system under test, and which promise is checked.
+/// The operations of a test, and the checks of their history.
 #[async_trait]
 pub trait Workload: Send + Sync {
-    /// What it is.
+    /// Its name and properties.
     fn description(&self) -> &'static Description;
 
     /// What its items hold, so that responses can be checked field by field. None: they are not.
@@ -74,12 +72,11 @@ pub trait Workload: Send + Sync {
     /// When the system cannot be reached, refuses a table, or lacks an operation that is needed.
     async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError>;
 
-    /// Finds out what the server does with the operations of this workload, by some of them, which are recorded and
-    /// judged like all others. Called once, after `set_up`. What the server does not offer, and the workload does
-    /// without, comes back as sentences.
+    /// Sends some operations to find out what the server supports. They are recorded and checked like all others. Called
+    /// once, after `set_up`. Returns a sentence for each optional feature that the server lacks.
     ///
     /// # Errors
-    /// When it refuses a kind of operation, or nobody answers in time.
+    /// When it refuses a kind of operation, or no node responds in time.
     async fn probe(&mut self, _client: &Client, _journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
         Ok(Vec::new())
     }
@@ -95,13 +92,13 @@ pub trait Workload: Send + Sync {
     /// Sends one operation through `client` and says how it ended. One call, one attempt: never retries.
     async fn invoke(&self, client: &Client, op: &Invocation) -> Completion;
 
-    /// The checks that hold the history to `promise`.
+    /// The checks of the history against `promise`.
     fn checks(&self, promise: &str) -> Vec<Box<dyn Check>>;
 
     /// Functions that must be `ok` at least once for the run to mean anything.
     fn functions(&self) -> Vec<&str>;
 
-    /// What its clients ask of the system: when it recovers from a fault, all of it must be served again.
+    /// What the system must serve again to count as recovered from a fault.
     fn services(&self) -> &'static [Service] {
         &[Service::Write, Service::StrongRead]
     }
@@ -111,8 +108,8 @@ pub trait Workload: Send + Sync {
         true
     }
 
-    /// Whether an operation of this function is one write without a token, and its checks bear that it takes place once more than it was
-    /// asked for.
+    /// Whether this function is one write without a token, which the checks allow to be applied once more than it was
+    /// invoked.
     fn may_repeat(&self, _f: &str) -> bool {
         false
     }
@@ -124,7 +121,7 @@ pub trait Workload: Send + Sync {
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError>;
 }
 
-/// Does what one worker is told to do.
+/// Sends one worker's operations to the system, and returns their completions.
 #[async_trait]
 pub trait Executor: Send + Sync {
     /// The node that an operation is sent to unless it names another one.
@@ -136,7 +133,7 @@ pub trait Executor: Send + Sync {
     /// Sends one operation, and says how it ended. One call, one attempt: never retries.
     async fn invoke(&self, op: &Invocation) -> Completion;
 
-    /// Whether the operation that has just ended arrives once more. Then it has to be invoked again, as another operation.
+    /// Whether a fault duplicates the operation that has just ended. It must then be invoked again, as another operation.
     fn arrives_again(&self, op: &Invocation) -> bool;
 }
 
@@ -161,7 +158,7 @@ impl Executor for Box<dyn Executor> {
 
 /// The executor of a workload's operations: a client that speaks DynamoDB's protocol.
 pub struct Sender {
-    /// Knows how its operations are sent.
+    /// Turns operations into requests.
     pub workload: Arc<dyn Workload>,
     /// Sends them.
     pub client: Client,
@@ -223,18 +220,18 @@ pub struct Invocation {
     pub key: Option<Key>,
     /// The argument.
     pub value: Value,
-    /// `Eventual` where a read promises no more.
+    /// `Eventual` for an eventually consistent read.
     pub consistency: Option<Consistency>,
-    /// How it is asked, where there are several ways.
+    /// How it is sent, if there are several ways.
     pub via: Option<Name>,
     /// The index of the node that must be asked; the worker's own where there is none.
     pub node: Option<usize>,
-    /// The context that it is sent in, as a clock to be recorded: what an earlier event had in its `context`.
-    /// Whoever sends it must know the token that came with that clock.
+    /// Its causal context: the `context` of an earlier event. The executor must know the token that came with that clock.
     pub context: Option<CausalContext>,
-    /// What the same request does to other objects. These have no others with them.
+    /// The operations of the same request on other objects. Their own `with` is empty.
     pub with: Vec<Invocation>,
-    /// Of one that goes with another: it may take place so long after that began, and no earlier, and nobody will say whether it did.
+    /// For an operation in `with`: it may be applied this long after the request began, and no earlier, and stays
+    /// indeterminate.
     pub after: Option<Duration>,
 }
 
@@ -262,24 +259,24 @@ pub struct Completion {
     pub kind: EventType,
     /// The result, or the argument again.
     pub value: Value,
-    /// The value in force just before, where the server said; `Some(Null)`: it said that there was none.
+    /// The previous value, if the server returned it. `Some(Null)`: there was none.
     pub observed: Option<Value>,
     /// Why it is not `ok`.
     pub error: Option<Value>,
-    /// The partition that answered, where the server says so.
+    /// The partition that answered, if the server reports it so.
     pub partition: Option<String>,
     /// What a server that keeps versions says of them.
     pub versioning: Option<Box<Versioning>>,
     /// The clock of the context that a write was sent with, where a read of the same operation told it.
     pub sent: Option<BTreeMap<String, u64>>,
-    /// How those ended that went [`with`](Invocation::with) it, in their order. Where there is none, they ended as it did, and what
-    /// they did was their argument.
+    /// The completions of the operations that went [`with`](Invocation::with) it, in order. A missing one has this outcome,
+    /// and its argument as its result.
     pub with: Vec<Completion>,
 }
 
 impl Completion {
-    /// True for `ok`, for a condition that did not hold, and for an object that is not there to be shown: the system
-    /// did its work, no back-off is due.
+    /// Whether the system served the request, so that no back-off is due: `ok`, a failed condition, or an object that the
+    /// node does not hold.
     #[must_use]
     pub fn is_at_work(&self) -> bool {
         let error = self.error.as_ref().and_then(Value::as_str);
@@ -290,7 +287,7 @@ impl Completion {
 }
 
 impl Answer<Value> {
-    /// The completion of an operation that this answers: its result, or the operation's argument again.
+    /// The completion of `op`: with this result, or after a failure with its argument.
     #[must_use]
     pub fn completion(self, op: &Invocation) -> Completion {
         let (kind, value, error) = match self.outcome {
@@ -314,7 +311,7 @@ pub struct Context {
     pub nodes: usize,
 }
 
-/// A generator's answer.
+/// What a worker does next.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Next {
     /// Send this.
@@ -333,7 +330,7 @@ pub trait Generator: Send {
     /// Tells the generator of an event as it was recorded: invocation or completion.
     fn update(&mut self, event: &Event);
 
-    /// A fault has taken nodes out: what the generator knows now is what they may still believe when they return.
+    /// A fault has taken nodes out. When they return, they may still have the values that the generator knows now.
     fn outage_begins(&mut self) {}
 
     /// An operation for a node that is returning from an outage: a read or conditional write of a recently written key, chosen by
@@ -373,11 +370,11 @@ pub struct Shape {
     pub tables: Tables,
     /// How reads are asked for, and how the run ends.
     pub mode: Mode,
-    /// What the checks are told of the store, and what it is held to beyond its promise.
+    /// The properties of the store that checks rely on, and the bounds beyond its promise.
     pub terms: Terms,
     /// How long the replicas may take to agree once nothing is broken or written any more.
     pub convergence: Duration,
-    /// Old images are known to be wrong here: reads have to show what they would.
+    /// Old images are known to be wrong, so more reads must make up for them.
     pub distrusts_images: bool,
     /// The clocks of its nodes are made to jump.
     pub clocks_jump: bool,
@@ -439,7 +436,7 @@ impl Deadline {
     }
 }
 
-/// What a load asks of reads, and what it looks at in the end. It follows from the promise.
+/// How a load reads, during the run and at its end. It follows from the promise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
     /// Reads are strong, and a client stays with its node.

@@ -1,4 +1,4 @@
-//! The way to an endpoint, for commands that ask it something and run no test.
+//! Connects to an endpoint, for commands that run no test.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -35,7 +35,7 @@ impl Access {
         Endpoints { cacert: self.cacert.clone(), aws: self.aws.clone(), ..given }
     }
 
-    /// That these nodes may be asked, and can be.
+    /// Checks that these endpoints are allowed and valid.
     pub(crate) fn check(&self, urls: Vec<String>) -> Result<(), CommandError> {
         self.endpoints(Endpoints { urls, ..Endpoints::default() }).check(self.allow_remote).usage()
     }

@@ -1,4 +1,4 @@
-//! What a run would do, told without anything being started or sent (`--dry-run`).
+//! Describes a run without starting or sending anything (`--dry-run`).
 //!
 //! The options are checked as for a run, and the plan of faults is that of the run with the same seed. Without `--rate`,
 //! the number of requests depends on the server's latency, so the [`mod@estimate`] says what it assumes.

@@ -1,21 +1,17 @@
-//! `--fail-fast`: the history is watched while it is made, and a violation that has become certain ends the
-//! run.
+//! `--fail-fast`: monitors the history as it is recorded, and ends the run at a certain violation.
 //!
-//! The load hands every event over as it is recorded, under the lock that gives the events their order, so
-//! that the [`Monitor`] sees the clients' lines of the history and in their order. It runs on a thread of its
-//! own: a worker never waits for it. What it has not looked at yet is bounded: should [`BACKLOG`] events ever
-//! wait, then the rest of the run is not watched, and the end of the run says so.
+//! The load passes each event on under the lock that orders the history, so the [`Monitor`] sees the clients' events in
+//! that order. It has its own thread, and no worker waits for it. If [`BACKLOG`] events ever queue up, the rest of the run
+//! is not monitored, and a warning says so.
 //!
-//! An alarm ends the load as the end of `--time` would: operations in hand get their answer or their deadline,
-//! faults are healed, those that were not reached are skipped. Recovery is not waited for, and no judgement
-//! made of it. Final reads come, if the system serves them soon: they cannot take the violation back, but
-//! they tell a stale read from a lost write. Then the whole history is checked as ever, and that check alone
-//! decides the verdict. If it should find nothing where the alarm was, growler has
-//! contradicted itself: [`contradiction`] says so, and it is a defect.
+//! An alarm ends the load as `--time` would: open operations complete or time out, active faults are healed, and later ones
+//! are skipped. Recovery is neither awaited nor checked. Final reads follow if the system serves them soon: they
+//! distinguish a stale read from a lost write. Then the whole history is checked as usual, and only that check decides the
+//! verdict. If it finds nothing where the alarm was, that is a defect of growler ([`contradiction`]).
 //!
-//! That monitor follows registers. Other workloads are watched by looking again and again ([`periodic_check`]).
+//! The monitor reads register histories. Other workloads are checked periodically ([`periodic_check`]).
 //!
-//! It must never make a finding: silence proves nothing, and an alarm is only a reason to look now.
+//! It never produces a finding: silence proves nothing, and an alarm is only a reason to check now.
 
 mod periodic_check;
 
@@ -45,7 +41,7 @@ pub(crate) use periodic_check::{Again, Judge};
 const MODELS: [&str; 2] = ["register", "cas-register"];
 /// The name of all violations that an alarm may stand for.
 const WATCHED_FOR: &str = "nonlinearizable";
-/// The check that asks for the whole run.
+/// The check that needs the whole run.
 const AVAILABILITY: &str = "availability";
 /// Events that may wait for the monitor: some tens of megabytes.
 const BACKLOG: usize = 1 << 16;
@@ -54,14 +50,14 @@ const CATCH_UP: Duration = Duration::from_secs(2);
 
 /// How a run is watched.
 pub(crate) enum Watching {
-    /// Answer by answer.
+    /// At every completion.
     Online,
-    /// By looking again and again.
+    /// By periodic checks.
     Again(Again),
 }
 
 impl Watching {
-    /// How this test is; not at all, if nobody asked.
+    /// How this test is monitored. None without `--fail-fast`.
     pub(crate) fn of(spec: &TestSpec, checks: impl FnOnce() -> Vec<Box<dyn Check>>) -> Option<Self> {
         if !spec.fail_fast {
             return None;
@@ -74,7 +70,7 @@ impl Watching {
             Some(isolation) => Judge::Isolation(Monitor::new(isolation, GENERATION)),
             None => {
                 let mut checks = checks();
-                // Who was served enough is known at the end.
+                // Availability is known only at the end.
                 checks.retain(|check| check.name() != AVAILABILITY);
                 Judge::Whole(checks, Vec::new())
             }
@@ -111,7 +107,7 @@ pub(crate) fn check(spec: &TestSpec) -> anyhow::Result<()> {
 pub(crate) struct Alarm {
     /// The anomaly, where it has a name already.
     kind: Option<String>,
-    /// Whose history cannot be ordered.
+    /// The key whose history is not linearizable.
     key: Option<Key>,
     /// The event that made it certain.
     index: u64,
@@ -143,7 +139,7 @@ impl Alarm {
 /// Where the load hands the events over.
 #[derive(Debug)]
 pub(crate) struct EventFeed {
-    /// None once nobody looks any more.
+    /// None once monitoring has ended.
     sender: Mutex<Option<SyncSender<Event>>>,
     sent: AtomicU64,
     overflowed: AtomicBool,
@@ -189,12 +185,12 @@ struct Shared {
 pub(crate) struct Watcher {
     feed: Arc<EventFeed>,
     alarm: watch::Receiver<Option<Alarm>>,
-    /// Answers when the thread has ended in order.
+    /// Resolves when the thread has ended normally.
     ended: oneshot::Receiver<()>,
     shared: Arc<Shared>,
 }
 
-/// What watching came to.
+/// The result of monitoring.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Watched {
     /// The alarm, if there was one.
@@ -284,7 +280,7 @@ fn look(events: &Receiver<Event>, shared: &Shared, raise: &watch::Sender<Option<
     }
 }
 
-/// Rings once, at the alarm; never, where nobody watches. Cheap to clone.
+/// Resolves at the alarm, or never if the run is not monitored. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct AlarmSignal(Option<watch::Receiver<Option<Alarm>>>);
 
@@ -322,7 +318,7 @@ pub(crate) fn contradiction(
             let result = checks.get(LINEARIZABLE)?;
             result.valid == Validity::Invalid && is_of_key(result) || !result.unknown.is_empty()
         }
-        // Which of the checks tells it in the end, and on which key, is for them to say.
+        // The final checks may report it under another name or key.
         Some(_) => {
             checks.values().any(|result| result.valid == Validity::Invalid || !result.unknown.is_empty())
         }

@@ -29,7 +29,7 @@ use super::{FINAL_READS, NOTABLE_WAIT, Run, faults};
 use crate::clock::nanoseconds;
 use crate::target::System;
 
-/// How often it is looked whether the run must end early.
+/// How often the run checks whether it must end early.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// How long final reads may take beyond the recovery deadline.
 const READING: Duration = Duration::from_secs(60);
@@ -45,7 +45,7 @@ pub(crate) struct Scene<'a> {
     pub(crate) driver: &'a Arc<dyn Driver>,
     /// What was recorded before the load.
     pub(crate) before: Vec<Event>,
-    /// Who asks whether it serves.
+    /// The recovery probes.
     pub(crate) probes: &'a Probes,
 }
 
@@ -100,7 +100,7 @@ impl Run {
         self.test.pacing = Some(pacing);
         control.tell_workers(if going { Mode::Hold } else { Mode::Stop });
         control.end_faults();
-        // From here on nobody knows how long it takes.
+        // The remaining time is unknown from here on.
         due.send_replace(None);
         self.end_phase("main", began);
 
@@ -190,7 +190,7 @@ impl Run {
         }
     }
 
-    /// Whether the alarm has been raised. The run ends early then, which is told once.
+    /// Whether the alarm has been raised. The run then ends early, and reports that once.
     fn heed(&mut self, control: &Control) -> bool {
         let Some(alarm) = control.alarm() else { return false };
         if self.notes.alarm.is_none() {
@@ -203,7 +203,7 @@ impl Run {
         true
     }
 
-    /// A cap has ended the load. It is told once.
+    /// Reports once that a cap has ended the load.
     fn note_cap(&mut self, cap: CapReached) {
         if self.notes.cap.is_none() {
             self.progress.say(&format!("{cap}: the load ends here"));
@@ -298,7 +298,7 @@ impl Run {
         }
     }
 
-    /// What was told of stands in the plan behind the faults of growler's own.
+    /// Adds the annotations of `growler mark` to the plan, after growler's own faults.
     fn note_marks(&mut self, marks: std::io::Result<Marks>) {
         match marks {
             Ok(marks) => {
@@ -307,13 +307,13 @@ impl Run {
                     plan.faults.extend(told);
                 }
             }
-            // Some file systems have no sockets, and few runs are told anything.
+            // Some file systems have no sockets, and few runs are annotated.
             Err(e) => tracing::info!("`growler mark` cannot reach this run: {e}"),
         }
     }
 
-    /// Is the system still there? Without a fault there was no heal and no recovery to tell. An endpoint that
-    /// went away by itself is not judged: growler did not break it.
+    /// Whether the system still serves, in a run without a recovery phase. An endpoint that went away by itself is not a
+    /// violation: growler did not break it.
     async fn still_there(&mut self, scene: &Scene<'_>) -> bool {
         let Scene { system, probes, .. } = scene;
         let unbroken = self.test.timings.recoveries.is_empty();
@@ -395,7 +395,7 @@ impl Run {
         }
     }
 
-    /// Waits for the operations in hand, which their own deadlines end; not if the user insists.
+    /// Waits for the open operations, which their deadlines end, unless the user interrupts again.
     async fn join(&mut self, workers: &mut JoinSet<()>) {
         tokio::select! {
             () = drain(workers) => (),

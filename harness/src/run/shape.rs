@@ -29,7 +29,7 @@ pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
     }
 }
 
-/// What else a workload is told of a run with this plan.
+/// The further options of a workload in a run with this plan.
 pub(crate) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options {
     let mut options = Options::default();
     options.regions = spec.target.regions();

@@ -1,16 +1,13 @@
-//! The workloads `list-append` and `ring`: transactions append to lists and read them, and the lists tell in which order.
+//! The workloads `list-append` and `ring`: transactions append to lists and read them, as in Elle.
 //!
-//! Every element is appended to a list once. So what a read shows of a list is the order of all appends before it, and reads of
-//! several lists at one moment show how the transactions stand to each other: Elle's way to judge isolation. A list is an
-//! attribute of an item. DynamoDB's transactions only write or only read: several lists by TransactWriteItems or
-//! TransactGetItems, a single one by UpdateItem, which returns it, or GetItem. What a transaction that writes has read it says in
-//! a condition: that another list is still as it was seen earlier. So write skew can show. In `ring` items keep only the ends of their
-//! lists ([`list_storage`]).
+//! Each element is appended once, so a read shows the order of all earlier appends. A list is an attribute of an item; in
+//! `ring` an item keeps only its end ([`list_storage`]). DynamoDB's transactions either write or read: TransactWriteItems
+//! or TransactGetItems for several lists, and UpdateItem, which returns the list, or GetItem for one. A writing transaction
+//! states its reads as conditions, so write skew can show.
 //!
-//! Now and then a transaction is sent twice with one token, at once, or one after the other, or after a pause in which another node
-//! may have come to lead. It is one transaction all the same: if
-//! it takes place twice, an element is there twice. And now and then the token of a transaction that took place is used for another
-//! one, which has to be refused: a server that takes it for the first one says that it has appended what it has not.
+//! Some transactions are sent twice with one token: concurrently, in sequence, or after a pause in which the leader may
+//! change. One that is applied twice leaves a duplicate element. Some tokens are reused for another transaction, which the
+//! server must reject: if it treats that as a retry, it acknowledges an append that it did not apply.
 
 mod list_storage;
 mod transactions;
@@ -94,35 +91,33 @@ fn cost(load: &Load) -> Cost {
     Cost::new(spending(1.12, 1.8, 0.2, 1.9), 8.0 + 8.0 * load.keys.max(4.0), load.final_read(0.05, 2.0))
 }
 
-/// How a transaction is sent a second time.
+/// The `via` of a transaction that is sent twice concurrently.
 const AT_ONCE: &str = "at-once";
-/// See [`AT_ONCE`].
+/// Sent again after the first response.
 const AGAIN: &str = "again";
-/// See [`AT_ONCE`].
+/// Sent again after [`PAUSE`].
 const LATER: &str = "later";
 
-/// With the token of the one that it goes with.
+/// Sent with the token of another transaction.
 const USED_TOKEN: &str = "used-token";
 
-/// How much later.
 const PAUSE: Duration = Duration::from_secs(3);
 
-/// How many nodes are tried then: where the leader has changed, one of them is likely to be down.
+/// The nodes that a late retry tries: if the leader has changed, one is probably down.
 const RESENDS: usize = 3;
 
 /// Asks for the list as it is after an append.
 const RETURNED: Option<&str> = Some("UPDATED_NEW");
 
-/// What a server says to another transaction with a used token.
+/// The error for a different transaction with a used token.
 const MISMATCH: &str = "IdempotentParameterMismatchException";
 
-/// The lists.
 pub(crate) struct Lists {
     name: &'static str,
     kept: Storage,
     table: Table,
     tokens: RequestTokens,
-    /// Whether the server returns what an UpdateItem made.
+    /// Whether UpdateItem returns the updated list.
     returns_lists: bool,
 }
 
@@ -140,7 +135,6 @@ struct Append<'a> {
 
 request!(Append as UpdateItem, Write, WriteOutput);
 
-/// A part of a transaction that writes.
 #[derive(Serialize)]
 enum Part<'a> {
     Update(Append<'a>),
@@ -172,7 +166,7 @@ impl Lists {
         Self { name, kept, tokens: RequestTokens::new(&table), table, returns_lists: false }
     }
 
-    /// What a transaction of the history does, one step a list.
+    /// The steps of a transaction, one per list.
     fn steps(&self, op: &Invocation) -> Vec<ListStep> {
         let steps = op.value.as_array().map(Vec::as_slice).unwrap_or_default();
         let mut found: Vec<ListStep> = Vec::with_capacity(steps.len());
@@ -206,7 +200,7 @@ impl Lists {
         TransactGetItem::new(self.table.name(), self.table.only(&step.place))
     }
 
-    /// A list as an item shows it.
+    /// The read step for the list in this item.
     fn shown(&self, step: &ListStep, item: Option<&Item>) -> Value {
         json!(["r", step.list, self.kept.shown(item)])
     }
@@ -248,7 +242,6 @@ impl Lists {
         }
     }
 
-    /// A step of a transaction that writes.
     fn part<'a>(&'a self, step: &'a ListStep, values: &'a [(&'a str, Operand<'a>)]) -> Part<'a> {
         match step.work {
             Action::Append(_) => Part::Update(self.append(step, values, None)),
@@ -298,7 +291,7 @@ impl Lists {
         answer.map(|_| op.value.clone())
     }
 
-    /// Another transaction with a token that was used before; it is not sent where nothing was.
+    /// Sends another transaction with a used token. Without a token it sends nothing.
     async fn use_again(
         &self,
         client: &Client,
@@ -311,7 +304,7 @@ impl Lists {
             Some(token) => self.append_to_all(client, node + 1, &self.steps(op), op, token).await,
             None => not_applied("unsent").into(),
         };
-        // That is as it should be, and no refusal of what the workload needs.
+        // This rejection is expected, so it must not count as a missing feature.
         if matches!(&answer.outcome, Outcome::Fail(failure) if failure.error == MISMATCH) {
             answer.outcome = not_applied(USED_TOKEN);
         }

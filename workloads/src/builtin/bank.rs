@@ -1,11 +1,10 @@
-//! The workload `bank`: money moves between accounts, and none is made or lost.
+//! The workload `bank`: transfers move money between accounts, and the total never changes.
 //!
-//! Transfers are transactions over two items, each with a condition; totals are read in two ways. A
-//! TransactGetItems shows all accounts at one moment. A Query in several pages shows each account at a
-//! moment of its own, which promises less, and is recorded as such (`via`).
+//! A transfer is a transaction of two conditional updates. A total is read by TransactGetItems, which is a snapshot, or by
+//! a paginated Query, which is not; `via` records which.
 //!
-//! The accounts stand under a few partition keys, the branches: most transfers are between two of them, and so, on most
-//! servers, between two partitions. A branch is read by a Query whose pages are small, so that there are several.
+//! Accounts are spread over a few partition keys, the branches, so most transfers span two partitions. The Query of a
+//! branch has small pages, so that it needs several.
 
 mod transfers;
 
@@ -82,25 +81,23 @@ fn cost(load: &Load) -> Cost {
 /// The latency that is assumed for a transfer: slower ones conflict more, and fewer are sent.
 const TRANSFER_SECONDS: f64 = 0.008;
 
-/// The partition keys that accounts stand under, in turn.
+/// The partition keys, which accounts get in turn.
 const BRANCHES: [&str; 3] = ["branch0", "branch1", "branch2"];
 
-/// What every account holds at the start.
 const INITIAL_BALANCE: i64 = 100;
 
-/// A total is one transaction, and DynamoDB's transactions have their limits: so many accounts at most.
+/// A total is one transaction, whose size DynamoDB limits.
 const MOST_ACCOUNTS: usize = 25;
 
-/// How a total is asked for: at one moment.
+/// The `via` of a total that is a snapshot.
 const BY_TRANSACTION: &str = "txn";
 
-/// How a total is asked for: in pages.
+/// The `via` of a paginated total.
 const BY_QUERY: &str = "query";
 
-/// Pages of a Query over the accounts of a branch, if there are so many.
+/// Pages per branch, if it has enough accounts.
 const PAGES: usize = 2;
 
-/// The bank.
 pub(crate) struct Bank {
     table: Table,
     /// The partition keys of the branches.
@@ -180,7 +177,6 @@ impl Bank {
     }
 }
 
-/// The names of the accounts.
 fn accounts(shape: &Shape) -> Vec<String> {
     (0..shape.keys.clamp(2, MOST_ACCOUNTS)).map(|n| format!("a{n}")).collect()
 }

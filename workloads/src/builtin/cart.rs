@@ -1,13 +1,11 @@
-//! The workload `cart`: the shopping cart of the Dynamo paper, one item a cart.
+//! The workload `cart`: the shopping cart of the Dynamo paper, one item per cart.
 //!
-//! To `add` or `remove` an element a client reads the cart with all its siblings, merges them, and writes the
-//! result back in the context of that read, so that it replaces what was read and nothing else. Merged is by
-//! union: what any sibling has is there. So no element that was added is ever lost; one that was removed may come
-//! back with a sibling that still had it, which is the paper's own example and no fault.
+//! To `add` or `remove` an element, a client reads all siblings, merges them by union, and writes the result in the context
+//! of that read, so that it replaces only what it read. An added element is thus never lost. A removed one may return with
+//! a sibling that still has it, which the paper allows.
 //!
-//! `add` and `remove` are two requests each. If the first fails, nothing has been written; how the second ends
-//! is how the operation ends. A cart is never written without a context: that would replace what nobody has
-//! read. So a server that keeps no versions is refused by name.
+//! If the read fails, nothing was written; otherwise the outcome is that of the write. A write without a context would
+//! replace unread versions, so the set-up rejects a server that keeps none.
 
 use std::collections::BTreeSet;
 
@@ -57,10 +55,8 @@ const SHARE: Share = Share { reads: 35, removes: 15 };
 /// Operations on a cart at most: every write carries all of it.
 const LIFE: u64 = 80;
 
-/// All versions are asked for.
 const SIBLINGS: Ask<'static> = Ask { r: None, w: None, context: None, siblings: true, local: false };
 
-/// The carts.
 pub(crate) struct Carts {
     table: Table,
 }
@@ -127,7 +123,7 @@ fn recorded(got: &GetOutput) -> Value {
     if is_there { Value::Array(merged(got)) } else { Value::Null }
 }
 
-/// The elements of all siblings, each once, sorted. What nobody wrote stays visible.
+/// The distinct elements of all siblings, sorted. Values that no client wrote stay visible.
 fn merged(got: &GetOutput) -> Vec<Value> {
     let versions: Vec<&Item> = match &got.siblings {
         Some(siblings) => siblings.iter().filter_map(|sibling| sibling.item.as_ref()).collect(),

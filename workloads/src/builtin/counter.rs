@@ -1,7 +1,7 @@
-//! The workload `counter`: many clients add to the same numbers at the same time, and no addition may be lost.
+//! The workload `counter`: clients increment the same counters concurrently, and no increment may be lost.
 //!
-//! An addition is an UpdateItem, by `ADD` or by `SET n = n + …`, also on an item that is not there yet. It asks for what it
-//! replaced, so that every answer says which sum it found.
+//! An increment is an UpdateItem, by `ADD` or by `SET n = n + …`, and the item need not exist. It requests the old image,
+//! so that each response shows the sum that it found.
 
 mod increments;
 
@@ -46,13 +46,12 @@ pub(crate) static COUNTER: Descriptor = Descriptor {
     }),
 };
 
-/// An addition by an expression; the others are by `ADD`.
+/// The `via` of an increment by `SET`. The others use `ADD`.
 const BY_SET: &str = "set";
 
-/// The counters.
 pub(crate) struct Counters {
     table: Table,
-    /// Whether the server says what an addition replaced.
+    /// Whether the server returns the old image of an increment.
     returns_images: bool,
 }
 
@@ -80,7 +79,7 @@ impl Counters {
     }
 }
 
-/// What an item counts; one that is not there, or has no number yet, counts nothing.
+/// The value of a counter: 0 if the item or its number is absent.
 fn sum(item: Option<&Item>) -> Value {
     item.and_then(|item| item.0.get("n")).map_or_else(|| Value::from(0), AttributeValue::recorded)
 }

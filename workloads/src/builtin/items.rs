@@ -45,9 +45,9 @@ pub(crate) use operation_mix::{BATCHES, CANCEL, ITEM, Mix, UPSERT};
 pub(crate) use transactions::{LONG_FORK, RW_REGISTER};
 use versions::VersionsGenerator;
 
-// How an operation is asked, as the history has it in `via`.
+// The values of `via`, which say how an operation is sent.
 
-/// By itself.
+/// GetItem.
 pub(crate) const GET: &str = "get";
 /// All items of a group, in pages.
 pub(crate) const QUERY: &str = "query";
@@ -55,19 +55,19 @@ pub(crate) const QUERY: &str = "query";
 pub(crate) const SCAN: &str = "scan";
 /// Reads or writes of many items.
 const BATCH: &str = "batch";
-/// Reads at one moment, or writes that take place together.
+/// A transaction.
 const TXN: &str = "txn";
-/// A whole item, or none.
+/// PutItem or DeleteItem.
 pub(crate) const PUT: &str = "put";
-/// All attributes, each by itself.
+/// An UpdateItem that sets every attribute.
 pub(crate) const UPDATE: &str = "update";
-/// The same, in the middle of lists and maps.
+/// The same, by paths into lists and maps.
 const NESTED: &str = "nested";
 
-/// A part of a transaction that only looks whether an item is still so. It is no operation of the history.
+/// A ConditionCheck in a transaction. It is not an operation of the history.
 const CHECK: &str = "check";
 
-/// What the history records of an item that a batch did not get to.
+/// The error of an item that a batch left unprocessed.
 const UNPROCESSED: &str = "unprocessed";
 
 /// A value that is never written: a condition on it fails.
@@ -76,7 +76,6 @@ const NEVER_WRITTEN: i64 = 0;
 /// The sort key of an item whose key in the history names none.
 const ONLY: &str = "-";
 
-/// Items under test.
 pub(crate) struct Items {
     description: &'static Description,
     mix: &'static Mix,
@@ -84,21 +83,20 @@ pub(crate) struct Items {
     pub(crate) schema: Schema,
     tokens: RequestTokens,
     replaced: Replaced,
-    /// Ways of the mix that this system offers.
     offered: Offered,
-    /// Requests so far: pages of each have another size.
+    /// Requests so far, which vary the page size.
     requests: AtomicU32,
     pub(crate) features: Features,
 }
 
-/// Ways to write and to read, each with its share.
+/// The writes and reads of the mix that the server supports, each with its weight.
 #[derive(Debug, Clone)]
 struct Offered {
     writes: Vec<(&'static str, u32)>,
     reads: Vec<(&'static str, u32)>,
 }
 
-/// An operation, and where its item stands.
+/// An operation with the key of its item.
 struct ItemOp<'a> {
     op: &'a Invocation,
     partition: String,
@@ -115,7 +113,7 @@ impl Items {
     pub(crate) fn new(description: &'static Description, mix: &'static Mix, shape: &Shape) -> Self {
         let table = shape.tables.table(description.name, true).holding(mix.layout);
         let mut reads = mix.reads.to_vec();
-        // A table of somebody else's may be of any size.
+        // An existing table may be of any size.
         reads.retain(|(way, _)| *way != SCAN || table.is_own());
         Self {
             description,
@@ -171,18 +169,17 @@ pub(crate) fn read(via: &str) -> Invocation {
     invocation("read", Value::Null).by(via)
 }
 
-/// The completion of a request that was served: what came of each of its operations.
+/// The completion of a served request, from the outcome of each of its operations.
 fn each(steps: &[ItemOp<'_>], of: impl Fn(&ItemOp<'_>) -> Outcome<Value>) -> Completion {
     let ended = |step: &ItemOp<'_>| Answer::from(of(step)).completion(step.op);
     Completion { with: steps[1..].iter().map(ended).collect(), ..ended(&steps[0]) }
 }
 
-/// What an operation came to that its batch did not get to.
 fn unprocessed() -> Outcome<Value> {
     Outcome::Fail(Failure::new(UNPROCESSED, ""))
 }
 
-/// The key of an item, or of what was named by its key.
+/// The key of an item, or of an unprocessed key.
 fn key_of(item: &Item) -> Option<(String, String)> {
     let text = |name: &str| item.0.get(name)?.s.clone();
     Some((text("pk")?, text("sk")?))

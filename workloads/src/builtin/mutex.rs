@@ -1,9 +1,8 @@
-//! The workload `mutex`: locks on the database itself, as applications build them from conditional writes.
+//! The workload `mutex`: locks built from conditional writes, as applications build them.
 //!
-//! A lock is an item with a *fencing token*, a number that grows with each holder, and the second until which it is held. Who finds it
-//! free, or its time over, takes it by an UpdateItem on that condition. Most holders give it back, and have it for longer than any
-//! run; some never do, and their lock is free again after a second. In the history that is a release of which nobody knows whether
-//! and when it happened.
+//! A lock is an item with a *fencing token*, which grows with each holder, and an expiry time. A client acquires it by an
+//! UpdateItem on the condition that it is free or has expired. Most holders have a lease that outlasts the run, and release
+//! it. Some never release, and their lease expires after a second; the history records that as an indeterminate release.
 
 mod leases;
 
@@ -44,14 +43,13 @@ pub(crate) static MUTEX: Descriptor = Descriptor {
     external: None,
 };
 
-/// How a lock is taken by somebody who will not give it back.
+/// The `via` of an acquisition that is never released.
 const FOR_A_SECOND: &str = "for-a-second";
 
 /// Free, or held until `u`.
 const ACQUIRE: &str = "SET n = if_not_exists(n, :none) + :one, u = :until";
 const IS_FREE: &str = "attribute_not_exists(u) OR u < :now";
 
-/// The locks.
 pub(crate) struct Locks {
     table: Table,
 }
@@ -76,7 +74,7 @@ impl Locks {
     }
 }
 
-/// For so many seconds. All others have a lock for longer than any run.
+/// The placeholder values for a lease of `holds` seconds.
 fn acquisition(holds: u64) -> [(&'static str, Number); 4] {
     [(":none", Number(0)), (":one", Number(1)), (":now", in_seconds(0)), (":until", in_seconds(holds))]
 }

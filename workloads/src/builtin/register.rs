@@ -1,13 +1,11 @@
 //! The workloads `register`, `cas-register`, `session` and `lww`: many independent keys, each a register.
 //!
-//! A register is one item, `{"pk": key, "v": value}`; absent is null. Every value that is written is written
-//! once in a run, so a read tells which write it saw. What comes when is for [`register_generator`] to say where the
-//! promise is strong, and for [`eventual`] where it is not.
+//! A register is one item, `{"pk": key, "v": value}`; absent is null. Each value is written once, so a read identifies its
+//! write. [`register_generator`] generates the load for strong consistency models, and [`eventual`] for the others.
 //!
-//! Where it is strong, old images are always asked for, and what the server returns of them is recorded as
-//! `observed`. Whether it returns any is found out before the load ([`probes`]), since "no old image" and "there was
-//! no item" look alike. Where it is not they are never asked for: a store that has to
-//! read before it writes is another load than one that only writes.
+//! A strong load requests old images, and records them as `observed`. [`probes`] finds out first whether the server returns
+//! any, since "no old image" and "no item" look alike. An eventual load never requests them: they would make the store read
+//! before each write.
 
 mod eventual;
 pub mod neighbours;
@@ -198,7 +196,6 @@ impl Pattern {
     }
 }
 
-/// One of the register workloads.
 pub(crate) struct Registers {
     name: &'static str,
     pattern: Pattern,
@@ -292,7 +289,7 @@ impl Registers {
         self.written(by, op, answer)
     }
 
-    /// The completion of a write, with what the server said of the value in force before.
+    /// The completion of a write, with the old image if the server returned one.
     fn written(&self, by: WriteCall, op: &Invocation, answer: Answer<WriteOutput>) -> Completion {
         let before = match &answer.outcome {
             Outcome::Ok(output) => self.images.observed(by, Old::Replaced, output.attributes.as_ref()),
@@ -305,7 +302,7 @@ impl Registers {
     }
 }
 
-/// The completion of a write whose context nobody knows any more: it is not sent.
+/// The completion of a write that is not sent, because the token of its context is no longer known.
 fn forgotten(op: &Invocation) -> Completion {
     let failure = Failure::new("unsendable", "the token of its context was seen too long ago");
     Answer::from(Outcome::<Value>::Fail(failure)).completion(op)

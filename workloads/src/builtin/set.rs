@@ -1,13 +1,10 @@
-//! The workload `set`: elements are added to sets and never removed, so that each must come to be in every
-//! read, for good.
+//! The workload `set`: elements are added to sets and never removed, so each must eventually appear in every read.
 //!
-//! A set is all items of one partition key, one item an element: `add` is a PutItem, `read` an eventual Query of
-//! the whole. So concurrent additions never meet in one item, and whatever is missing in the end was lost by
-//! the store and not by the way in which two writes were made one.
+//! A set is all items of one partition key, one item per element: `add` is a PutItem, and `read` an eventual Query.
+//! Concurrent adds never share an item, so a missing element was lost by the store and not by conflict resolution.
 //!
-//! What a store says of its versions is about one item and would not compare across the items of a set, so the
-//! history of a set has none of it. A replica can be asked for single items only: `replica-read` names the
-//! elements that it asks for, and its result are those that the node has.
+//! Versions belong to single items and cannot be compared across a set, so the history omits them. A replica can be read
+//! only item by item: `replica-read` lists the elements that it requests, and returns those that the node has.
 
 use growler_checker::dynamodb::call::Schema;
 use serde::Serialize;
@@ -73,13 +70,12 @@ fn generator(shape: &Shape, through: Through) -> Box<dyn Generator> {
 /// Two of five operations read.
 const SHARE: Share = Share { reads: 40, removes: 0 };
 
-/// Operations on a set at most: every read returns all of it.
+/// The most operations on a set, since every read returns all of it.
 const LIFE: u64 = 200;
 
 /// Items on a page: a set takes several.
 const PAGE: u32 = 50;
 
-/// The sets.
 pub(crate) struct Sets {
     table: Table,
     through: Through,
@@ -114,7 +110,7 @@ impl Sets {
         pages::whole(client, node, query).await.map(|items| elements(&items)).completion(op)
     }
 
-    /// Asks a node, one by one, which of the named elements it has itself.
+    /// Reads the listed elements from one replica, one by one.
     async fn held(&self, client: &Client, node: usize, set: &str, op: &Invocation) -> Completion {
         let (mut items, mut partition) = (Vec::new(), None);
         let pk = self.table.partition(set);
@@ -136,7 +132,7 @@ impl Sets {
     }
 }
 
-/// The elements behind items, as the history has them.
+/// The sorted elements of these items.
 fn elements(items: &[Item]) -> Value {
     let mut elements: Vec<Value> = items.iter().map(|item| item.recorded("e")).collect();
     elements.sort_by_key(Value::as_i64);

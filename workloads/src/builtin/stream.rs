@@ -64,7 +64,6 @@ pub(crate) static STREAM: Descriptor = Descriptor {
 /// A write of the whole item; the others are by UpdateItem.
 const PUT: &str = "put";
 
-/// A table, and who reads its stream.
 pub(crate) struct Streamed {
     table: Table,
     consumer: Mutex<Consumer>,

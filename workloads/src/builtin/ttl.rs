@@ -1,9 +1,8 @@
-//! The workload `ttl`: items that expire within seconds, most of which are given more time at the last moment.
+//! The workload `ttl`: items expire within seconds, and most are renewed just in time.
 //!
-//! Who removes an item is the service itself, so in the history it is a client: a write of an item that soon expires has with it a
-//! conditional delete of the value that was written, whose outcome is unknown. That may remove what nobody renewed, at any time from
-//! then on, since the clocks of a cluster need not agree (or from shortly before the time was over, if nobody makes them jump); and it can never remove what was renewed, which is another value with a
-//! month to live.
+//! The history records the service's deletion as a client's operation: each write of an expiring item comes with an
+//! indeterminate conditional delete of its value. That delete may apply at any later time if clocks jump, and otherwise
+//! from shortly before the expiry. It can never remove a renewed item, which has another value and a month to live.
 
 mod renewals;
 
@@ -59,16 +58,16 @@ fn cost(load: &Load) -> Cost {
 /// A write of an item that soon expires.
 const SOON: &str = "expires-soon";
 
-/// A write of an item that does not say when it expires.
+/// A write without an expiry time.
 const LASTING: &str = "lasting";
 
 /// A write that gives an item more time.
 const RENEWED: &str = "renewed";
 
-/// The attribute that says when.
+/// The TTL attribute.
 const EXPIRES: &str = "e";
 
-/// Seconds that an item has which soon expires. DynamoDB counts whole ones, so it may be one less.
+/// The seconds that an expiring item lives. DynamoDB counts whole seconds, so it may be one less.
 const SECONDS: u64 = 3;
 
 /// An item is not removed earlier than this after it was written, with clocks that differ by a second at most.
@@ -77,10 +76,9 @@ const NOT_BEFORE: Duration = Duration::from_secs(1);
 /// How long a service may take to remove the first item. DynamoDB itself takes days, and no run is so long.
 const LONGEST: Duration = Duration::from_secs(15);
 
-/// Between two looks whether it is gone.
+/// Between two reads of the probe item.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Items that expire.
 pub(crate) struct Expiring {
     table: Table,
     replaced: Replaced,

@@ -9,9 +9,9 @@ pub enum When {
     Overlap,
     /// R + W ≤ N.
     NoOverlap,
-    /// R = N: a read asks every owner.
+    /// R = N: a read asks every replica.
     ReadsAll,
-    /// W = N: a write is acknowledged when every owner has it.
+    /// W = N: a write is acknowledged when every replica has it.
     WritesAll,
     /// This fault is injected.
     Fault(&'static str),
@@ -24,7 +24,7 @@ pub enum When {
 /// What is promised, and why.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Row {
-    /// Style of the bundled store. None: endpoints.
+    /// Replication mode of the bundled store. None: endpoints.
     pub store: Option<&'static str>,
     /// The workloads that it is for. Empty: all others.
     pub workloads: &'static [&'static str],
@@ -97,6 +97,6 @@ pub(crate) const TRANSACTIONS: &[Row] = &[
     ONE_REGION,
 ];
 
-/// The levels that a workload of DynamoDB's transactions can be held to.
+/// The levels that a workload of DynamoDB's transactions can be checked against.
 pub(crate) const ISOLATION: &[&str] =
     &["dynamodb-region", "read-committed", "snapshot-isolation", "serializable", "strict-serializable"];

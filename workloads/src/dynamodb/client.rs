@@ -1,8 +1,7 @@
-//! One logical client: one session, its own connections, one attempt a call.
+//! One logical client: one session, its own connections, and one attempt per call.
 //!
-//! The order of certainty: before a connection stands, a failure is *not sent*; after that, everything but a
-//! complete answer is *unknown*. Connecting may take half of the deadline, so that a connection that never
-//! comes is told apart from an answer that never comes. How connections are kept is in `connection`.
+//! A failure before a connection exists is *not sent*. After that, anything but a complete response is *indeterminate*.
+//! Connecting may take half of the deadline, so that a connect timeout differs from a response timeout.
 
 use std::ops::Range;
 use std::path::PathBuf;
@@ -45,7 +44,7 @@ const STREAMS_API: &str = "DynamoDBStreams_";
 pub struct ClientConfig {
     /// The nodes, in the order of their indexes.
     pub endpoints: Vec<Endpoint>,
-    /// Who asks.
+    /// The credentials and region.
     pub identity: Identity,
     /// The deadline of a whole call. Connecting may take half of it.
     pub timeout: Duration,
@@ -69,7 +68,7 @@ pub struct ClientOptions {
     pub regions: Vec<String>,
 }
 
-/// Makes clients.
+/// Creates clients.
 #[derive(Debug, Clone)]
 pub struct ClientFactory {
     shared: Arc<Shared>,
@@ -91,7 +90,7 @@ struct Shared {
     mishaps: Mishaps,
 }
 
-/// One logical client: one session, which can ask any node. One call at a time keeps one connection a node.
+/// One session, which can reach any node. Sequential calls use one connection per node.
 #[derive(Debug)]
 pub struct Client {
     shared: Arc<Shared>,
@@ -172,7 +171,7 @@ impl ClientFactory {
         &self.shared.caps
     }
 
-    /// What goes wrong with the requests of all clients.
+    /// The request faults of all clients.
     #[must_use]
     pub fn mishaps(&self) -> &Mishaps {
         &self.shared.mishaps
@@ -183,7 +182,7 @@ impl ClientFactory {
         self.shared.shapes.note(operation, &[what].into());
     }
 
-    /// Answers so far that were written otherwise than DynamoDB's and mean the same, by operation and what was odd.
+    /// How many responses differed harmlessly from DynamoDB's, by operation and oddity.
     #[must_use]
     pub fn odd_shapes(&self) -> ShapeCounts {
         self.shared.shapes.counts()
@@ -262,7 +261,7 @@ impl Client {
         self.shared.timeout
     }
 
-    /// Notes an answer that was written otherwise than DynamoDB's and means the same, where only the workload can tell.
+    /// Counts a harmless oddity that only the workload can detect.
     pub(crate) fn note_odd(&self, operation: &'static str, what: &'static str) {
         self.shared.shapes.note(operation, &[what].into());
     }
@@ -283,12 +282,12 @@ impl Client {
         self.shared.credentials.lapse()
     }
 
-    /// Sends `request` to the node with this index (it wraps around), once, and sorts what comes back.
+    /// Sends `request` once to the node with this index, which wraps around, and classifies the result.
     pub async fn send<R: Request>(&self, node: usize, request: &R) -> Answer<R::Output> {
         self.ask(node, request, &Ask::default()).await
     }
 
-    /// As [`Client::send`], and asks for what a store that keeps versions can give beyond DynamoDB's API.
+    /// As [`Client::send`], with the extensions of a store that keeps versions.
     pub async fn ask<R: Request>(&self, node: usize, request: &R, ask: &Ask<'_>) -> Answer<R::Output> {
         self.transmit(node, request, ask, Some(&*self.shared.caps)).await
     }
@@ -397,7 +396,7 @@ impl Client {
         }
     }
 
-    /// A request to which something happens on its way, and what the client is told.
+    /// Injects a fault into a request, and returns what the client sees.
     async fn go_wrong(
         &self,
         node: usize,
@@ -432,7 +431,7 @@ impl Client {
         }
     }
 
-    /// Sends a request after a while, over a connection of its own. Nobody waits for the answer.
+    /// Sends a request after `delay` on its own connection, and discards the response.
     fn send_later(&self, node: usize, headers: HeaderMap, body: Bytes, delay: Duration) {
         let shared = Arc::clone(&self.shared);
         shared.mishaps.departs();

@@ -1,4 +1,4 @@
-//! Why no client could be made: always something that the user can change.
+//! Why a client could not be created. The user can fix each cause.
 
 use std::path::PathBuf;
 

@@ -1,9 +1,8 @@
-//! Headers beyond DynamoDB's API, for stores that keep versions of an item: what a request may ask for
-//! ([`Ask`]), and what an answer says of its version ([`Versioning`]).
+//! Headers beyond DynamoDB's API, for stores that keep versions: those of a request ([`Ask`]) and of a response
+//! ([`Versioning`]).
 //!
-//! The bundled quorum store has them; a server that does not know them passes over the request's and sends
-//! none. What a server sends and cannot be read, or is too long for what it should be, is as good as not sent: a
-//! checker that needs it says that it is missing, which is better than to guess.
+//! The bundled quorum store supports them; other servers ignore them and send none. An unreadable or oversized header
+//! counts as absent: a check that needs it then says so, and does not guess.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +16,7 @@ const CLOCK: HeaderName = HeaderName::from_static("x-growler-clock");
 const VERSION: HeaderName = HeaderName::from_static("x-growler-version");
 const TIMESTAMP: HeaderName = HeaderName::from_static("x-growler-timestamp");
 
-/// Bytes of a version, a context or a clock. They grow with the nodes that wrote and the versions side by side.
+/// The most bytes of a version, context or clock. They grow with the number of writers and siblings.
 const LONGEST: usize = 1 << 14;
 
 /// A header's value, where it is text.
@@ -32,7 +31,7 @@ pub struct Ask<'a> {
     pub r: Option<u32>,
     /// How many replicas must have a write.
     pub w: Option<u32>,
-    /// A write: what the writer had seen, a token that an answer carried ([`Versioning::token`]).
+    /// A write: what the writer had seen, a token that a response carried ([`Versioning::token`]).
     pub context: Option<&'a str>,
     /// A read: list all versions.
     pub siblings: bool,
@@ -40,18 +39,18 @@ pub struct Ask<'a> {
     pub local: bool,
 }
 
-/// What an answer says of versions.
+/// The version headers of a response.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Versioning {
     /// A read's versions, or the one that a write made.
     pub version: String,
-    /// What has now been seen, to be sent back: opaque.
+    /// The causal context, as an opaque token to send back.
     pub token: Option<String>,
-    /// The same to be read: the highest counter of each actor.
+    /// The same as a vector clock: the highest counter of each actor.
     pub clock: Option<BTreeMap<String, u64>>,
-    /// When what was read or written was written, in nanoseconds, and the node whose clock that was.
+    /// The version's timestamp in nanoseconds, and the node whose clock gave it.
     pub timestamp: Option<(i64, String)>,
-    /// How many versions there are side by side, after a write too.
+    /// The number of siblings, also after a write.
     pub siblings: Option<u64>,
 }
 
@@ -78,7 +77,7 @@ impl Ask<'_> {
 }
 
 impl Versioning {
-    /// What the headers of an answer say; none where the server keeps no versions.
+    /// What the headers of a response say; none where the server keeps no versions.
     pub(crate) fn read(headers: &HeaderMap) -> Option<Box<Self>> {
         let text = |name: &HeaderName| header(headers, name).filter(|text| text.len() <= LONGEST);
         let version = text(&VERSION)?.to_owned();

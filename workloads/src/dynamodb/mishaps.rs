@@ -1,10 +1,10 @@
-//! Requests that go wrong on their way, where a test of faults wants that: what gateways, load balancers and broken connections do between
-//! a client and its node, done in the client, so that it works with any endpoint, signatures and TLS included.
+//! Request faults: what gateways, load balancers and broken connections do to a request. The client injects them, so they
+//! work with any endpoint, including signatures and TLS.
 //!
-//! Whatever happens here, the history stays true: what may have been carried out, or may still be, is never told as *fail*. So a copy is
-//! sent here only of what may arrive twice by DynamoDB's own word (a read, and a transaction, which has a token), and an answer that does
-//! not say that such a transaction took place says nothing, since its copy may still do it. The copy of a write without a token is an
-//! operation more: whoever writes the history asks for it with [`Mishaps::doubles`], and sends it.
+//! The history stays true: a request that may be applied is never recorded as *fail*. So only idempotent requests are
+//! duplicated here: reads, and transactions, which have a token. Unless a duplicated transaction succeeds it is
+//! indeterminate, since its copy may still commit. The copy of any other write is a further operation: the worker asks
+//! [`Mishaps::doubles`], and sends it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -14,21 +14,21 @@ use tokio::sync::watch;
 
 use super::request::RequestKind;
 
-/// What the message of an error begins with that growler has made itself.
+/// The prefix of the message of an injected error.
 pub const MADE: &str = "growler's fault: ";
 
 /// What happens to a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mishap {
-    /// It is carried out, and the answer is lost.
+    /// It is applied, and the response is lost.
     AnswerLost,
-    /// A write whose client has been told that the connection broke arrives nonetheless, later.
+    /// The client sees a broken connection, and the write arrives later.
     Late,
     /// A copy arrives as well, later.
     Twice,
-    /// It never arrives, and the client hears of an internal error.
+    /// It is not sent, and the client sees an internal error.
     Error,
-    /// It never arrives, and the client hears that there is too much to do.
+    /// It is not sent, and the client is throttled.
     Throttled,
 }
 
@@ -46,21 +46,21 @@ impl Mishap {
     }
 }
 
-/// Which requests something happens to.
+/// Which requests get a fault.
 #[derive(Debug, Clone)]
 pub struct Rule {
     /// Those to the nodes with these indexes.
     pub nodes: Vec<usize>,
-    /// What happens, in turn; what may not happen to a request is passed over.
+    /// The faults, in turn. One that does not apply to a request is skipped.
     pub mishaps: Vec<Mishap>,
-    /// To one in so many.
+    /// One request in so many gets a fault.
     pub every: u64,
-    /// How much later something arrives that is late.
+    /// The delay of a late request or a copy.
     pub delay: Duration,
 }
 
 impl Rule {
-    /// What it does to a request, which is the one with this number.
+    /// The fault of the `turn`th request.
     fn next(&self, turn: u64, node: usize, kind: RequestKind) -> Option<Mishap> {
         let every = self.every.max(1);
         if !self.nodes.contains(&node) || !turn.is_multiple_of(every) {
@@ -71,7 +71,7 @@ impl Rule {
     }
 }
 
-/// What goes wrong now with the requests of a run, and what did. At first nothing does.
+/// The active request faults of a run, initially none, and counts of those injected.
 #[derive(Debug, Default)]
 pub struct Mishaps {
     rules: RwLock<Vec<Rule>>,
@@ -83,12 +83,12 @@ pub struct Mishaps {
 }
 
 impl Mishaps {
-    /// From now on requests go wrong like this. The first rule that means a request decides.
+    /// Replaces the rules. The first that matches a request decides.
     pub fn set(&self, rules: Vec<Rule>) {
         *self.rules.write() = rules;
     }
 
-    /// Waits until nothing is on its way any more that was late: each arrives, or is given up, within its delay and the deadline of a call.
+    /// Waits until no delayed request is in flight. Each ends within its delay plus the request timeout.
     pub async fn have_arrived(&self) {
         let _ = self.on_their_way.subscribe().wait_for(|count| *count == 0).await;
     }
@@ -122,12 +122,11 @@ impl Mishaps {
         Some((mishap, delay))
     }
 
-    /// Something is on its way until [`Mishaps::arrives`].
+    /// A delayed request is in flight until [`Mishaps::arrives`].
     pub(crate) fn departs(&self) {
         self.on_their_way.send_modify(|count| *count += 1);
     }
 
-    /// See [`Mishaps::departs`].
     pub(crate) fn arrives(&self) {
         self.on_their_way.send_modify(|count| *count -= 1);
     }

@@ -1,9 +1,8 @@
-//! Odd shapes of answers: what compatible servers write otherwise than DynamoDB, and mean the same.
+//! Normalizes responses in which a compatible server means the same as DynamoDB, in another shape.
 //!
-//! Where there is only one way to read a shape, [`mend`] brings it into the documented one before anything else
-//! looks at it, and says what was odd; [`OddShapes`] counts that, so that a run can tell of it. So no workload has
-//! to know how many ways there are to say "there is no item". What has two readings is left as it is: the types in
-//! [`super::request`] take it, or it is no answer.
+//! [`mend`] converts each unambiguous shape to the documented one, and [`OddShapes`] counts them for the run's notes. So no
+//! workload needs to know the many forms of "no item". An ambiguous shape stays as it is: the types in [`super::request`]
+//! accept or reject it.
 //!
 //! | a server writes | it means |
 //! |---|---|
@@ -19,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 
-/// What was odd in an answer, in words that follow on the name of an operation.
+/// The oddities of a response, as phrases that follow the name of an operation.
 pub(crate) type Odd = BTreeSet<&'static str>;
 
 /// How often each odd shape came, by operation and what was odd.
@@ -58,17 +57,17 @@ impl OddShapes {
     }
 }
 
-/// Brings the members of an answer, good or not, into the documented shape.
+/// Brings the members of a response, good or not, into the documented shape.
 pub(crate) fn mend(members: &mut Map<String, Value>) -> Odd {
     let mut odd = Odd::new();
     mend_members(members, &mut odd);
     odd
 }
 
-/// Adds to a good answer what a server may leave out where it is nothing.
+/// Adds the empty fields that a server may omit from a successful response.
 pub(crate) fn complete(operation: &str, answer: &mut Map<String, Value>, odd: &mut Odd) {
     match operation {
-        // A page that counts items and shows none has no second reading: its type refuses it.
+        // A page that counts items and lists none is ambiguous, and its type rejects it.
         "Query" | "Scan"
             if !answer.contains_key("Items") && answer.get("Count").is_none_or(|count| *count == 0) =>
         {
@@ -126,7 +125,7 @@ fn mend_elements(name: &str, elements: &mut Vec<Value>, odd: &mut Odd) {
         if let Value::Object(inner) = element {
             mend_members(inner, odd);
         } else if element.is_null() && name == "Responses" {
-            // Their places tell which item is meant.
+            // The position identifies the item.
             *element = json!({});
             odd.insert("`null` instead of an absent field");
         }
@@ -154,7 +153,7 @@ fn plainly(text: &str) -> Option<String> {
 mod tests {
     use super::*;
 
-    /// What an answer becomes, and how many things were odd in it.
+    /// What a response becomes, and how many things were odd in it.
     fn mended(operation: &str, answer: Value) -> (Value, usize) {
         let Value::Object(mut members) = answer else { panic!("an answer is an object") };
         let mut odd = mend(&mut members);

@@ -1,9 +1,8 @@
-//! Which outcome an answer means: the table on which every verdict stands.
+//! Classifies the result of a request. Every verdict depends on this table.
 //!
-//! A write is *fail* only when it certainly had no effect, now or later; whatever is not certain is *info*.
-//! [`TABLE`] holds one row for each thing that can be seen, with DynamoDB's documented meaning, and nothing
-//! decides an outcome beside it. A read has no effect whatever happens to it, so each of its failures is
-//! *fail*. An error that is not in the table is *info*: an unknown name promises nothing.
+//! A write is *fail* only if it certainly has no effect, now or later; otherwise it is *info*. [`TABLE`] has one row for
+//! each possible result, with DynamoDB's documented meaning, and nothing else decides an outcome. A read has no effect, so
+//! each of its failures is *fail*. An error that is not in the table is *info*.
 
 pub use growler_checker::history::CONDITION_FAILED;
 use growler_checker::history::EventType;
@@ -14,7 +13,7 @@ use serde_json::Value;
 use super::extension::Versioning;
 use super::value::Item;
 
-/// How sure a failure is.
+/// Whether a failure is definite.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Class {
     /// Certainly not applied.
@@ -23,7 +22,7 @@ pub enum Class {
     Info,
 }
 
-/// What was seen instead of a good answer.
+/// What was seen instead of a successful response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Seen {
     /// A cap was reached: the request was not sent.
@@ -40,7 +39,7 @@ pub enum Seen {
     NotConnected,
     /// The connection was closed before a byte of the request was written.
     ClosedBefore,
-    /// The connection went away before an answer began.
+    /// The connection went away before a response began.
     ConnectionLost,
     /// The deadline of the whole call passed.
     Timeout,
@@ -73,7 +72,7 @@ pub struct Row {
     pub class: Class,
     /// The error's name in the history. Empty: the name that the server sent.
     pub error: &'static str,
-    /// Whether the system refuses the request as such: neither an outcome of the operation nor too much to do.
+    /// Whether the system rejects the request as such, and not because of the data or of overload.
     pub refusal: bool,
 }
 
@@ -92,12 +91,12 @@ const fn rejected(name: &'static str) -> Row {
     row(Seen::Service(name), Class::Fail, name)
 }
 
-/// Not applied, and not because of anything that another moment would change.
+/// Not applied, and a retry would not help.
 const fn refused(name: &'static str) -> Row {
     Row { refusal: true, ..rejected(name) }
 }
 
-/// Every outcome but a good answer. The first row that matches decides.
+/// Every outcome but a successful response. The first row that matches decides.
 pub const TABLE: &[Row] = &[
     // Never sent.
     row(Seen::CapReached, Class::Fail, CAP_REACHED),
@@ -107,7 +106,7 @@ pub const TABLE: &[Row] = &[
     row(Seen::Untrusted, Class::Fail, "untrusted-certificate"),
     row(Seen::NotConnected, Class::Fail, "not-connected"),
     row(Seen::ClosedBefore, Class::Fail, "connection-closed"),
-    // Sent, and no answer that can be trusted.
+    // Sent, and no response that can be trusted.
     row(Seen::ConnectionLost, Class::Info, "connection-lost"),
     row(Seen::Timeout, Class::Info, "timeout"),
     row(Seen::Truncated, Class::Info, "truncated-answer"),
@@ -187,10 +186,10 @@ impl Seen {
     }
 }
 
-/// Whether an error in the history says that the system refuses such operations: it does not know them, has not got
-/// what they are about, or does not let this user. `details` is what came with the name.
+/// Whether an error in the history means that the system rejects such operations: it does not support them, lacks their
+/// resource, or denies access. `details` is what came with the name.
 ///
-/// A name that nobody knows is one: the names that growler gives are in [`TABLE`], or written in small letters.
+/// An unknown name counts as a rejection: growler's own names are in [`TABLE`], or in lower case.
 #[must_use]
 pub fn is_refusal(error: &str, details: &str) -> bool {
     if error == "TransactionCanceledException" {
@@ -208,20 +207,20 @@ pub fn is_refusal(error: &str, details: &str) -> bool {
 pub struct Failure {
     /// The error's name, as the history records it.
     pub error: String,
-    /// More for people: the server's message, or the operating system's. May be empty.
+    /// The message of the server or the operating system. May be empty.
     pub message: String,
-    /// The item that a condition met, where the server returned it.
+    /// The item that failed the condition, if the server returned it.
     pub item: Option<Item>,
     /// Why a transaction was cancelled: one reason for each of its items, in their order.
     pub reasons: Vec<Reason>,
 }
 
-/// Why a transaction was cancelled, as far as one of its items goes.
+/// The cancellation reason of one item of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reason {
     /// `None`, `ConditionalCheckFailed` and so on.
     pub code: String,
-    /// The item that its condition met, where the server returned it.
+    /// The item that failed its condition, if the server returned it.
     pub met: Option<Item>,
 }
 
@@ -258,7 +257,7 @@ impl Failure {
         Value::from(vec![name, self.message.as_str()])
     }
 
-    /// The failure that a history recorded so, as far as it tells: codes are part of the message.
+    /// Parses the history's `error` field. Cancellation codes become part of the message.
     #[must_use]
     pub(crate) fn read_back(recorded: &Value) -> Self {
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -288,7 +287,7 @@ impl fmt::Display for Failure {
 /// How a request ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome<T> {
-    /// A good answer.
+    /// A successful response.
     Ok(T),
     /// Certainly not applied, or a read.
     Fail(Failure),
@@ -332,7 +331,7 @@ impl<T> Outcome<T> {
         }
     }
 
-    /// The good answer, or the failure, however sure that is.
+    /// The output, or the failure, whether definite or not.
     ///
     /// # Errors
     /// The failure.
@@ -343,7 +342,7 @@ impl<T> Outcome<T> {
         }
     }
 
-    /// The good answer changed by `f`.
+    /// The successful response changed by `f`.
     pub fn map<U>(self, f: impl FnOnce(T) -> U) -> Outcome<U> {
         match self {
             Self::Ok(answer) => Outcome::Ok(f(answer)),
@@ -353,12 +352,12 @@ impl<T> Outcome<T> {
     }
 }
 
-/// A sorted answer.
+/// A classified response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer<T> {
     /// How the request ended.
     pub outcome: Outcome<T>,
-    /// The partition that answered, where the server says so (`x-growler-partition`, an extension of the
+    /// The partition that answered, if the server reports it so (`x-growler-partition`, an extension of the
     /// bundled store).
     pub partition: Option<String>,
     /// What a server that keeps versions says of them.
@@ -372,7 +371,7 @@ impl<T> From<Outcome<T>> for Answer<T> {
 }
 
 impl<T> Answer<T> {
-    /// The same answer, the good one changed by `f`.
+    /// The same response, the good one changed by `f`.
     pub fn map<U>(self, f: impl FnOnce(T) -> U) -> Answer<U> {
         let Self { outcome, partition, versioning } = self;
         Answer { outcome: outcome.map(f), partition, versioning }

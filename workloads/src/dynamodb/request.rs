@@ -1,17 +1,16 @@
-//! Requests, one type an operation, serialised straight from borrowed parts.
+//! Requests, one type per operation, serialised directly from borrowed parts.
 //!
-//! [`Request`] ties an operation to its answer and to what a failure of it means: a request that only reads
-//! has no effect whatever happens to it. A new operation is a new type here, and nothing else changes. Batches, and what they
-//! leave undone, are in [`batch`].
+//! [`Request`] ties an operation to its output and to the meaning of its failure: a read never has an effect. A new
+//! operation needs only a new type.
 
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
 use super::value::{Item, Number, Pairs};
 
-/// A request, and what it is answered with.
+/// A request, with the type of its output.
 pub trait Request: Serialize + Send + Sync {
-    /// The answer's body.
+    /// The response's body.
     type Output: DeserializeOwned + Send;
     /// The name of the operation, as it stands in `X-Amz-Target`.
     const OPERATION: &'static str;
@@ -21,7 +20,7 @@ pub trait Request: Serialize + Send + Sync {
     const API: &'static str = "DynamoDB_20120810";
 }
 
-/// What an operation does, as far as sorting its failures and counting its cost go.
+/// What an operation does, which decides how its failures are classified and its cost is counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RequestKind {
     /// Reads only: no effect, whatever happens.
@@ -134,7 +133,7 @@ pub struct GetOutput {
     pub siblings: Option<Vec<Sibling>>,
 }
 
-/// One of the versions that an item has side by side.
+/// One of the concurrent versions of an item.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Sibling {
@@ -285,7 +284,7 @@ pub struct Scan<'a, V> {
     pub consistent_read: bool,
     /// Items that are looked at for a page at most.
     pub limit: u32,
-    /// Which part of the table, of so many that are read side by side.
+    /// Which part of the table, of so many that are read concurrently.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub segment: Option<u32>,
     /// See [`Scan::segment`].

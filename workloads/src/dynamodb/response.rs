@@ -1,12 +1,10 @@
-//! From the bytes of a response to a good answer, or to what was seen instead.
+//! Parses a response into its output or its error.
 //!
-//! Servers put the name of an error into the body, into a header, or both, with and without what stands around it,
-//! and some send it with status 200: a refused write must not pass for a good one there. What is neither a good
-//! answer nor an error is told with the operation and the beginning of what came, since whoever reads that has to
-//! find out who it is that answers.
+//! Servers put an error's name in the body, a header or both, with or without a namespace. Some send it with status 200,
+//! where a rejected write must not count as a success. A response that is neither is reported with its first bytes, so that
+//! the user can identify the server.
 //!
-//! A server's words are shown, and kept in the history, once for each operation: so they are cut to a length that a
-//! person reads.
+//! Error messages are truncated, because the history keeps one for each operation.
 
 use bytes::Bytes;
 use http::header::{CONTENT_ENCODING, LOCATION};
@@ -23,10 +21,10 @@ use super::value::Item;
 const CHECKSUM: HeaderName = HeaderName::from_static("x-amz-crc32");
 const ERROR_TYPE: HeaderName = HeaderName::from_static("x-amzn-errortype");
 
-/// Bytes of an answer that are shown where it cannot be understood.
+/// Bytes that are shown of a malformed response.
 const SHOWN: usize = 200;
 
-/// Bytes of an error's sentence that are shown. AWS names the user, the operation, the table and the policy in one.
+/// Bytes that are shown of an error message. AWS names the user, operation, table and policy in one.
 const SAID: usize = 600;
 
 /// Bytes of an error's name. The longest of DynamoDB's own has 40.
@@ -35,7 +33,7 @@ const LONGEST_NAME: usize = 80;
 /// Reasons of a cancelled transaction that are read: one for each item, of which no transaction has more.
 const REASONS: usize = 100;
 
-/// Members that no good answer has.
+/// Members that no successful response has.
 const COMPLAINTS: [&str; 5] = ["message", "Message", "error", "Error", "errors"];
 
 /// What was seen instead of a successful response.
@@ -56,7 +54,7 @@ pub(crate) fn read<R: Request>(
     }
 }
 
-/// What was seen where an answer cannot be understood.
+/// The failure for a malformed response.
 fn garbage(operation: &str, body: &[u8], why: &str) -> (Seen, Box<Failure>) {
     let message = format!("the response to {operation} is malformed ({why}): {}", beginning(body));
     (Seen::Garbage, Box::new(Failure::new("", message)))
@@ -118,8 +116,7 @@ fn members(
     answer
 }
 
-/// What there is to say of an answer that names another place. Requests go to the endpoints that the user named, and
-/// nowhere else.
+/// The message for a redirect. Requests go only to the endpoints that the user named.
 fn redirection(response: &Response<Bytes>) -> Option<String> {
     let place = header(response.headers(), &LOCATION).filter(|_| response.status().is_redirection())?;
     let place = beginning(place.split(['?', '#']).next().unwrap_or_default().as_bytes());
@@ -137,7 +134,7 @@ fn refusal(status: u16, mut failure: Failure) -> (Seen, Box<Failure>) {
     (seen, Box::new(failure))
 }
 
-/// The name of the error in an answer, if it is one.
+/// The name of the error in a response, if it is one.
 fn error_name(headers: &HeaderMap, members: &Map<String, Value>, odd: &mut Odd) -> Option<String> {
     let text = |members: &Map<String, Value>, name: &str| {
         members.get(name).and_then(Value::as_str).map(bare).filter(|name| !name.is_empty()).map(str::to_owned)
@@ -152,7 +149,7 @@ fn error_name(headers: &HeaderMap, members: &Map<String, Value>, odd: &mut Odd) 
     Some(name)
 }
 
-/// Where an error speaks: some servers put it into an object of its own.
+/// The object with the error's fields: some servers nest them.
 fn inside(members: &Map<String, Value>) -> &Map<String, Value> {
     ["Error", "error"].iter().find_map(|name| members.get(*name)?.as_object()).unwrap_or(members)
 }
@@ -181,12 +178,12 @@ struct ReasonBody {
     item: Option<Item>,
 }
 
-/// An error of this name. One whose item cannot be read is none: "there was no item" would be another answer.
+/// The error of this name. An unreadable item makes it malformed, since "no item" would mean something else.
 fn failure(name: String, members: &Map<String, Value>) -> Result<Failure, serde_json::Error> {
     let said = COMPLAINTS.iter().find_map(|name| inside(members).get(*name)?.as_str());
     let message = match said {
         Some(said) => cut(said.as_bytes(), SAID),
-        // Whatever it is that has neither a name nor a word: who reads of it has to see it.
+        // It has neither a name nor a message, so the user must see the body.
         None if name.is_empty() && !members.is_empty() => {
             beginning(Value::Object(members.clone()).to_string().as_bytes())
         }

@@ -1,10 +1,10 @@
-//! Attribute values, as much of them as the workloads write and read.
+//! The attribute values that workloads write and read.
 //!
-//! Requests borrow what they send and are serialised straight into the body; answers are read into a small
-//! [`Item`]. Numbers travel as strings, as DynamoDB's wire format wants it.
+//! Requests borrow their values and serialise them directly; responses are read into a small [`Item`]. Numbers are strings
+//! on the wire.
 //!
-//! What a history records of a value is bounded: whatever is longer than anything that a workload writes is a value out
-//! of nowhere, and its beginning shows that as well as the whole.
+//! The history truncates a value that is longer than any that a workload writes: its beginning shows that no client wrote
+//! it.
 
 use std::collections::BTreeMap;
 

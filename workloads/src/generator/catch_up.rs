@@ -1,8 +1,8 @@
-//! Whether something that may lag behind comes to show all there is, once nobody writes any more.
+//! Waits for a lagging view, such as a stream or an index, to catch up after the last write.
 //!
-//! It is asked again and again until an answer has everything, or until it had as long as the replicas of a store may take to agree.
-//! Only then is it asked to be judged: before that nothing is promised. What is answered by one replica or another need not be asked
-//! again once one of them had everything, and could be misjudged.
+//! It is polled until a response is complete, or the convergence deadline has passed. Only the last poll is checked, since
+//! nothing is guaranteed before. A view that any replica may serve is not polled again once it was complete: a lagging
+//! replica could fail the check.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,49 +12,49 @@ use growler_checker::history::{Event, Process};
 use crate::dynamodb::outcome::CAP_REACHED;
 use crate::workload::Context;
 
-/// The least time between two questions: five a second, the usual limit for a shard.
+/// The least time between two polls: five a second, the usual limit for a shard.
 pub(crate) const PAUSE: Duration = Duration::from_millis(200);
 
-/// Where each question reads everything again, the pause grows with the wait, up to this.
+/// If each poll reads everything again, the pause grows with the wait, up to this.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// What is to be done next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Turn {
-    /// A question is open.
+    /// A poll is open, or not due yet.
     Wait,
-    /// Ask. The answer to the last question is judged.
+    /// Poll now.
     Ask {
-        /// Whether this is it.
+        /// Whether this is the last poll, whose response is checked.
         is_last: bool,
     },
-    /// The last answer is there.
+    /// The last poll has completed.
     Done,
 }
 
-/// Questions to something that lags behind.
+/// The polls of a lagging view.
 #[derive(Debug, Clone)]
 pub struct CatchUp {
     allowed: Duration,
-    /// Whether what has shown everything once shows it from then on.
+    /// Whether the view stays complete once it is.
     is_steady: bool,
     began: Option<Duration>,
     asked: Duration,
-    /// Operations of the question that is open.
+    /// The operations of the open poll.
     open: BTreeSet<Process>,
     has_all: bool,
     was_last: bool,
 }
 
 impl CatchUp {
-    /// It may take so long. `is_steady`: what it has shown once it shows from then on, and is judged in any case.
+    /// Waits for at most `allowed`. `is_steady`: the view never loses what it has shown, and is always checked.
     #[must_use]
     pub fn new(allowed: Duration, is_steady: bool) -> Self {
         let (began, asked, open) = (None, Duration::ZERO, BTreeSet::new());
         Self { allowed, is_steady, began, asked, open, has_all: false, was_last: false }
     }
 
-    /// Whether the first question has been asked.
+    /// Whether the first poll has begun.
     #[must_use]
     pub fn has_begun(&self) -> bool {
         self.began.is_some()
@@ -82,20 +82,20 @@ impl CatchUp {
         now < self.asked + grown.min(self.allowed.saturating_sub(waited)).max(PAUSE)
     }
 
-    /// Stops asking if a cap rejected this question: waiting cannot help.
+    /// Stops polling if a cap rejected this poll: waiting cannot help.
     pub(crate) fn stop_if_capped(&mut self, completion: &Event) {
         let is_question = self.open.contains(&completion.process);
         self.was_last |= is_question && completion.error_name() == Some(CAP_REACHED);
     }
 
-    /// An operation of a question begins.
+    /// An operation of a poll begins.
     pub fn begin(&mut self, process: Process) {
         self.open.insert(process);
     }
 
-    /// It has ended, with all that it should show or without.
+    /// It has ended. `has_all`: its response was complete.
     pub fn end(&mut self, process: Process, has_all: bool) {
-        // What was asked before the first question is none of them.
+        // An operation from before the first poll does not count.
         if self.open.remove(&process) {
             self.has_all &= has_all;
         }

@@ -1,8 +1,7 @@
-//! Which operation comes next on lists of elements: sets and carts.
+//! Generates operations on collections of elements: sets and carts. Clients switch nodes.
 //!
-//! Elements are integers, each added once in a run, so that a read tells which additions it has. What is removed
-//! was acknowledged before, and is removed once: a removal of what may never have been there shows nothing.
-//! Clients go from node to node.
+//! Each element is an integer that is added once, so a read identifies its adds. Only acknowledged elements are removed,
+//! each once: removing one that may never have existed proves nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,7 +1,6 @@
-//! The end of a load: what the replicas hold first, where that is asked, and then the reads of everybody.
+//! The final phase of a load: first the replica reads, if any, and then the ordinary reads.
 //!
-//! The order matters. An ordinary read may repair what it finds, so that replicas that would never have agreed
-//! by themselves look as if they had.
+//! The order matters: read repair would make replicas agree that would never have converged by themselves.
 
 use std::collections::BTreeSet;
 
@@ -44,7 +43,7 @@ impl Ending {
         self.reads.next(context)
     }
 
-    /// Tells of an event.
+    /// Takes an event.
     pub fn update(&mut self, event: &Event) {
         match &mut self.replicas {
             Some(replicas) => replicas.update(event),
@@ -80,7 +79,7 @@ impl FinalPhase {
 pub struct OpenWrites(BTreeSet<u64>);
 
 impl OpenWrites {
-    /// Tells of an event.
+    /// Takes an event.
     pub fn update(&mut self, event: &Event) {
         let Some(client) = event.session() else { return };
         if event.kind != EventType::Invoke {

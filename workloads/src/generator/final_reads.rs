@@ -1,8 +1,7 @@
-//! The reads at the end: everything that was used, each through several nodes.
+//! The final reads: every key that was used, each through several nodes.
 //!
-//! They show what the system kept: a lost write, a value that came back, nodes that disagree. A read that
-//! fails is asked again through the next node, until none has succeeded for a while ([`GIVE_UP_AFTER`]). One
-//! that a cap refused is not asked again.
+//! They reveal lost writes, resurrected values and nodes that disagree. A failed read is retried on the next node, until
+//! none has succeeded for [`GIVE_UP_AFTER`]. One that a cap rejected is not retried.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -17,7 +16,7 @@ use crate::workload::{Context, Invocation, Next};
 /// How many different nodes each read goes through, where there are as many.
 const SPREAD: usize = 3;
 
-/// How long no read may succeed before all are given up: nobody is there any more.
+/// All reads are abandoned once none has succeeded for this long.
 pub(crate) const GIVE_UP_AFTER: Duration = Duration::from_secs(10);
 
 /// Reads that are still to be made, and those under way.
@@ -28,7 +27,7 @@ pub struct FinalReads {
     pending: VecDeque<Invocation>,
     open: BTreeMap<u64, Invocation>,
     nodes: usize,
-    /// The run's time at the latest question.
+    /// The run's time at the latest call of `next`.
     now: Duration,
     /// The run's time when a read succeeded last, or when they began.
     served: Option<Duration>,
@@ -80,7 +79,7 @@ impl FinalReads {
         }
     }
 
-    /// Tells of an event: a read that was not served goes to the next node.
+    /// Takes an event: a read that was not served goes to the next node.
     pub fn update(&mut self, event: &Event) {
         if event.kind == EventType::Invoke {
             return;

@@ -17,20 +17,18 @@ use crate::workload::Shape;
 /// Writes of unknown outcome on one key before it retires.
 pub const MAX_INDETERMINATE: u32 = 8;
 
-/// Of so many operations on a key the first ones are hot, which is as many clients meet on it as come, and the last
-/// [`CALM`] are calm: one at a time. A race shows in the hot stretch, and in the calm one whether anything was lost:
-/// amid writes, most wrong answers are those that another order would have given.
+/// Of so many operations on a key, the first are hot (any number may overlap) and the last [`CALM`] are calm (one at a
+/// time). Hot stretches show races, and calm ones lost writes: amid writes, another order explains most wrong responses.
 const STRETCH: u64 = 100;
-/// See [`STRETCH`].
 const CALM: u64 = 25;
 
-/// One look in so many does not care whether its key is being written.
+/// One read in so many ignores whether its key is being written.
 const OVERLAPPING: u32 = 8;
 
-/// How many keys a look may draw to find one that is not being written.
+/// How many keys a read may draw to find one that is not being written.
 const DRAWS: usize = 4;
 
-/// A key in use, and what the completions told of it.
+/// A key in use, and what completions have shown of it.
 #[derive(Debug, Clone)]
 pub struct KeyState {
     /// The key.
@@ -137,9 +135,8 @@ impl KeyPool {
         self.take(slot)
     }
 
-    /// A key for an operation that is to look at it, which counts against its life: mostly one that nobody
-    /// writes to just now, if a few draws find one, and best one with no write of unknown outcome. A look that
-    /// overlaps a write may be answered from before or after it, and proves less for that.
+    /// A key for a read, which counts against its life. A few draws prefer one without open writes, and then one without
+    /// indeterminate writes: a read that overlaps a write may return either value, and so proves less.
     pub fn pick_quiet(&mut self, rng: &mut impl Rng) -> &KeyState {
         let mut slot = self.sampler.sample(rng);
         if !rng.random_ratio(1, OVERLAPPING) {
@@ -150,8 +147,8 @@ impl KeyPool {
         self.take(slot)
     }
 
-    /// As [`KeyPool::pick`], or [`KeyPool::pick_quiet`] for a look, where each key has hot and calm stretches, with
-    /// whether a hot one begins. None: all keys that were drawn are calm, and somebody is there.
+    /// As [`KeyPool::pick`], or [`KeyPool::pick_quiet`] for a read (`look`), but with hot and calm stretches. Also returns
+    /// whether a hot stretch begins. None if every key drawn is calm and has an open operation.
     pub fn pick_in_turn(&mut self, look: bool, rng: &mut impl Rng) -> Option<(&KeyState, bool)> {
         let overlaps = !look || rng.random_ratio(1, OVERLAPPING);
         let draws: [usize; DRAWS] = std::array::from_fn(|_| self.sampler.sample(rng));
@@ -198,7 +195,7 @@ impl KeyPool {
         state
     }
 
-    /// Tells the pool of an event.
+    /// Takes an event.
     pub fn update(&mut self, event: &Event) {
         let slot = event.key.as_ref().and_then(|key| self.slot_of.get(key));
         if let Some(&slot) = slot {

@@ -1,7 +1,7 @@
-//! What a generator remembers of answers: the last one about each object, and the one before that.
+//! The last two values that a generator has seen of each object.
 //!
-//! Who asks for a transaction on the condition that something is unchanged asks for what was seen last. Half the time he asks for what that
-//! had replaced: then the transaction has to fail, and a server that does not look says so by letting it take place.
+//! Half of the conditions use the last value. The others use the one before and must fail, which exposes a server that
+//! ignores conditions.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +11,10 @@ use serde_json::Value;
 /// One check in so many asks for what was replaced.
 const OUTDATED: u32 = 2;
 
-/// What was seen of objects.
 #[derive(Debug, Default)]
 pub(crate) struct Seen<K>(BTreeMap<K, [Value; 2]>);
 
 impl<K: Ord> Seen<K> {
-    /// Remembers an answer.
     pub(crate) fn note(&mut self, object: K, value: &Value) {
         let [last, before] = self.0.entry(object).or_default();
         if last != value {
@@ -29,7 +27,7 @@ impl<K: Ord> Seen<K> {
         self.0.get(object).map(|[last, _]| last.clone()).unwrap_or_default()
     }
 
-    /// What a check asks for; null if nothing was seen.
+    /// The value for a condition. Null if nothing was seen.
     pub(crate) fn to_check(&self, object: &K, rng: &mut impl Rng) -> Value {
         match self.0.get(object) {
             Some([_, before]) if !before.is_null() && rng.random_ratio(1, OUTDATED) => before.clone(),

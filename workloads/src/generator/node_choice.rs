@@ -1,7 +1,6 @@
-//! Which node each client asks: it stays for a few operations, and then goes to another one.
+//! Moves each client to another node every few operations.
 //!
-//! A client that stays with its node mostly reads its own writes, whatever the store promises. One that moves
-//! finds what the replicas do not have yet.
+//! A client that stays with one node usually reads its own writes from any store. One that moves finds lagging replicas.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +8,7 @@ use rand::{Rng, RngExt};
 
 use crate::workload::Context;
 
-/// Where the clients are.
+/// The current node of each client.
 #[derive(Debug, Clone)]
 pub struct Hops {
     least: u32,

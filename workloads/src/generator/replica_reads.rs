@@ -1,16 +1,14 @@
-//! What each replica holds in the end: every key, from every node by itself, in rounds, until they agree.
+//! Reads every key from every replica at the end, in rounds, until they agree.
 //!
-//! Eventual consistency speaks of the time when nothing is broken or written any more. So the first round waits
-//! for writes that are still open. A round asks for each key node after node; a node that says that it has no
-//! part in a key is not asked for it again. The keys on which the answers differ, or are missing, are asked for
-//! in the next round, until there are none, or the replicas have had their time. Every key takes part in two
-//! rounds at least: what was true once may have been a moment between two late writes.
+//! Convergence applies once faults and writes have ended, so the first round waits for open writes. A node that is not a
+//! replica of a key is not asked for it again. Keys with differing or missing responses enter the next round, until there
+//! are none or the deadline has passed. Every key gets at least two rounds, because one agreement may fall between two late
+//! writes.
 //!
-//! A server that cannot be asked for one replica's own state is read ordinarily instead ([`Through::Reads`]),
-//! several times a round, since nobody knows which replica answers. Such reads show the end only once stale
-//! answers are no longer possible, so that the rounds that count begin [`SETTLES_WITHIN`] after the writes.
+//! A server without replica reads gets several ordinary reads per round instead ([`Through::Reads`]), since any replica may
+//! respond. Those may be stale, so the rounds that count begin [`SETTLES_WITHIN`] after the writes.
 //!
-//! None of these reads changes anything: a replica read asks no other node, and repairs nothing.
+//! A replica read contacts no other node, and repairs nothing.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -39,7 +37,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// How long open writes are waited for. They have deadlines of their own, mostly shorter.
 const LONGEST_WRITE: Duration = Duration::from_secs(10);
 
-/// How the replicas are looked at.
+/// How the replicas are read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Through {
     /// Each by itself.
@@ -86,7 +84,7 @@ enum Place {
     Held(Held),
 }
 
-/// What an answer showed.
+/// What a response showed.
 #[derive(Debug, Clone, PartialEq)]
 struct Held {
     value: Value,
@@ -192,7 +190,7 @@ impl ReplicaReads {
         }
     }
 
-    /// Tells of an event.
+    /// Takes an event.
     pub fn update(&mut self, event: &Event) {
         let Some(client) = event.session() else { return };
         if event.f != "read" && event.f != REPLICA_READ {
@@ -239,7 +237,7 @@ impl ReplicaReads {
         true
     }
 
-    /// The round is over, if there was one: judges it, and appoints the next. True: there is none.
+    /// Evaluates the finished round, if any, and schedules the next. True if no further round is needed.
     fn ends_round(&mut self) -> bool {
         if self.round_at.is_some() {
             return false;

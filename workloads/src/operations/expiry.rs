@@ -1,6 +1,7 @@
-//! What the service does by itself, to an item or a lock whose time is over: at some time, or never, and nobody is told. So in the history
-//! it is an operation of unknown outcome, which goes [`with`](Invocation::with) the write that gave the time. Where the clocks are to be relied on,
-//! it is written down only when that time [is near](Invocation::after), so that what comes too early shows.
+//! The expiry of an item or a lock, which the service applies at an unknown time or never.
+//!
+//! The history records it as an indeterminate operation that goes [`with`](Invocation::with) the write that set the time.
+//! If clocks are reliable, it is invoked only when that time [is near](Invocation::after), so that an early expiry shows.
 
 use std::time::SystemTime;
 
@@ -9,19 +10,19 @@ use growler_checker::history::EventType;
 use crate::dynamodb::Number;
 use crate::workload::{Completion, Invocation};
 
-/// How the history calls it: how it was asked, and why there is no answer.
+/// Its `via` and its error in the history.
 pub(crate) const EXPIRY: &str = "expiry";
 
 /// Seconds that outlast every run, and every jump of a clock.
 pub(crate) const MONTH: u64 = 30 * 24 * 3600;
 
-/// The second since 1970 that comes so much later.
+/// The Unix time so many seconds from now.
 pub(crate) fn in_seconds(seconds: u64) -> Number {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     Number(i64::try_from(now.as_secs() + seconds).unwrap_or(i64::MAX))
 }
 
-/// The completion of a write with all that the service may do after it, unless the write certainly failed.
+/// The completion of a write with its expiries, which are indeterminate unless the write failed.
 pub(crate) fn may_follow(op: &Invocation, written: Completion) -> Completion {
     let kind = if written.kind == EventType::Fail { EventType::Fail } else { EventType::Info };
     let expiry = |one: &Invocation| Completion {

@@ -1,7 +1,6 @@
-//! What writes say that they replaced, where they are asked and nothing is known of the server.
+//! Interprets old images from a server that may not return any.
 //!
-//! DynamoDB returns the old item, and nothing where there was none. Not every compatible server returns any. So that nothing came says
-//! that nothing was there only once that operation has returned something.
+//! DynamoDB returns none if there was no item. So an absent image means "no item" only after that call has returned one.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -10,11 +9,11 @@ use serde_json::Value;
 use crate::dynamodb::Item;
 use crate::dynamodb::request::WriteOutput;
 
-/// What is known of the server, by operation.
+/// Whether each [`WriteCall`] has returned an old image.
 #[derive(Debug, Default)]
 pub(crate) struct Replaced([AtomicBool; 3]);
 
-/// What a write was sent as.
+/// The API call of a single-item write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum WriteCall {
     Put,
@@ -28,7 +27,7 @@ impl Replaced {
         self.0[WriteCall::Put as usize].load(Ordering::Relaxed)
     }
 
-    /// What the history records of an answer; `shown` is what an item holds.
+    /// What the history records of a response; `shown` is what an item holds.
     pub(crate) fn observed(
         &self,
         sent: WriteCall,

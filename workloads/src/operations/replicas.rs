@@ -1,8 +1,7 @@
-//! What workloads ask of a store that keeps versions: what one replica holds by itself, and that a write
-//! replaces what its client has seen.
+//! Replica reads and causal contexts, for stores that keep versions.
 //!
-//! Both go beyond DynamoDB's API. A server that knows nothing of it answers a replica read like any other, and
-//! says nothing of versions: one probe before the run tells.
+//! Both extend DynamoDB's API. Other servers treat a replica read like any other and return no version, which one probe
+//! detects.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -19,16 +18,13 @@ use crate::set_up::retry::Retrier;
 use crate::tables::{ItemKey, Table};
 use crate::workload::{Completion, Invocation};
 
-/// One node is asked for what it holds itself, all versions of it.
+/// Requests all versions from one node's own copy.
 pub(crate) const LOCAL: Ask<'static> = Ask { r: None, w: None, context: None, siblings: true, local: true };
 
 /// Tokens of contexts that are kept: more than the sessions of a run can have seen last.
 const KEPT: usize = 1 << 17;
 
-/// How the replicas of this system can be looked at. Its table is asked for an item that is not there.
-///
-/// # Errors
-/// When nobody answers in time.
+/// Finds out how replicas can be read, by a replica read of an absent item.
 pub(crate) async fn probe(
     client: &Client,
     workload: &'static str,
@@ -47,7 +43,7 @@ pub(crate) async fn probe(
     Retrier::new(client, workload).repeat("GetItem", client.home(), attempt).await
 }
 
-/// Whether the node that was asked for what it holds says that the item is none of its business.
+/// Whether the node says that it is not a replica of the item.
 pub(crate) fn is_no_replica(answer: &Answer<GetOutput>) -> bool {
     answer.outcome.failure().is_some_and(|failure| {
         failure.error == "ValidationException" && failure.message.contains("has no copy of this item")
@@ -72,7 +68,7 @@ struct Kept {
 }
 
 impl Tokens {
-    /// Keeps what an answer said, the newest of them.
+    /// Remembers the token of a response, and drops the oldest beyond [`KEPT`].
     pub(crate) fn learn(&self, versioning: Option<&Versioning>) {
         let Some(Versioning { token: Some(token), clock: Some(clock), .. }) = versioning else { return };
         let Some(name) = name(clock) else { return };
@@ -94,7 +90,7 @@ impl Tokens {
     }
 }
 
-/// What a clock is kept by.
+/// The map key of a clock.
 fn name(clock: &impl Serialize) -> Option<String> {
     serde_json::to_string(clock).ok()
 }

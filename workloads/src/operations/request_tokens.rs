@@ -1,13 +1,12 @@
-//! The tokens by which a server knows a transaction again that is sent twice.
+//! The `ClientRequestToken` of transactions.
 //!
-//! No other transaction may have the same: within the run a token is told by its number, beyond it by where the run's items are,
-//! since the run's id is in the table's name, or, in a table that was there before, in the partition's.
+//! A counter makes a token unique within a run. A hash of the table's name or key prefix, which has the run's id, makes it
+//! unique across runs.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::tables::Table;
 
-/// Makes tokens.
 #[derive(Debug)]
 pub(crate) struct RequestTokens {
     run: u32,
@@ -15,7 +14,6 @@ pub(crate) struct RequestTokens {
 }
 
 impl RequestTokens {
-    /// For transactions on this table.
     pub(crate) fn new(table: &Table) -> Self {
         Self { run: crc32fast::hash(table.of_run().as_bytes()), made: AtomicU64::new(0) }
     }

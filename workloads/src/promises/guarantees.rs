@@ -1,11 +1,11 @@
-//! Which session guarantees the quorum style gives, by its settings and the faults.
+//! The session guarantees of the quorum mode, by its settings and the faults.
 //!
-//! For clients that go from node to node and ask for eventual reads. That a client stays with its node changes
-//! nothing: the node asks N owners and takes the first R answers, whichever they are.
+//! They apply to eventual reads by clients that switch nodes. Staying with one node changes nothing: it asks N replicas and
+//! takes the first R responses.
 //!
-//! Two things are behind most rows. *Partial writes*: a write that too few nodes took is not taken back, so that
-//! one read meets it and the next one does not, even at R + W > N. And *who decides what a write replaces*: the
-//! node that coordinates it, by what it has itself, unless the client says what it has seen.
+//! Two facts explain most rows. A write that too few nodes accepted is not rolled back, so one read may see it and the next
+//! may not, even at R + W > N. And the coordinator decides from its own copy what a write replaces, unless the client sends
+//! a context.
 
 use serde::Serialize;
 
@@ -173,7 +173,7 @@ pub const GUARANTEES: &[GuaranteeRow] = &[
     ),
 ];
 
-/// Which guarantees this system gives if it is of the quorum style.
+/// Which guarantees this system gives if it is of the quorum mode.
 #[must_use]
 pub fn guarantees(system: &System<'_>) -> [&'static GuaranteeRow; 4] {
     const LAST: &GuaranteeRow = &GUARANTEES[GUARANTEES.len() - 1];

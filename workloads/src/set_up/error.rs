@@ -1,4 +1,4 @@
-//! Why a workload could not be set up or torn down: said with what to do, and sorted by whose matter it is.
+//! Why a workload could not be set up or torn down.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ pub enum SetUpError {
         /// What happened.
         reason: String,
     },
-    /// Somebody answers, and says nothing that DynamoDB would.
+    /// The server's responses are not DynamoDB's.
     #[error("{endpoint} does not respond like DynamoDB: {reason}")]
     NotUnderstood {
         /// The endpoint as the user named it.
@@ -23,7 +23,7 @@ pub enum SetUpError {
         /// What was asked, and the beginning of what came.
         reason: String,
     },
-    /// The system answers, and did not get done what set-up or tear-down asks.
+    /// The server responds, but did not complete a request of the set-up or tear-down in time.
     #[error("{endpoint} did not complete {operation} within {patience:?}: {reason}")]
     NotReady {
         /// The endpoint as the user named it.
@@ -32,7 +32,7 @@ pub enum SetUpError {
         operation: &'static str,
         /// How long it had.
         patience: Duration,
-        /// Its last answer.
+        /// Its last response.
         reason: String,
     },
     /// The workload cannot run on this system or table. Its message may end with a [`Limitation`].

@@ -1,8 +1,7 @@
-//! The patience that set-up and tear-down need.
+//! Retries for set-up and tear-down.
 //!
-//! Nothing here is recorded, so here, and only here, a request may be repeated: each of these has the same
-//! effect twice as once. Requests that find nobody are given up soon; a system that answers, and is not ready
-//! yet, is waited for.
+//! These requests are idempotent and not recorded, so only they may be repeated. An unreachable server is abandoned soon;
+//! one that responds but is not ready gets more time.
 
 use std::time::Duration;
 
@@ -13,19 +12,19 @@ use crate::dynamodb::outcome::Seen;
 use crate::dynamodb::{Client, Failure, Outcome, Request};
 use crate::set_up::error::{PrepareError, SetUpError, is_unsupported};
 
-/// How long a system that answers may take to do what set-up and tear-down ask. A table that says it is busy gets longer.
+/// How long a responsive server may take. A table that reports being busy gets longer.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// How long a table that was just made may be unknown to a server.
 const SETTLES_WITHIN: Duration = Duration::from_secs(1);
 
-/// How long nobody may be found at an address.
+/// How long an address may be unreachable.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(2);
 
 /// How long a system that takes requests may leave them unanswered.
 const SILENT_FOR: Duration = Duration::from_secs(10);
 
-/// Between two questions of the same kind.
+/// Between two attempts.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// Sends requests of set-up and tear-down until they are answered.
@@ -47,7 +46,6 @@ impl<'a> Retrier<'a> {
         *self.renewed.lock() = Instant::now();
     }
 
-    /// How long it has been going on.
     pub(crate) fn waited(&self) -> Duration {
         self.began.elapsed()
     }
@@ -57,10 +55,7 @@ impl<'a> Retrier<'a> {
         failure.error == "ResourceNotFoundException" && self.waited() < SETTLES_WITHIN
     }
 
-    /// Sends `request`, to one node after the other, until one answers.
-    ///
-    /// # Errors
-    /// When it is refused for good, or nobody answers in time.
+    /// Sends `request` to one node after the other, until it succeeds, is rejected for good, or the time is up.
     pub(crate) async fn ask<R: Request>(&self, request: &R) -> Result<R::Output, PrepareError> {
         let send = |node| async move { self.client.send(node, request).await.outcome.into_result() };
         self.repeat(R::OPERATION, self.client.home(), send).await
@@ -82,10 +77,7 @@ impl<'a> Retrier<'a> {
         }
     }
 
-    /// Returns when the question may be asked again.
-    ///
-    /// # Errors
-    /// When there is no point in asking again.
+    /// Pauses before the next attempt, or returns the error if there is no point in one.
     pub(crate) async fn give_up_or_wait(
         &self,
         node: usize,
@@ -126,19 +118,18 @@ impl<'a> Retrier<'a> {
     }
 }
 
-/// What is in the way of a request.
+/// Why a request failed.
 enum Obstacle {
-    /// Somebody else answers there.
+    /// The certificate is not trusted.
     Untrusted,
-    /// Nobody is there, or nobody who speaks HTTP.
+    /// No connection, or a lost one.
     Unreachable,
-    /// Somebody answers, and not as DynamoDB does.
+    /// The response is not DynamoDB's.
     Malformed,
-    /// Requests are taken, and not answered.
     Timeout,
     /// The system is there and not ready.
     NotYet,
-    /// It will never do this.
+    /// A retry cannot help.
     Refusal,
 }
 

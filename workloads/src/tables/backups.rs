@@ -28,7 +28,7 @@ pub struct Backup {
 /// The backups whose names begin with `prefix`. Empty if the server has no backups, or the user may not list them.
 ///
 /// # Errors
-/// When nobody answers, or the list has no end.
+/// When no node responds, or the list has no end.
 pub async fn backups(client: &Client, prefix: &str) -> Result<Vec<Backup>, SetUpError> {
     Ok(list(client, prefix).await?.unwrap_or_default())
 }

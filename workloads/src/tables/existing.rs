@@ -1,8 +1,7 @@
-//! A table that was there before the run, and stays.
+//! An existing table, which the run must leave as it found it.
 //!
-//! The run's items stand in it beside those of others, each under a partition key that begins with the run's id. Of
-//! which partitions it wrote to is kept in memory, so that at the end they are removed without a look at the rest of
-//! the table. Nothing else of it is ever written, and the table itself never changed.
+//! The run's partition keys begin with its id. They are kept in memory, so that tear-down deletes them without scanning the
+//! table. No other item is written, and the table's settings never change.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,19 +15,18 @@ use crate::dynamodb::{Client, Request};
 use crate::set_up::error::{PrepareError, SetUpError};
 use crate::set_up::retry::Retrier;
 
-/// A table of somebody else's.
 #[derive(Debug)]
 pub(super) struct Existing {
     pub(super) name: String,
     /// What the run's partition keys begin with.
     pub(super) prefix: String,
-    /// Who needs it, in messages.
+    /// The workload, for messages.
     owner: &'static str,
     /// Whether the workload needs a sort key.
     sorted: bool,
     /// Whether the table has one.
     has_sort_key: AtomicBool,
-    /// What the workload needs, and no table has that was there before.
+    /// A feature that the workload needs, and only its own table can have.
     pub(super) lacks: Option<&'static str>,
     /// The partitions that the run may have written to.
     used: Mutex<BTreeSet<String>>,
@@ -40,7 +38,7 @@ impl Existing {
         Self { name, prefix: format!("{run}/"), owner, sorted, has_sort_key, lacks: None, used }
     }
 
-    /// The partition key under which `key` stands. It is remembered.
+    /// The partition key of `key`, which is remembered for the tear-down.
     pub(super) fn partition(&self, key: &str) -> String {
         let partition = format!("{}{key}", self.prefix);
         let mut used = self.used.lock();
@@ -55,10 +53,7 @@ impl Existing {
         self.has_sort_key.load(Ordering::Relaxed)
     }
 
-    /// Finds out whether it is there, ready, and of the form that is needed.
-    ///
-    /// # Errors
-    /// When it is not, or nobody answers in time.
+    /// Checks that it exists, is active, and has suitable keys.
     pub(super) async fn look_at(&self, client: &Client) -> Result<(), PrepareError> {
         if let Some(lacks) = self.lacks {
             return Err(self.lacking(client, lacks));
@@ -97,10 +92,7 @@ impl Existing {
         SetUpError::Unsupported { endpoint, workload: self.owner, reason }.into()
     }
 
-    /// Removes what the run has put there.
-    ///
-    /// # Errors
-    /// When something stays: the message says how much, and why.
+    /// Deletes the run's items. An error says how many remain, and why.
     pub(super) async fn empty(&self, client: &Client) -> Result<(), SetUpError> {
         let used = self.used.lock().clone();
         let items = if self.sorted {
@@ -113,12 +105,9 @@ impl Existing {
     }
 }
 
-/// Whether the table has a sort key.
-///
-/// # Errors
-/// When its key is another than growler's requests have; the message says so.
+/// Whether the table has a sort key, or why its keys do not suit growler.
 fn sort_key(table: &TableDescription, needed: bool) -> Result<bool, String> {
-    // A server that describes tables without their keys is taken at its word when it refuses an item.
+    // Without a key schema, assume that it fits: the server will reject an item that does not.
     if table.key_schema.is_empty() {
         return Ok(needed);
     }

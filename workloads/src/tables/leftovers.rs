@@ -1,4 +1,4 @@
-//! What is left on a server, and its removal.
+//! Lists and deletes the tables and items that runs left on a server.
 
 use std::collections::BTreeSet;
 
@@ -13,25 +13,25 @@ use crate::pages;
 use crate::set_up::error::{PrepareError, SetUpError};
 use crate::set_up::retry::Retrier;
 
-/// Who speaks, in messages about tables that no workload is at.
+/// The workload's name in messages about tables that belong to none.
 pub(super) const LISTER: &str = "clean";
 
 /// Items that are removed at a time.
 const AT_ONCE: usize = 16;
 
-/// Items on a page: of their keys, ten thousand would be more than a client takes of one answer.
+/// Items on a page. The keys of ten thousand would exceed the client's limit on a response.
 const PAGE: u32 = 5_000;
 
 /// Pages of table names that are read: DynamoDB shows a hundred names on one, and an account has some thousand tables.
 pub(super) const PAGES_OF_NAMES: usize = 1000;
 
-/// Names that are kept of them.
+/// The most names that are kept.
 const MOST_NAMES: usize = 100_000;
 
 /// Bytes of a table's name.
 const LONGEST_NAME: usize = 255;
 
-/// An item that a run left in a table of somebody else's.
+/// An item that a run left in an existing table.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Left {
     /// Its partition key.
@@ -43,7 +43,7 @@ pub struct Left {
 /// The tables there are whose names begin with `prefix`, in the order of their names.
 ///
 /// # Errors
-/// When nobody answers, the list is refused, or it has no end.
+/// When no node responds, the list is refused, or it has no end.
 pub async fn list(client: &Client, prefix: &str) -> Result<Vec<String>, SetUpError> {
     let retrier = Retrier::new(client, LISTER);
     let (mut names, mut pages) = (BTreeSet::new(), BTreeSet::new());
@@ -62,7 +62,7 @@ pub async fn list(client: &Client, prefix: &str) -> Result<Vec<String>, SetUpErr
     }
 }
 
-/// A list whose pages lead back to one that came before, or on for ever.
+/// The error for pagination that cycles or never ends.
 pub(super) fn endless(client: &Client, operation: &'static str, page: &str) -> SetUpError {
     let endpoint = client.endpoint(client.home()).url.clone();
     let page = &page[..page.floor_char_boundary(LONGEST_NAME)];
@@ -70,7 +70,7 @@ pub(super) fn endless(client: &Client, operation: &'static str, page: &str) -> S
     SetUpError::Refused { endpoint, operation, reason }
 }
 
-/// When a table was made, in seconds since 1970, where the server says.
+/// When a table was made, in seconds since 1970, if the server reports it.
 ///
 /// # Errors
 /// When that cannot be found out, or is no time.
@@ -81,7 +81,7 @@ pub async fn made_at(client: &Client, table_name: &str) -> Result<Option<i64>, F
     table.creation_date_time.map(seconds).transpose()
 }
 
-/// Removes a table by its name. One that is not there is removed.
+/// Deletes a table. One that does not exist counts as deleted.
 ///
 /// # Errors
 /// When it could not be removed.
@@ -92,7 +92,7 @@ pub async fn remove(client: &Client, table: &str) -> Result<(), SetUpError> {
 /// The items of a table whose partition keys begin with `prefix`. The whole table is read for it.
 ///
 /// # Errors
-/// When nobody answers, the table cannot be read, or has no end.
+/// When no node responds, the table cannot be read, or has no end.
 pub async fn items(client: &Client, table_name: &str, prefix: &str) -> Result<Vec<Left>, SetUpError> {
     let (mut found, mut pages) = (Vec::new(), BTreeSet::new());
     let mut from: Option<Item> = None;
@@ -107,7 +107,7 @@ pub async fn items(client: &Client, table_name: &str, prefix: &str) -> Result<Ve
             exclusive_start_key: from.take(),
             ..Scan::default()
         };
-        // Each page has its own patience: a great table takes its time.
+        // Each page gets its own deadline, since a large table takes long.
         let page = Retrier::new(client, LISTER).ask(&scan).await.map_err(PrepareError::released)?;
         found.extend(page.items.iter().filter_map(left).filter(|item| item.pk.starts_with(prefix)));
         let Some(last) = page.last_evaluated_key else { return Ok(found) };
@@ -119,7 +119,7 @@ pub async fn items(client: &Client, table_name: &str, prefix: &str) -> Result<Ve
     }
 }
 
-/// An item by its key. None: it has none that growler gives.
+/// The key of an item. None if it is not of growler's form.
 fn left(item: &Item) -> Option<Left> {
     let text = |name: &str| item.0.get(name)?.s.clone();
     Some(Left { pk: text("pk")?, sk: text("sk") })
@@ -146,7 +146,7 @@ pub async fn remove_items(client: &Client, table_name: &str, items: Vec<Left>) -
 /// All items of these partitions, in a table that has a sort key.
 ///
 /// # Errors
-/// When nobody answers, or the table cannot be read.
+/// When no node responds, or the table cannot be read.
 pub(super) async fn within(
     client: &Client,
     table_name: &str,

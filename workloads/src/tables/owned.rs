@@ -1,4 +1,4 @@
-//! A table that a run makes for itself, and removes.
+//! A table that a run creates and deletes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,21 +18,18 @@ use crate::dynamodb::{Client, Failure, Outcome, Request};
 use crate::set_up::error::{PrepareError, SetUpError};
 use crate::set_up::retry::Retrier;
 
-/// How long a creation that was not answered may take to have its effect.
+/// How long an indeterminate creation may take to apply.
 const SETTLES_WITHIN: Duration = Duration::from_secs(1);
 
 /// The table or one of its indexes is still being built or changed.
 const IN_USE: &str = "ResourceInUseException";
 
-/// A table of the run's own.
-///
-/// It knows whether it may exist: one that was never asked for is not looked for at the end, and one whose
-/// creation was never answered (the user interrupted, or the answer got lost) may still come into being
-/// after the first attempt to remove it.
+/// A table that tracks whether it may exist. Tear-down skips one that was never requested. One whose creation was
+/// indeterminate, after an interruption or a lost response, may appear after the first attempt to delete it.
 #[derive(Debug)]
 pub(super) struct Own {
     pub(super) name: String,
-    /// Who needs it, in messages.
+    /// The workload, for messages.
     pub(super) owner: &'static str,
     pub(super) sorted: bool,
     pub(super) indexes: &'static [IndexedBy],
@@ -55,11 +52,11 @@ struct Creation<'a> {
 
 request!(Creation as CreateTable, Control, IgnoredAny);
 
-/// What a table's creation has left on the server.
+/// Whether a table exists on the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Existence {
     Absent,
-    /// It was asked for, and that was not answered.
+    /// Its creation was indeterminate.
     Unknown,
     Created,
 }
@@ -78,7 +75,7 @@ impl Own {
         }
     }
 
-    /// One that somebody has made in the client's region.
+    /// One that exists in the client's region.
     pub(super) fn made(client: &Client, name: String, owner: &'static str) -> Self {
         let existence = Mutex::new([(client.region().map(str::to_owned), Existence::Created)].into());
         Self { existence, ..Self::new(name, owner, false) }
@@ -97,10 +94,7 @@ impl Own {
         tracker::note(&label, (existence != Existence::Absent).then_some(existence == Existence::Created));
     }
 
-    /// Makes it, and waits until every node knows it as active.
-    ///
-    /// # Errors
-    /// When it is refused, or nobody answers in time.
+    /// Creates it, and waits until every node shows it as active.
     pub(super) async fn create(&self, client: &Client) -> Result<(), PrepareError> {
         let retrier = Retrier::new(client, self.owner);
         let mut node = client.home();
@@ -120,7 +114,7 @@ impl Own {
         Ok(())
     }
 
-    /// Asks one node for it, once: why it is not there, if it is not.
+    /// Sends one CreateTable, and returns the failure unless the table now exists.
     async fn ask_for(&self, client: &Client, node: usize) -> Option<Failure> {
         let parts = if self.sorted { 2 } else { 1 };
         let part = |attribute_name, key_type| KeySchema { attribute_name, key_type };
@@ -170,10 +164,7 @@ impl Own {
         failure
     }
 
-    /// Removes it. One that is not there is removed.
-    ///
-    /// # Errors
-    /// When no node could be brought to remove it: the message names it.
+    /// Deletes it. One that does not exist counts as deleted. An error names the table.
     pub(super) async fn delete(&self, client: &Client) -> Result<(), SetUpError> {
         if self.existence(client) == Existence::Absent {
             return Ok(());

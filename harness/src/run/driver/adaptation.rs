@@ -1,10 +1,10 @@
-//! What growler adapted to in a server, as sentences for people: nothing of it may happen in silence.
+//! Notes on the server's oddities that growler adapted to, so that none goes unreported.
 
 use std::collections::BTreeMap;
 
 use growler_workloads::dynamodb::ShapeCounts;
 
-/// That answers were written otherwise than DynamoDB's, and how; none where none were.
+/// A note on the responses that differed harmlessly from DynamoDB's, if any did.
 pub(crate) fn odd_shapes(counts: &ShapeCounts) -> Option<String> {
     let mut by_shape: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for ((operation, what), count) in counts {

@@ -1,7 +1,7 @@
-//! Operations before the load, by which a workload finds out what the server does with them.
+//! Records the probes by which a workload finds out, before the load, what the server supports.
 //!
-//! They are lines of the history like all others, and judged with them. The client that sends them is one more than
-//! the load has, and has ended before the first of these begins. What a run *covered* is counted without them.
+//! They are in the history, and are checked like other operations. An extra client sends them, and ends before the load
+//! begins. Coverage does not count them.
 
 use growler_checker::history::{Event, EventType, Name, Process};
 use growler_results::history::Recorder;

@@ -1,10 +1,9 @@
-//! Watching by looking again and again, for workloads that no monitor follows answer by answer. What refutes a history refutes every longer
-//! one, since whatever was open then may have happened or not.
+//! Periodic checks for workloads without an online monitor. A violation in a history is one in every extension of it, since
+//! open operations count as indeterminate.
 //!
-//! Transactions have a monitor that forgets what can no longer matter. All else is judged by the checks of the whole history, and all that was
-//! recorded so far is kept for them: a look takes longer the longer the history is. The system under test may need the same processors, so
-//! each look is followed by a pause of thrice its time. Should it ever take so long that too many events wait meanwhile, the rest of the run
-//! is not watched.
+//! Transactions have a monitor that forgets what can no longer matter. For other workloads all events are kept and fully
+//! checked, so each check takes longer. The system under test may share the CPUs, so each check is followed by a pause of
+//! three times its duration. If too many events queue up meanwhile, the rest of the run is not monitored.
 
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::Receiver;
@@ -20,23 +19,23 @@ use tokio::sync::watch;
 
 use super::{Alarm, Shared};
 
-/// The least time between two looks.
+/// The least time between two checks.
 const EVERY: Duration = Duration::from_secs(1);
-/// How much longer a pause is than the look before it.
+/// A pause as a multiple of the check before it.
 const PAUSE: u32 = 3;
 /// What is not decided soon is left to the end of the run.
 const BUDGET: Budget = Budget { steps: 10_000_000, bytes: 256 << 20 };
 
-/// What a run is held to while it goes on.
+/// What checks a run while it is in progress.
 pub(crate) enum Judge {
     /// The checks of its promise, and what was recorded so far.
     Whole(Vec<Box<dyn Check>>, Vec<Event>),
-    /// How isolated its transactions have to be.
+    /// The monitor of its isolation level.
     Isolation(Monitor),
 }
 
 impl Judge {
-    /// Takes the next event, and says what it found where it looked.
+    /// Takes the next event, and returns the findings that it causes at once.
     fn take(&mut self, event: Event) -> Vec<Finding> {
         match self {
             Self::Whole(_, events) => {
@@ -49,7 +48,7 @@ impl Judge {
         }
     }
 
-    /// What is wrong in what there is now.
+    /// The findings in the events so far.
     fn look(&mut self) -> Vec<Finding> {
         match self {
             Self::Whole(checks, events) => match History::new(events) {
@@ -65,14 +64,13 @@ impl Judge {
 
 /// A run that is watched in this way.
 pub(crate) struct Again {
-    /// Who finds what is wrong.
     pub(crate) judge: Judge,
     /// Anomalies that are no failure.
     pub(crate) allow: Vec<String>,
 }
 
 impl Again {
-    /// Looks until something is refuted, or there are no more events.
+    /// Checks periodically until there is a violation, or the events end.
     pub(super) fn look(
         mut self,
         events: &Receiver<Event>,
@@ -97,7 +95,7 @@ impl Again {
         }
     }
 
-    /// Takes the next event; the first violation that has become certain by now, if somebody looked.
+    /// Takes the next event, and returns the first certain violation, if any is found.
     pub(super) fn see(&mut self, event: Event, looks: bool) -> Option<Alarm> {
         let (index, time) = (event.index, event.time);
         let mut found = self.judge.take(event);

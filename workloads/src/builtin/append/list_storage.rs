@@ -1,15 +1,14 @@
-//! How an item keeps a list: whole, or only its length and its last elements.
+//! How an item stores a list: whole, or only its length and its last elements.
 //!
-//! A whole list grows with every append, and has to make room for another one soon. Of the other kind each append moves the last
-//! elements on by one attribute and counts, in one update that need not know what is there: so the item stays as small as it is, and the
-//! same few items can be changed for a whole run.
+//! A whole list grows with every append, so it must soon retire. In the other form an append shifts the last elements by
+//! one attribute and increments the length, in one blind update. The item stays small, so a run can use the same few items
+//! throughout.
 
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::dynamodb::{AttributeValue, Item, Number, Numbers};
 
-/// How a list is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Storage {
     Whole,
@@ -19,7 +18,7 @@ pub(super) enum Storage {
 /// Elements at the end of a list that its item keeps.
 pub(super) const LAST: usize = 8;
 
-/// Where they are, the last one first.
+/// Their attributes, the last element first.
 const PLACES: [&str; LAST] = ["e1", "e2", "e3", "e4", "e5", "e6", "e7", "e8"];
 
 /// A value in an expression.
@@ -36,12 +35,11 @@ pub(super) enum Action {
     Append(i64),
     /// It must still have these elements.
     CheckElements(Vec<i64>),
-    /// It must still be so long: it never becomes shorter.
+    /// It must still have this length. A list never shrinks.
     CheckLength(i64),
 }
 
 impl Action {
-    /// What a step of the history asks for.
     pub(super) fn of(step: &Value) -> Self {
         match &step[2] {
             Value::Array(seen) => Self::CheckElements(seen.iter().filter_map(Value::as_i64).collect()),
@@ -57,7 +55,7 @@ impl Action {
         if matches!(self, Self::CheckLength(_)) { "n = :n" } else { "l = :e" }
     }
 
-    /// What the expression of an append or a check names.
+    /// The placeholder values of an append or a check.
     pub(super) fn values(&self, kept: Storage) -> Vec<(&'static str, Operand<'_>)> {
         let number = |number| Operand::Number(Number(number));
         match (self, kept) {
@@ -88,12 +86,12 @@ impl Storage {
         }
     }
 
-    /// Whether these attributes have the list in them.
+    /// Whether the item contains the list.
     pub(super) fn is_in(self, item: &Item) -> bool {
         item.0.contains_key(if self == Self::Whole { "l" } else { "n" })
     }
 
-    /// A list as an item shows it; what is not there is an empty one.
+    /// The list in an item. An absent item is an empty list.
     pub(super) fn shown(self, item: Option<&Item>) -> Value {
         let Some(item) = item else { return json!([]) };
         if self == Self::Whole {

@@ -1,11 +1,11 @@
-//! Which transaction comes next: half of them append, half read, one to three lists each. One in four is about the same few
-//! lists, so that transactions meet; the others seldom do, so that most are not refused. Of those that append, one in three also
-//! checks that another list is as it was last seen. One in six is about a *pair*: it appends to one list of two on the condition that
-//! the other one is unchanged, while somebody else does it the other way round. Both cannot be right. In the end every list is
-//! read.
+//! Generates transactions over one to three lists, half of them appends and half reads. At the end it reads every list.
 //!
-//! Where only the end of a list can be read, no more may be appended than the next read will show: else an element that nobody saw
-//! could stand anywhere ([`Unseen`]).
+//! One in four uses a few hot lists, so that transactions conflict; the others seldom do, so that most commit. One
+//! appending transaction in three also checks that another list is unchanged. One transaction in six is on a *pair*: it
+//! appends to one list if the other is unchanged, while another client does the reverse. Only one of them may commit.
+//!
+//! If only the end of a list can be read, it gets no more appends than the next read will show, since the position of an
+//! unobserved element is unknown ([`Unseen`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,49 +15,47 @@ use super::{AGAIN, AT_ONCE, LATER, PAUSE, USED_TOKEN};
 use crate::generator::Seen;
 use crate::generator::prelude::*;
 
-/// Pairs of lists, the first ones.
+/// The first lists form so many pairs.
 const PAIRS: usize = 4;
 
-/// The lists behind them that are often used.
+/// The hot lists, which follow the pairs.
 const HOT: usize = 4;
 
-/// So many times as many lists are in use as there are keys: transactions hold theirs for a while.
+/// Lists in use per key. Transactions hold their locks for a while.
 const LISTS_A_KEY: usize = 8;
 
-/// Elements of a list. Then another one takes its place: each read returns them all.
+/// A list retires at this length, because each read returns all of it.
 const LIFE: i64 = 40;
 
-/// Lists of one transaction.
+/// The most lists of one transaction.
 const MOST: usize = 3;
 
-/// Lists that are read at once in the end.
+/// Lists in one final read.
 const PAGE: usize = 20;
 
-/// Of a list whose end alone can be read: what was appended since somebody read it.
+/// The appends that no read has shown yet, for a list of which only the end can be read.
 #[derive(Debug, Default)]
 struct Unseen {
     elements: BTreeSet<i64>,
-    /// So many appends were never answered: they may still come, or never.
+    /// Indeterminate appends, which may still be applied.
     lost: usize,
 }
 
-/// The generator of transactions over lists.
 pub(super) struct AppendGenerator {
     rng: ChaCha8Rng,
     /// The lists in use, each with its next element.
     lists: Vec<(usize, i64)>,
-    /// How many there were.
+    /// How many lists there have been.
     count: usize,
     /// What was seen of the lists in use.
     seen: Seen<usize>,
     written: Recent<usize>,
-    /// Of the lists in use whose end alone can be read.
     unseen: BTreeMap<usize, Unseen>,
     kept: Storage,
     /// Whether a single append also reads its list.
     reads_back: bool,
-    /// From when on another transaction may be sent again after a pause, and how long after that the next one: so at most half
-    /// of the clients wait. Left to chance nearly all would, and a fast server would hardly be asked.
+    /// When the next transaction may be retried after a pause. The interval lets at most half of the clients wait: by
+    /// chance alone nearly all would, and a fast server would be almost idle.
     pause_from: Duration,
     between_pauses: Duration,
     final_phase: FinalPhase,
@@ -82,7 +80,7 @@ impl AppendGenerator {
         }
     }
 
-    /// Places of one to three lists, each once.
+    /// The indexes of one to three distinct lists.
     fn choose(&mut self) -> Vec<usize> {
         let among = if self.rng.random_range(0..4) == 0 { 2 * PAIRS + HOT } else { self.lists.len() };
         let wanted = self.rng.random_range(1..=MOST);
@@ -109,7 +107,7 @@ impl AppendGenerator {
         json!(["append", list, element])
     }
 
-    /// Another list takes the place of one that has grown too long, or of which too much is unknown.
+    /// Retires a list that is too long, or has too many indeterminate appends.
     fn replace(&mut self, place: usize) {
         let (list, _) = self.lists[place];
         self.seen.forget(&list);
@@ -123,7 +121,7 @@ impl AppendGenerator {
         self.unseen.get(&self.lists[place].0).is_some_and(|unseen| unseen.elements.len() >= LAST)
     }
 
-    /// What an answer says of the appends to lists whose end alone can be read.
+    /// Updates [`Unseen`] from one step of a completion.
     fn note_unseen(&mut self, event: &Event, step: &Value) {
         let Some(list) = step[1].as_u64().and_then(|list| usize::try_from(list).ok()) else { return };
         let Some(unseen) = self.unseen.get_mut(&list) else { return };
@@ -134,7 +132,7 @@ impl AppendGenerator {
             (EventType::Info, Some(_)) => unseen.lost += 1,
             (EventType::Ok, None) => {
                 let shown = step[2]["last"].as_array().into_iter().flatten();
-                // Where its own append stands is said by nobody but the others.
+                // Only another transaction's read confirms the position of an append.
                 let steps = event.value.as_array().map(Vec::as_slice).unwrap_or_default();
                 let is_own =
                     |element: &&Value| steps.iter().any(|own| own[1] == step[1] && own[2] == **element);
@@ -151,7 +149,7 @@ impl AppendGenerator {
         }
     }
 
-    /// An append to a single list, which comes back with the answer.
+    /// An append to a single list, which also reads it if the server returns it.
     fn single(&self, append: Value) -> Invocation {
         let read = self.reads_back.then(|| json!(["r", append[1], null]));
         invocation("txn", std::iter::once(append).chain(read).collect())
@@ -166,10 +164,10 @@ impl AppendGenerator {
             _ if self.is_full(one) || self.is_full(other) => reads([self.lists[one].0, checked].into_iter()),
             seen if !seen.is_null() && self.rng.random_range(0..3) > 0 => {
                 let append = self.append(one);
-                // The check first: then it is made before anything is held.
+                // The check comes first, so that it is evaluated before any lock is taken.
                 invocation("txn", json!([["r", checked, seen], append]))
             }
-            // Only what is there can be unchanged.
+            // A condition needs an existing item.
             Value::Null if self.rng.random() => {
                 let append = self.append(other);
                 self.single(append)
@@ -242,7 +240,7 @@ impl Generator for AppendGenerator {
             }
             for step in event.value.as_array().into_iter().flatten().filter(|step| step[0] == "r") {
                 let list = step[1].as_u64().and_then(|list| usize::try_from(list).ok());
-                // Of an empty list there is no item, and nothing that could be as it was.
+                // An empty list has no item that a condition could check.
                 let is_there =
                     step[2].is_object() || step[2].as_array().is_some_and(|elements| !elements.is_empty());
                 if let Some(list) =

@@ -1,7 +1,8 @@
-//! Which operation comes next at the bank: half transfers, a quarter totals of either kind. Every other transfer is between
-//! the same two accounts, there or back, so that transactions meet. While money moves, no transaction can read it: so busy
-//! hours change with quiet ones, in which one transfer comes after the other, with a pause between them. In the end the money is
-//! counted twice, with a pause in between: a total that is wrong both times is wrong for good.
+//! Generates transfers and totals: half transfers, and a quarter totals of each kind.
+//!
+//! Every other transfer is between the same two accounts, so that transactions conflict. A transaction cannot read accounts
+//! during a transfer, so busy periods alternate with quiet ones, in which transfers are sent one at a time with pauses. At
+//! the end the total is read twice, with a pause: if both are wrong, the error is permanent.
 
 use std::time::Duration;
 
@@ -12,16 +13,15 @@ use crate::generator::prelude::*;
 /// The largest amount of one transfer.
 const MOST: i64 = 5;
 
-/// How long after the first count the last one begins. The check asks for a second.
+/// The pause between the two final totals. The check requires a second.
 const PAUSE: Duration = Duration::from_millis(1_100);
 
-/// How long an hour of the bank is. Every third one is busy, beginning with the first.
+/// The length of a period. Every third one is busy, beginning with the first.
 const HOUR: Duration = Duration::from_millis(500);
 
-/// The longest pause after a transfer in quiet hours. It is twice as long as the transfer took.
+/// The longest pause after a transfer in a quiet period. A pause is twice the transfer's latency.
 const LONGEST: Duration = Duration::from_millis(500);
 
-/// The bank's generator.
 pub(super) struct BankGenerator {
     rng: ChaCha8Rng,
     accounts: Vec<String>,
@@ -49,7 +49,7 @@ impl BankGenerator {
         }
     }
 
-    /// Whether money may move now.
+    /// Whether a transfer may begin now.
     fn is_open(&self, now: Duration) -> bool {
         let is_busy = (now.as_millis() / HOUR.as_millis()).is_multiple_of(3);
         is_busy || (self.open == 0 && now >= self.rests_until)

@@ -1,24 +1,22 @@
-//! Which counter is changed or read next. Half of all operations are about two counters, so that additions meet. A counter takes
-//! so many operations and is then replaced by another one; in the end all are read.
+//! Generates increments and reads. Half of them go to two hot counters, so that increments overlap. At the end it reads
+//! all.
 
 use super::BY_SET;
 use crate::generator::prelude::*;
 
-/// The counters that are often used.
 const HOT: usize = 2;
 
-/// Operations on a counter: what a check has to do grows with them.
+/// A counter retires after so many operations, which bounds the cost of checking it.
 const LIFE: u32 = 150;
 
-/// The greatest addition.
+/// The largest increment.
 const MOST: i64 = 5;
 
-/// The generator of additions.
 pub(super) struct CounterGenerator {
     rng: ChaCha8Rng,
     /// The counters in use, each with the operations that it has had.
     counters: Vec<(usize, u32)>,
-    /// How many there were.
+    /// How many counters there have been.
     count: usize,
     written: Recent<Key>,
     final_phase: FinalPhase,
@@ -37,7 +35,7 @@ impl CounterGenerator {
         }
     }
 
-    /// The counter in this place, for one operation of its life.
+    /// The counter in this slot. The operation counts against its life.
     fn take(&mut self, place: usize) -> Key {
         let (counter, operations) = &mut self.counters[place];
         let key = key(*counter);

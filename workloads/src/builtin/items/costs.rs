@@ -1,5 +1,5 @@
-//! What requests cost, where that is known beforehand, and among which items a write was. Capacity and the sizes of collections are a
-//! server's estimates: where they differ from DynamoDB's it is told, and breaks no promise.
+//! Compares consumed capacity and item collection metrics with DynamoDB's. Both are estimates, so a difference is a note
+//! and not a violation.
 
 use growler_checker::dynamodb::item::Layout;
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,7 @@ use crate::dynamodb::request::{GetItem, PutItem, Request, RequestKind};
 use crate::dynamodb::{Answer, AttributeValue, Client, Item};
 use crate::workload::{Invocation, Journal};
 
-/// A request that asks what it cost.
+/// A request that returns its consumed capacity.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Metered<R> {
@@ -39,7 +39,7 @@ struct Consumed {
 struct Collection {
     #[serde(rename = "ItemCollectionKey", default)]
     key: Option<Item>,
-    /// It is so large, from and to.
+    /// The lower and upper bound of its size.
     #[serde(rename = "SizeEstimateRangeGB", default)]
     gigabytes: Vec<f64>,
 }
@@ -50,11 +50,11 @@ impl<R: Request> Request for Metered<R> {
     const KIND: RequestKind = R::KIND;
 }
 
-/// A small item: one unit to write it, one to read it, and half of one to read what may be old.
+/// A small item: a write or a strong read costs one unit, and an eventual read half of one.
 const SMALL: i64 = -20_000;
 
 impl Items {
-    /// Where this server's bills are not DynamoDB's, as sentences.
+    /// A sentence for each difference from DynamoDB.
     pub(super) async fn odd_costs(&self, client: &Client, journal: &dyn Journal) -> Vec<String> {
         let key = self.mix.keys().next();
         let op = Invocation { key, ..write(PUT, SMALL.into()) };
@@ -78,7 +78,7 @@ impl Items {
     }
 }
 
-/// What a request cost; none where it was not served.
+/// What a request cost. None if it failed.
 async fn bill<R: Request>(client: &Client, request: R) -> Option<Bill> {
     metered(client, request, None).await.outcome.into_result().ok()
 }
@@ -90,7 +90,7 @@ async fn metered<R: Request>(client: &Client, request: R, metrics: Option<&'stat
 }
 
 impl Bill {
-    /// A sentence if the server says that this cost something else. One that says nothing is told nothing of.
+    /// A sentence if the server reports a cost other than `units`.
     fn odd(&self, what: &str, units: f64) -> Option<String> {
         let consumed = self.consumed.as_ref()?.units;
         let is_odd = (consumed - units).abs() > f64::EPSILON;

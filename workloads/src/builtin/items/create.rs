@@ -1,20 +1,19 @@
-//! Which item is created, looked at or removed next, where items live shortly. Where there is none, the next few clients race to create
-//! it, each in another way; what is there is read, removed, or written over.
+//! Generates `upsert`. If an item is absent, the next few clients race to create it, by various calls. If it exists, they
+//! read, delete or overwrite it.
 
 use super::{BATCH, GET, Offered, PUT, UPDATE, read, write};
 use crate::generator::KeyPool;
 use crate::generator::prelude::*;
 
-/// Clients that race for one item at most.
+/// The most clients that race for one item.
 const RACERS: usize = 6;
 
-/// The generator of `upsert`.
 pub(super) struct CreateGenerator {
     rng: ChaCha8Rng,
     keys: KeyPool,
     offered: Offered,
     racers: usize,
-    /// The item that is raced for, and how many more will.
+    /// The item of the current race, and how many more clients join it.
     race: Option<(Key, usize)>,
     written: i64,
     final_phase: FinalPhase,
@@ -38,7 +37,7 @@ impl CreateGenerator {
         self.written
     }
 
-    /// A creation, in one of the ways that have conditions.
+    /// A creation, by one of the calls that take a condition.
     fn create(&mut self, key: Key) -> Invocation {
         let ways: Vec<_> =
             self.offered.writes.iter().map(|(way, _)| *way).filter(|way| *way != BATCH).collect();

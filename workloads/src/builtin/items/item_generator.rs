@@ -1,37 +1,36 @@
-//! Which items are written or read next, and how. Half of all operations on single items and groups are about the first group, so that
-//! they meet; the others mostly have theirs to themselves, and show whether anything was lost. In the end all items are read in
-//! every way.
+//! Generates reads and writes of a fixed set of items. At the end it reads all items by every call.
 //!
-//! Where there is a global index, one write in three is of a *cold* item, which is not written again for a long time: an entry that the
-//! index lost is mended by the next write, so that most of what was lost would not show in the end. Nor would a write that a batch left
-//! out, so that every other batch is of such items; and since a batch does not say what it replaced, they are read before their turn comes
-//! again.
+//! Half of the operations on single items and groups go to the first group, so that they overlap. The others are mostly
+//! uncontended, and show lost writes.
+//!
+//! The next write of an item would hide a lost index entry, or a write that a batch dropped. So one write in three to an
+//! indexed table, and every other batch, goes to *cold* items, which are not written again for a long time. A batch returns
+//! no old images, so cold items are read before they are reused.
 
 use super::{BATCH, GET, Mix, NEVER_WRITTEN, Offered, QUERY, SCAN, TXN, read, write};
 use crate::generator::prelude::*;
 use crate::generator::together;
 
-/// Writes of one batch at most: DynamoDB takes no more.
+/// DynamoDB's limit on the writes of a batch.
 const MOST_WRITES: usize = 25;
 
-/// Reads of one batch at most.
+/// The same for reads.
 const MOST_READS: usize = 100;
 
-/// Items of one transaction at most. More would seldom be free all at once.
+/// The most items of one transaction. Larger ones would usually conflict.
 const MOST_TOGETHER: usize = 4;
 
 /// One write in so many is a removal, where there are any.
 const REMOVAL: u32 = 8;
 
-/// Cold items, in groups of so many.
+/// The number of cold items.
 pub(crate) const COLD: usize = 2048;
-/// See [`COLD`].
+/// Cold items per partition.
 const COLD_GROUP: usize = 64;
 
 /// How the partition keys of cold items begin: they sort after all others.
 pub(crate) const COLD_PREFIX: &str = "h";
 
-/// The generator of all items that stay.
 pub(super) struct ItemsGenerator {
     rng: ChaCha8Rng,
     mix: &'static Mix,
@@ -82,7 +81,6 @@ impl ItemsGenerator {
         Mix::key(self.group(), self.rng.random_range(0..self.mix.items))
     }
 
-    /// The next cold item.
     fn cold_item(&mut self) -> Key {
         self.cold += 1;
         Self::cold_key(self.cold - 1)
@@ -130,12 +128,12 @@ impl ItemsGenerator {
             }
             _ => vec![self.item()],
         };
-        // A cold item may not have been there, and then nobody would see that it was not removed.
+        // A cold item may be absent already, so a dropped delete would not show.
         let may_remove = matches!(way, super::PUT | BATCH | TXN) && !are_cold;
         let mut all: Vec<_> =
             items.into_iter().map(|item| write(way, self.value(may_remove)).on(item)).collect();
         if way == TXN {
-            // What it asks for is never so: it is cancelled, with all that it would write.
+            // Its condition is never true, so the transaction is cancelled with all its writes.
             let refused = json!([NEVER_WRITTEN, self.value(false)]);
             all[0] = Invocation { key: all[0].key.take(), ..invocation("cas", refused).by(TXN) };
         }
@@ -154,7 +152,7 @@ impl ItemsGenerator {
         read_all(way, items)
     }
 
-    /// Every item, in every way that shows it as it is.
+    /// Reads of every item, by each call of the mix.
     fn last_reads(&self) -> Vec<Invocation> {
         let mut reads: Vec<_> = self.mix.keys().map(|item| read_all(GET, vec![item])).collect();
         let in_batches = self.offered.reads.iter().any(|(way, _)| *way == BATCH);

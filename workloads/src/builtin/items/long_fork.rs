@@ -1,9 +1,8 @@
-//! The load of `long-fork`: one item after the other is written, while everybody reads those that are being written at one moment.
+//! Generates `long-fork`: items are written one after another, while transactions read those that are being written.
 //!
-//! Of two writes at the same time one came first, and whoever reads both items must see the same one first: readers who disagree saw two
-//! histories that had parted, a *long fork*. Each item is written once, so that nothing about its versions is left open. The items lie
-//! in partitions of their own. A read is of the last items that were written and of the next ones, so that some change for as long as it
-//! takes. In the end all are read once more.
+//! All readers must see two concurrent writes in the same order; if they disagree, that is a *long fork*. Each item is
+//! written once, so its version order is known, and has its own partition key. A read covers the last items written and the
+//! next ones, so that some change while it runs. At the end all items are read.
 
 use rand::seq::SliceRandom;
 
@@ -16,10 +15,9 @@ const BEHIND: usize = 4;
 /// And among so many that come next.
 const AHEAD: usize = 12;
 
-/// Items that are read at once in the end. DynamoDB takes 100; that was 25 for long, and still is for some who imitate it.
+/// Items in one final read. DynamoDB allows 100, but some emulators keep its old limit of 25.
 const PAGE: usize = 25;
 
-/// The generator of `long-fork`.
 pub(super) struct ForkGenerator {
     rng: ChaCha8Rng,
     /// Items so far.
@@ -49,7 +47,7 @@ impl ForkGenerator {
         }
         let mut items: Vec<usize> = (self.items.saturating_sub(BEHIND)..self.items + AHEAD).collect();
         items.shuffle(&mut self.rng);
-        // Long reads are the ones that tear. Short ones are seldom refused for a conflict, and tell the order.
+        // Long reads are the ones that tear. Short ones seldom conflict, and show the order.
         items.truncate(self.rng.random_range(2..=items.len()));
         read(items)
     }

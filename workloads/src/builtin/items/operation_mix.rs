@@ -12,7 +12,7 @@ pub(crate) enum Pattern {
     Mixed,
     /// Races to create an item.
     Creation,
-    /// Transactions whose writes say what they replace.
+    /// Transactions that read each version that they replace.
     Versions,
     /// Transactional reads of items that are written once.
     Forks,
@@ -24,11 +24,11 @@ pub(crate) struct Mix {
     /// Groups of items, and the items of each.
     pub(crate) groups: usize,
     pub(crate) items: usize,
-    /// How often it writes in each way.
+    /// The weight of each `via` among the writes.
     pub(crate) writes: &'static [(&'static str, u32)],
-    /// How often it reads in each way. The first one is offered by every system that can run it.
+    /// The same for reads. The server must support the first.
     pub(crate) reads: &'static [(&'static str, u32)],
-    /// Whether items are also removed. Where they are not, they are there from the start.
+    /// Whether items are deleted too. If not, the set-up creates them all.
     pub(crate) removes: bool,
     pub(crate) layout: Layout,
     /// The fraction of single writes that go to cold items.
@@ -184,7 +184,6 @@ impl Mix {
         cold_writes: 0.0,
     };
 
-    /// The key of an item.
     pub(super) fn key(group: usize, item: usize) -> Key {
         Key::from(format!("g{group}/{item:02}"))
     }

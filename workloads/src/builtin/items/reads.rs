@@ -1,4 +1,4 @@
-//! How items are read: one by one, in pages, in batches, or in a transaction.
+//! Reads items: one by one, in pages, in batches, or in a transaction.
 
 use std::collections::BTreeSet;
 

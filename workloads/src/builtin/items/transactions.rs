@@ -1,11 +1,11 @@
 //! The workloads `rw-register` and `long-fork`: transactions over registers.
 //!
-//! Elle orders the versions of a register by who had read what before writing. So each write of `rw-register` knows: a transaction changes items
-//! on the condition that they are as they were seen last, and a single PutItem returns what it replaced. Some transactions only check
-//! an item while they change another, so that write skew can show. Beside them everybody reads: at one moment, which is one
-//! transaction, or by itself, in batches and in pages, where each item is one of its own.
+//! Elle orders a register's versions by what each writer had read. So a transaction of `rw-register` writes on the
+//! condition that its items have the values last seen, and a single PutItem returns what it replaced. Some transactions
+//! check one item and write another, so that write skew can show. A transactional read is one transaction; in a batch or a
+//! page, each item is its own.
 //!
-//! How items are asked is [`Items`]' matter: an operation here is translated into its operations, and the answers back.
+//! An operation is translated into those of [`Items`], and their completions back.
 
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::history::EventType;
@@ -92,16 +92,15 @@ static FORK_MIX: Mix = Mix {
     ..Mix::DEFAULT
 };
 
-/// Transactions over items.
 struct Transactions(Items);
 
-/// A step of a transaction.
+/// The function, key and value of a step.
 fn parts(step: &Value) -> (&str, &str, &Value) {
     let text = |place: usize| step[place].as_str().unwrap_or_default();
     (text(0), text(1), &step[2])
 }
 
-/// The operations on items that a transaction is made of. One that writes has for each item what it was, and what it becomes.
+/// The item operations of a transaction. One that writes has the old and the new value of each item.
 fn operations(op: &Invocation) -> Vec<Invocation> {
     let steps: Vec<_> = op.value.as_array().into_iter().flatten().map(parts).collect();
     let writes = steps.iter().any(|(act, ..)| *act == "w");
@@ -116,11 +115,11 @@ fn operations(op: &Invocation) -> Vec<Invocation> {
         Invocation { key: Some((*key).into()), via: op.via.clone(), ..on_item }
     };
     let reads: Vec<_> = steps.iter().filter(|(act, ..)| *act == "r").map(of).collect();
-    // A write that is told nothing.
+    // A blind write has no read step.
     if reads.is_empty() { steps.iter().map(of).collect() } else { reads }
 }
 
-/// What a transaction came to, from what its operations did.
+/// The completion of a transaction, from those of its item operations.
 fn completed(op: &Invocation, mut first: Completion) -> Completion {
     let others = std::mem::take(&mut first.with);
     let shown = |place: usize, old: &Value| match (first.kind, place.checked_sub(1)) {
@@ -165,7 +164,7 @@ impl Binding for Transactions {
     }
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
-        // Items that are read together, but not at one moment, are transactions of their own.
+        // Items that are read in one request, but not atomically, are separate transactions.
         let all: Vec<_> = std::iter::once(op).chain(&op.with).flat_map(operations).collect();
         let first = self.0.invoke(client, node, &together(all)).await;
         if op.via.as_deref() == Some(TXN) {

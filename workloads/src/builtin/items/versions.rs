@@ -1,25 +1,24 @@
-//! Which transaction comes next over registers: two of five change one to three items as they were seen last, one of three of these
-//! only checks the last of them; one of ten is a single PutItem; all others read. One of eight is about a *pair* of items: it changes the
-//! one if the other is unchanged, while somebody else does it the other way round, and both cannot be right. In the end all items are
-//! read at one moment, group by group.
+//! Generates `rw-register`. At the end it reads each group in a transaction.
+//!
+//! One transaction in eight is on a *pair* of items: it writes one if the other is unchanged, while another client does the
+//! reverse, and only one may commit. Of the rest, two in five write one to three items that have the values last seen (one
+//! in three of those only checks its last item), one in ten is a single PutItem, and the others read.
 
 use super::{BATCH, GET, Mix, Offered, PUT, QUERY, TXN};
 use crate::generator::prelude::*;
 use crate::generator::{Seen, together};
 
-/// Items of one transaction.
+/// The most items of one transaction.
 const MOST: usize = 3;
 
-/// The generator of `rw-register`.
 pub(super) struct VersionsGenerator {
     rng: ChaCha8Rng,
     groups: usize,
     items: usize,
     offered: Offered,
     written: i64,
-    /// Whether a PutItem says what it replaced.
+    /// Whether a PutItem returns what it replaced.
     returns_images: bool,
-    /// What was seen of each item.
     seen: Seen<String>,
     overwritten: Recent<String>,
     final_phase: FinalPhase,
@@ -59,7 +58,7 @@ impl VersionsGenerator {
         Mix::key(group, item).to_string()
     }
 
-    /// Different items.
+    /// Between one and `most` distinct items.
     fn some(&mut self, most: usize) -> Vec<String> {
         let wanted = self.rng.random_range(1..=most);
         let mut chosen = Vec::with_capacity(wanted);
@@ -77,7 +76,7 @@ impl VersionsGenerator {
         [json!(["r", item, old]), json!(["w", item, self.written])]
     }
 
-    /// Changes items that are as they were seen last.
+    /// Writes items on the condition that they have the values last seen.
     fn change(&mut self) -> Invocation {
         let items = self.some(MOST);
         let checks = items.len() > 1 && self.rng.random_range(0..3) == 0;
@@ -102,7 +101,7 @@ impl VersionsGenerator {
             return transaction(TXN, vec![read(&one), read(&other)]);
         }
         let (old, checked) = (self.seen.last(&one), self.seen.to_check(&other, &mut self.rng));
-        // The check first: then it is made before anything is held.
+        // The check comes first, so that it is evaluated before any lock is taken.
         let mut steps = vec![json!(["r", other, checked])];
         steps.extend(self.write(&one, &old));
         transaction(TXN, steps)

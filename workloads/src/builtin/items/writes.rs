@@ -1,4 +1,4 @@
-//! How items are written: whole, attribute by attribute, in batches, or in transactions.
+//! Writes items: whole, attribute by attribute, in batches, or in transactions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,9 +50,9 @@ enum Part<'a> {
 struct Intent {
     /// The value that must be there; `Some(None)`: there must be no item.
     old: Option<Option<i64>>,
-    /// None: the item goes.
+    /// None deletes the item.
     new: Option<i64>,
-    /// Nothing is written: it is only asked whether the old value is there.
+    /// A ConditionCheck: it writes nothing.
     only_checks: bool,
 }
 
@@ -66,7 +66,7 @@ impl Intent {
         }
     }
 
-    /// The condition, and its value, for [`Intent::expressions`].
+    /// The placeholder value of the condition.
     fn value(&self) -> Vec<(&'static str, Number)> {
         self.old.flatten().map(|old| (":old", Number(old))).into_iter().collect()
     }
@@ -124,7 +124,7 @@ impl Items {
         };
         let key = key(step);
         let shown = |item: &Item| {
-            // Nobody writes an item that is nothing but its key: some servers return that where there was none.
+            // No client writes an item with only a key, but some servers return that for an absent item.
             if item.0.keys().all(|name| key.0.contains_key(name)) {
                 return Value::Null;
             }
@@ -192,7 +192,7 @@ impl Items {
         })
     }
 
-    /// All of them, or none.
+    /// Writes in one transaction.
     async fn write_together(&self, client: &Client, node: usize, steps: &[ItemOp<'_>]) -> Completion {
         let intents: Vec<_> = steps.iter().map(Intent::of).collect();
         let values: Vec<_> = intents.iter().map(Intent::value).collect();

@@ -1,5 +1,5 @@
-//! Who takes or gives back which lock next. There are few of them, so that clients meet. One in four is also taken by some who never
-//! give it back. A lock of which nobody knows whether it is held is left, and another one takes its place.
+//! Generates acquisitions and releases of a few locks, so that clients compete. Some holders of the first lock never
+//! release it. A lock whose state is indeterminate retires.
 
 use std::collections::BTreeMap;
 
@@ -12,16 +12,15 @@ use crate::operations::expiry::EXPIRY;
 /// Locks that are in use.
 const LOCKS: usize = 4;
 
-/// Acquisitions of a lock, until another one takes its place: what a check has to do grows with them.
+/// A lock retires after so many acquisitions, which bounds the cost of checking it.
 const LIFE: u32 = 300;
 
-/// On the locks that have such holders, one in so many never gives it back.
+/// One holder of the first lock in so many never releases it.
 const LOST: u32 = 20;
 
-/// The generator of `mutex`.
 pub(super) struct LeaseGenerator {
     rng: ChaCha8Rng,
-    /// The locks in use, and how often somebody tried to take each.
+    /// The locks in use, each with its attempts to acquire it.
     locks: Vec<(Key, u32)>,
     count: usize,
     /// What each client holds, and under which token.
@@ -47,7 +46,7 @@ impl LeaseGenerator {
         (Key::from(format!("m{}", self.count - 1)), 0)
     }
 
-    /// Another lock takes the place of this one.
+    /// Retires a lock.
     fn leave(&mut self, key: &Key) {
         let fresh = self.fresh();
         if let Some(lock) = self.locks.iter_mut().find(|(lock, _)| lock == key) {

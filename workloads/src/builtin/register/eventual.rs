@@ -1,11 +1,8 @@
-//! Which operation comes next on a register that promises no more than to converge.
+//! Generates operations on eventually consistent registers, by the [`Mix`] of each workload.
 //!
-//! Clients go from node to node, since one that stays mostly reads its own writes from any store. Much of what a
-//! client does is on the key that it touched last, so that it meets, through another node, what it has written
-//! or read. Some writes say what their client had seen of the item (its *context*, the clock of the answer that
-//! it got last), so that they replace that and nothing else; the others say nothing.
-//!
-//! What is done how often is data: [`Mix`], one row a workload.
+//! Clients switch nodes, since one that stays usually reads its own writes from any store. Many operations reuse the
+//! client's last key, so that it sees through another node what it wrote or read. Some writes carry a causal *context*, the
+//! clock of the client's last response for the key, and replace only those versions; the others are blind.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +12,7 @@ use growler_checker::history::CausalContext;
 use crate::generator::prelude::*;
 use crate::generator::{Ending, FinalReads, Hops, KeyPool, OpenWrites, ReplicaReads, Through, eventual_read};
 
-/// How often a workload does what, in percent where nothing else is said.
+/// A mix of operations, in percent unless stated otherwise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Mix {
     /// Operations that read.
@@ -30,15 +27,13 @@ pub(super) struct Mix {
     pub(super) again: u32,
     /// How many operations a client stays with a node, at least and at most.
     pub(super) stays: (u32, u32),
-    /// Operations on a key at most, whatever the command line says.
+    /// The most operations on a key, even if `--ops-per-key` allows more.
     pub(super) life: u64,
 }
 
-/// The workload `register`.
 pub(super) const REGISTER: Mix =
     Mix { reads: 50, strong: 0, deletes: 4, contexts: 50, again: 25, stays: (8, 64), life: 120 };
 
-/// The workload `session`.
 pub(super) const SESSION: Mix =
     Mix { reads: 50, strong: 10, deletes: 2, contexts: 50, again: 70, stays: (1, 5), life: u64::MAX };
 
@@ -46,7 +41,6 @@ pub(super) const SESSION: Mix =
 pub(super) const LWW: Mix =
     Mix { reads: 50, strong: 0, deletes: 6, contexts: 0, again: 0, stays: (1, 1), life: 40 };
 
-/// The generator of registers in eventual mode.
 pub(super) struct EventualGenerator {
     mix: Mix,
     rng: ChaCha8Rng,
@@ -82,7 +76,7 @@ impl EventualGenerator {
         self.rng.random_range(0..100) < percent
     }
 
-    /// The key that this client touched last, or any; for a look mostly one that is at rest.
+    /// The client's last key, or any other. For a read, preferably one without open writes.
     fn key(&mut self, client: u64, looks: bool) -> Key {
         if self.happens(self.mix.again)
             && let Some(key) = self.sessions.latest.get(&client)
@@ -154,7 +148,7 @@ struct Sessions {
 }
 
 impl Sessions {
-    /// The clock of the last answer that this client had for the key.
+    /// The clock of the last response that this client had for the key.
     fn seen(&self, client: u64, key: &Key) -> Option<&CausalContext> {
         self.seen.get(key)?.get(&client)
     }

@@ -1,18 +1,16 @@
-//! What a server does with each kind of write, found out before the load.
+//! Finds out before the load which old images the server returns for each kind of write.
 //!
-//! DynamoDB returns the item that a write replaced, and the item that a condition met; some compatible servers return
-//! only one of them, or from some operations only, or another item than the right one. So each operation is tried on
-//! keys of its own: on an item and where there is none, with conditions that hold and that do not. These tries are
-//! operations of the history, and judged by the same checks as all others. Hence nothing here asks whether an answer
-//! is *right*; three things are told apart:
+//! DynamoDB returns the item that a write replaced, and the item that failed a condition. Some compatible servers return
+//! only one of them, or only for some calls, or the wrong item. So each call is tried on its own keys: with and without an
+//! item, and with true and false conditions. The probes are operations of the history, so the usual checks decide whether a
+//! response is correct. This module tells three cases apart:
 //!
-//! - an old image came ([`Image::Returned`]): it is asked for and recorded from then on, and where it is wrong, that
-//!   is a finding like any other;
-//! - none came although there was an item, or asking for it was refused ([`Image::Missing`]): this server does not
-//!   offer it. Its silence must not be read as "there was no item", so it is asked for no longer, which is told;
-//! - the operation itself is refused: this workload cannot be run there, and the reason is the server's own.
+//! - An old image is returned ([`Image::Returned`]). The load requests and records it.
+//! - None is returned for an existing item, or requesting it is rejected ([`Image::Missing`]). Its absence must not be read as
+//!   "no item", so the load does not request it, and a note says so.
+//! - The call itself is rejected. The workload cannot run, and the error quotes the server.
 //!
-//! A script that meets anything else (a server that is still settling) begins again on another key.
+//! After any other failure, such as a table that is not ready, the script restarts on another key.
 
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::{EventType, Key};
@@ -30,7 +28,7 @@ use crate::workload::{Invocation, Journal};
 impl WriteCall {
     const ALL: [Self; 3] = [Self::Put, Self::Update, Self::Delete];
 
-    /// What sends this write.
+    /// The call that sends this write.
     pub(super) fn of(op: &Invocation) -> Self {
         match op.via.as_deref() {
             _ if written(op).is_null() => Self::Delete,
@@ -53,25 +51,24 @@ fn written(op: &Invocation) -> &Value {
     op.value.get(1).unwrap_or(&op.value)
 }
 
-/// Which old item an answer shows.
+/// Which old item a response shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Old {
     /// The one that a write replaced.
     Replaced,
-    /// The one that a condition met and did not hold for.
+    /// The one that failed a condition.
     Met,
 }
 
 /// What is known of an old image.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Image {
-    /// Nothing yet: it is asked for, and silence says nothing.
+    /// Nothing yet: it is requested, and its absence means nothing.
     #[default]
     Sought,
-    /// None has come so far, although there was an item. That may be a wrong answer too, such as the item before the
-    /// last but one.
+    /// None was returned so far for an existing item. That may also be a wrong response, such as a stale image.
     Silent,
-    /// The server returns it, so that silence says that there was no item.
+    /// The server returns it, so its absence means that there was no item.
     Returned,
     /// The server does not offer it.
     Missing,
@@ -94,7 +91,7 @@ impl OldImages {
         self.0[by as usize][old as usize] != Image::Missing
     }
 
-    /// What the history records of an answer's image.
+    /// What the history records of a response's image.
     pub(super) fn observed(&self, by: WriteCall, old: Old, item: Option<&Item>) -> Option<Value> {
         match self.0[by as usize][old as usize] {
             Image::Returned => Some(recorded(item)),
@@ -103,7 +100,7 @@ impl OldImages {
         }
     }
 
-    /// Learns from an answer with or without an image, where there was an item or was none.
+    /// Learns from a response with or without an image, where there was an item or was none.
     fn learn(&mut self, by: WriteCall, old: Old, came: bool, was_there: bool) {
         let image = self.image(by, old);
         match image {
@@ -113,13 +110,13 @@ impl OldImages {
         }
     }
 
-    /// Takes silence for good, once all has been tried.
+    /// After all probes, an image that never came is missing.
     fn settle(&mut self) {
         let silent = self.0.as_flattened_mut().iter_mut().filter(|image| **image == Image::Silent);
         silent.for_each(|image| *image = Image::Missing);
     }
 
-    /// Asks no longer for an image that a refused request asked for. False if there was none left.
+    /// Stops requesting one image of a rejected request. False if it requested none.
     fn give_up(&mut self, by: WriteCall, is_conditional: bool) -> bool {
         let asked = [(is_conditional, Old::Met), (true, Old::Replaced)];
         let left = asked.into_iter().find(|(asked, old)| *asked && self.asks(by, *old));
@@ -151,8 +148,8 @@ impl OldImages {
     }
 }
 
-/// What is done to one key, absent at first. Each value is written once, and each kind of image asked for after several
-/// writes: of a server that shows an older item than the last, the first would be none.
+/// The operations on one key, which is absent at first. Each value is written once. Each kind of image is requested after
+/// several writes, because a server that returns stale images would return none for the first.
 fn script(by: WriteCall, conditional: bool) -> Vec<Invocation> {
     let read = || invocation("read", Value::Null);
     let write = |value: i64| invocation("write", json!(value));
@@ -190,17 +187,13 @@ fn script(by: WriteCall, conditional: bool) -> Vec<Invocation> {
 /// An operation that was not served.
 struct FailedProbe {
     op: Invocation,
-    /// Whether an item was there, as far as anybody knows.
+    /// Whether an item existed, as far as is known.
     was_there: bool,
     failure: Failure,
 }
 
 impl Registers {
-    /// Tries every kind of write that this workload makes, and learns which old images the server returns. What it
-    /// does not offer comes back as sentences.
-    ///
-    /// # Errors
-    /// When it refuses a kind of operation, or nobody answers in time.
+    /// Tries every kind of write of this workload, and returns a note on each old image that the server lacks.
     pub(super) async fn probe_writes(
         &mut self,
         client: &Client,
@@ -228,7 +221,7 @@ impl Registers {
         Ok(self.images.missing())
     }
 
-    /// Carries one script out, as far as its operations are served.
+    /// Runs one script until an operation is not served.
     async fn perform(
         &mut self,
         client: &Client,
@@ -257,7 +250,7 @@ impl Registers {
         Ok(())
     }
 
-    /// That this workload cannot be run here, and what was refused.
+    /// The error for a rejected operation.
     fn refused(&self, client: &Client, failed: &FailedProbe) -> PrepareError {
         let FailedProbe { op, was_there, failure } = failed;
         let condition = match op.value.get(0) {

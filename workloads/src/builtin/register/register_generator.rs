@@ -1,17 +1,15 @@
-//! Which operation comes next on a register.
+//! Generates operations on strongly consistent registers.
 //!
-//! Plain registers get half reads and half writes. With conditions, about half of them should hold and half
-//! should fail: both are what a checker learns from. Whether one holds is steered by where `old` comes from.
-//! The newest value that a completion showed mostly holds; an older one, or "absent" of what is there, mostly
-//! fails. The share that held so far decides which is tried. The mix is the same under any contention: a
-//! compare-and-set that meets an open write *is* the race that is looked for, and one that fails is a look.
+//! Plain registers get half reads and half writes. About half of all conditions should be true, since a checker learns from
+//! both outcomes. A condition on the newest observed value is usually true; one on an older value, or on the absence of an
+//! existing item, is usually false. The outcomes so far decide which is tried. The mix does not depend on contention: a
+//! compare-and-set that overlaps a write is the race under test, and one that fails is a read.
 //!
 //! Each key has hot and calm stretches ([`KeyPool::pick_in_turn`]). A hot stretch begins with a *burst*: the next few
-//! clients all race for the key from the value that the calm stretch left, which nobody but them is changing.
+//! clients race for the key from the value that the calm stretch left.
 //!
-//! What is to look and not to change (reads, and conditions that should fail) mostly goes to keys that are not
-//! being written: a stale answer that overlaps the write which it missed proves nothing. The sensitivity that
-//! runs report is what this is tuned by.
+//! Reads and conditions that should fail mostly go to keys without open writes, because a stale response that overlaps the
+//! write it missed proves nothing. The mix is tuned by the sensitivity that runs report.
 
 use std::collections::BTreeMap;
 
@@ -27,14 +25,13 @@ const NEVER_WRITTEN: i64 = 0;
 /// Where old images are missing, this share of the operations are reads before all others are chosen.
 const READS_MORE: f64 = 0.3;
 
-/// There, a write of an item that should be gone mostly gives way to a look at it: it would not say what it replaced, and
-/// a delete that was undone would be gone for good.
+/// If old images are missing, this share of the writes to a deleted item become reads: a write would hide that the delete
+/// was undone.
 const LOOKS_FIRST: f64 = 0.7;
 
 /// One operation in so many for a returning node is a conditional write, where there are any.
 const CONDITIONAL_ON_RETURN: u32 = 4;
 
-/// The generator of both register workloads.
 pub(super) struct RegisterGenerator {
     rng: ChaCha8Rng,
     keys: KeyPool,
@@ -48,7 +45,7 @@ pub(super) struct RegisterGenerator {
     final_phase: FinalPhase,
 }
 
-/// A race that is going on: who comes next joins it.
+/// A race in progress, which the next clients join.
 struct Burst {
     key: Key,
     /// The value that all of them saw.
@@ -139,7 +136,7 @@ impl Generator for RegisterGenerator {
     }
 }
 
-/// What is to be done, before a key is chosen.
+/// The kind of the next operation, chosen before its key.
 #[derive(Debug, Clone, Copy)]
 enum Intent {
     Read,
@@ -147,7 +144,7 @@ enum Intent {
     Delete,
     /// A condition that holds.
     Update,
-    /// A condition that does not: it looks, and changes nothing.
+    /// A condition that fails, and so only reads.
     Refusal,
 }
 
@@ -202,7 +199,7 @@ impl Chooser {
         let latest = key.latest.as_ref().filter(|value| value.is_i64() || value.is_null());
         let old = match latest {
             Some(latest) if hold => latest.clone(),
-            // Of a fresh key nobody has told anything: there is nothing yet.
+            // A fresh key has no item yet.
             None if hold => Value::Null,
             _ => failing(key, rng),
         };
@@ -239,7 +236,7 @@ fn read() -> Invocation {
     invocation("read", Value::Null)
 }
 
-/// A condition's value that probably is not in force.
+/// A value that the key probably does not have.
 fn failing(key: &KeyState, rng: &mut impl Rng) -> Value {
     if key.latest.as_ref().is_some_and(|latest| !latest.is_null()) && rng.random_ratio(1, 3) {
         return Value::Null;

@@ -155,7 +155,7 @@ impl<'a> Restoration<'a> {
         self.request(&RestoreTableFromBackup { target_table_name: &self.target, backup_arn: &arn }).await
     }
 
-    /// Asks for this time on the run's clock, whatever window the server advertises: what it accepts, it is held to.
+    /// Requests this time on the run's clock, whatever window the server advertises: what it accepts is checked.
     async fn request_time(&mut self, time: Duration) -> Result<(), Failure> {
         let ago = self.workload.options.clock_start.elapsed().saturating_sub(time);
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();

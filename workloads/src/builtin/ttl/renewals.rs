@@ -1,9 +1,10 @@
-//! Which item is made, renewed or looked at next, and when: each has an agenda of its own. It is looked at before its time can be over.
-//! Most are renewed, mostly shortly before they expire. Once that was acknowledged they are written some more times, without a word of
-//! when they expire: each of these writes would find that the item is gone. The others are looked at instead.
+//! Generates `ttl`. Each item has its own schedule, and is read before it can have expired.
 //!
-//! Every other item is there for good before it gets its time. If that write is lost, the value of before shows; an item that is simply
-//! not there might have expired.
+//! Most items are renewed, usually just before they expire. After the acknowledgement they get more writes that leave the
+//! expiry time alone, each of which would show that the item is gone. The other items are read instead.
+//!
+//! Every other item is first written without an expiry time. If the write that sets it is lost, the earlier value shows,
+//! whereas an absent item might have expired.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,8 +13,7 @@ use super::{LASTING, NOT_BEFORE, RENEWED, SOON};
 use crate::generator::prelude::*;
 use crate::operations::expiry::EXPIRY;
 
-/// How often an item is made: some thousand are renewed in a minute, and a service that looks for what is over has not too much
-/// to do.
+/// Between two new items: some thousand are renewed in a minute, without overloading the server's TTL scan.
 const EVERY: Duration = Duration::from_millis(10);
 
 /// When an item is renewed, in milliseconds after it was made. It has two or three seconds to live.
@@ -22,10 +22,10 @@ const RENEWAL: std::ops::Range<u64> = 1_000..2_900;
 /// The same for one item in four, of which some are gone by then.
 const LATE_RENEWAL: std::ops::Range<u64> = 1_000..5_500;
 
-/// When it is looked at while it cannot have expired yet: in time for a slow server, and as late as can be.
+/// When it is read before it can have expired: early enough for a slow server, and as late as possible.
 const EARLY: [Duration; 2] = [Duration::from_millis(600), Duration::from_millis(920)];
 
-/// When after that it is looked at and written, in milliseconds. A renewal that was not heeded has shown by then.
+/// When it is read or written after the renewal, in milliseconds. An ignored renewal has shown by then.
 const AFTERWARDS: std::ops::Range<u64> = 2_500..5_000;
 
 /// Writes after an item was renewed.
@@ -34,14 +34,13 @@ const MORE: i64 = 4;
 /// Values of an item, at most.
 const VALUES: i64 = MORE + 4;
 
-/// The generator of `ttl`.
 pub(super) struct RenewalGenerator {
     rng: ChaCha8Rng,
     /// When an item may be gone, at the earliest: at once if clocks jump.
     not_before: Option<Duration>,
     /// Items so far.
     made: i64,
-    /// Those whose time was acknowledged.
+    /// The items whose expiry time was acknowledged.
     there: BTreeSet<i64>,
     next_one: Duration,
     /// What is to be done, by the time at which it is due.
@@ -52,11 +51,10 @@ pub(super) struct RenewalGenerator {
 
 #[derive(Debug, Clone, Copy)]
 enum Task {
-    /// It gets its time.
+    /// Sets its expiry time.
     Limit(i64),
-    /// It gets more time.
     Renew(i64),
-    /// It gets the value of this number, and nothing else.
+    /// Writes its nth value, and leaves the expiry time alone.
     Write(i64, i64),
     Look(i64),
 }
@@ -97,7 +95,7 @@ impl RenewalGenerator {
         self.agenda.insert((due, self.tasks), task);
     }
 
-    /// What is done to an item some seconds after it was renewed, or was not.
+    /// Plans the tasks that follow the time of the renewal.
     fn afterwards(&mut self, renewed: Duration, task: impl Fn(i64) -> Task) {
         for nth in 0..MORE {
             let later = renewed + Duration::from_millis(self.rng.random_range(AFTERWARDS));
@@ -105,7 +103,6 @@ impl RenewalGenerator {
         }
     }
 
-    /// A new item.
     fn make(&mut self, now: Duration) -> Invocation {
         let item = self.made;
         self.made += 1;
@@ -115,7 +112,7 @@ impl RenewalGenerator {
         write(item, MORE + 2).by(LASTING)
     }
 
-    /// Gives an item its time, and plans all that will be done to it.
+    /// Sets an item's expiry time, and plans its tasks.
     fn limit(&mut self, item: i64, now: Duration) -> Invocation {
         let around = if self.rng.random_ratio(1, 4) { LATE_RENEWAL } else { RENEWAL };
         let renewed = now + Duration::from_millis(self.rng.random_range(around));
@@ -166,7 +163,7 @@ impl Generator for RenewalGenerator {
             Some(SOON) => {
                 self.there.insert(item);
             }
-            // If its renewal may have failed, or its first time may still come, it may expire, whoever writes it.
+            // It may still expire if its renewal may have failed, or its first expiry time may still be applied.
             Some(RENEWED) if self.there.contains(&item) => {
                 self.afterwards(Duration::from_nanos(event.time), |nth| Task::Write(item, nth + 2));
             }

@@ -1,8 +1,8 @@
-//! Who growler is to the system under test: credentials and region, from AWS's standard places.
+//! Credentials and region, from AWS's standard places.
 //!
 //! [`Identity`] holds static keys, from environment variables or the shared credentials and configuration files.
-//! [`Settings`](crate::dynamodb::Settings) adds the sources that need the AWS CLI. Loopback endpoints rarely check a signature, so
-//! they alone get a dummy pair when nothing is found. Secrets never appear in `Debug` output or in errors.
+//! [`Settings`](crate::dynamodb::Settings) adds the sources that need the AWS CLI. Loopback endpoints rarely check a
+//! signature, so they alone get a dummy pair when nothing is found. Secrets never appear in `Debug` output or in errors.
 
 use std::path::PathBuf;
 

@@ -1,9 +1,9 @@
-//! Signature Version 4 over the request that DynamoDB knows: `POST`, a few headers, and a body.
+//! Signs DynamoDB's requests with Signature Version 4.
 //!
 //! A signer is immutable. Refreshed credentials get a new one ([`Signer::successor`]).
 //!
-//! Of what is secret only a session's token ever leaves this process. A server that tells back what it was sent would
-//! bring it into histories and reports, so it is taken out of every answer ([`Signer::conceal`]).
+//! The session token is the only secret that leaves this process. A server that echoes it would leak it into histories and
+//! reports, so it is removed from every response ([`Signer::conceal`]).
 
 use std::time::SystemTime;
 
@@ -17,7 +17,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Response};
 
 use super::credentials::Identity;
 
-/// What stands in the place of a token.
+/// What replaces a token.
 const CONCEALED: &[u8] = b"(the session's token)";
 
 /// How many generations of credentials are removed from responses. Each costs a scan of every response.
@@ -82,7 +82,7 @@ impl Signer {
         &self.generations[0]
     }
 
-    /// The same answer without the session's token.
+    /// The same response without the session's token.
     pub(crate) fn conceal(&self, mut response: Response<Bytes>) -> Response<Bytes> {
         let tokens = self.generations.iter().filter_map(Credentials::session_token);
         for token in tokens.filter(|token| !token.is_empty()).map(str::as_bytes) {

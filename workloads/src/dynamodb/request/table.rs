@@ -122,16 +122,16 @@ pub struct DescribeOutput {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct TableDescription {
-    /// `CREATING`, `ACTIVE`, `DELETING` and so on, where the server says.
+    /// `CREATING`, `ACTIVE`, `DELETING` and so on, if the server reports it.
     pub table_status: Option<String>,
-    /// When it was made, where the server says: seconds since 1970, or whatever else it takes for a time.
+    /// When it was made, if the server reports it: seconds since 1970, or whatever else it takes for a time.
     pub creation_date_time: Option<Value>,
     /// The name of its stream, where it has one.
     pub latest_stream_arn: Option<String>,
-    /// Its key, where the server says.
+    /// Its key, if the server reports it.
     #[serde(default)]
     pub key_schema: Vec<KeyPart>,
-    /// The types of its key's attributes, where the server says.
+    /// The types of its key's attributes, if the server reports it.
     #[serde(default)]
     pub attribute_definitions: Vec<KeyAttribute>,
     /// Its global indexes, where it has any.

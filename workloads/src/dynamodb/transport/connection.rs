@@ -1,15 +1,12 @@
-//! How a session keeps a connection to a node, and what each way of losing it proves.
+//! A session's connection to a node, and what each way of losing it proves.
 //!
-//! Over https it is reqwest's ([`secure`]), over plain http one connection of our own on hyper, the library
-//! under reqwest ([`plain`]). Reqwest's pool cannot be held to one connection a session: while an answer's
-//! connection is still on its way back into the pool, the next request dials another (one in twenty did, on
-//! two threads), and when an idle connection turns out to be dead it dials again by itself. Both are harmless
-//! to an application; a tester whose faults act on connections wants to know each of them. Neither way ever
+//! Https uses reqwest ([`secure`]), and plain http one hyper connection ([`plain`]). Reqwest's pool cannot be limited to
+//! one connection per session: it dials again while a connection is returning to the pool (for one request in twenty, on
+//! two threads), and when an idle one is dead. A tester whose faults act on connections must know each of them. Neither
 //! sends a request twice.
 //!
-//! Whoever answers may be broken or mean it badly, so that an answer's size is bounded here, whatever it says of
-//! itself: a body by [`LONGEST_ANSWER`], what comes before it by [`LONGEST_HEAD`] or hyper's own like bound. How
-//! long it may take is the caller's deadline.
+//! A server may be broken or hostile, so a body is limited to [`LONGEST_ANSWER`], and its head to [`LONGEST_HEAD`] or
+//! hyper's own limit. The caller sets the deadline.
 
 mod plain;
 mod secure;
@@ -96,7 +93,7 @@ where
     Ok(whole.into())
 }
 
-/// What it means that a request was sent and no answer began: there came something else, or nothing.
+/// Classifies a request that was sent, and got no HTTP response.
 fn unanswered(error: &(dyn std::error::Error + 'static)) -> (Seen, String) {
     match causes(error).find_map(|cause| cause.downcast_ref::<hyper::Error>()) {
         Some(e) if e.is_parse() => (Seen::Garbage, format!("not an HTTP/1.1 response: {e}")),
@@ -104,7 +101,7 @@ fn unanswered(error: &(dyn std::error::Error + 'static)) -> (Seen, String) {
     }
 }
 
-/// What it means that no connection came about.
+/// Classifies a failure to connect.
 fn not_connected(error: Option<&io::Error>) -> Seen {
     match error.map(io::Error::kind) {
         Some(io::ErrorKind::ConnectionRefused) => Seen::Refused,

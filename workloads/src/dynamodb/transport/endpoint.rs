@@ -1,10 +1,8 @@
-//! Where a node is asked: by the name that the user gave it, over the address that is between.
+//! The route to a node: the name that the user gave, and the address that the client connects to.
 //!
-//! When growler puts a proxy in front of a node, only the TCP connection changes. The name in `Host`, in the
-//! signature and in the certificate stays the real one. Over plain http that takes no more than dialling
-//! another address. Over https, reqwest dials: the real name stays in the URL and is resolved to the proxy's
-//! address. An https endpoint named by a bare IP address has no name to resolve: there the URL is the
-//! proxy's, and the certificate is held to the real address (`NamedVerifier`). With an
+//! A proxy of growler's changes only the TCP connection. `Host`, the signature and the certificate keep the real name.
+//! Plain http just dials the proxy. For https, reqwest resolves the real name to the proxy's address. A bare IP address has
+//! no name to resolve, so the URL is the proxy's, and the certificate is verified against the real address. With an
 //! [`HttpsProxy`], growler's proxy is in front of that one instead.
 
 use std::net::{IpAddr, SocketAddr};
@@ -86,7 +84,7 @@ pub(crate) enum Transport {
         url: Url,
         /// A name to be resolved to the proxy's address.
         resolve: Option<(String, SocketAddr)>,
-        /// A name that the certificate is held to, where the URL's own would be wrong.
+        /// The name that the certificate must match, if not the URL's.
         certified: Option<ServerName<'static>>,
     },
     /// Https through a `CONNECT` tunnel of the user's proxy.
@@ -110,8 +108,7 @@ impl Endpoint {
         Url::parse(&self.url).is_ok_and(|url| url.scheme() == "https")
     }
 
-    /// The URL for a message. Where a password in it ends only its writer knows, so that nothing is shown of a URL that may
-    /// hold one.
+    /// The URL for a message. One that may hold a password is hidden, since the password's end cannot be found.
     fn shown(&self) -> String {
         if self.url.contains(['@', '?', '#', '%']) {
             return format!("{} (URL hidden: it may contain a secret)", self.name);

@@ -1,11 +1,10 @@
-//! TLS by rustls with ring: the system's roots, and one more where the user names it.
+//! TLS by rustls with ring, trusting the system's roots and those of `--cacert`.
 //!
-//! The configuration is built once for a run, because reading the system's roots costs milliseconds.
-//! [`CertificateVerifier`] differs from rustls's own verifier in two things, and weakens neither. For an endpoint that is a
-//! bare address behind a proxy of our own, it holds the certificate to the real address. And it accepts a
-//! server that shows the very certificate that the user named with `--cacert`, although that one may also
-//! sign others: `openssl req -x509` makes such certificates, every other client takes them, and webpki
-//! refuses them as *CA used as end entity*.
+//! The configuration is built once per run, because reading the system's roots takes milliseconds. [`CertificateVerifier`]
+//! differs from rustls's in two ways, and is no weaker. For a bare IP address behind growler's proxy, it verifies the
+//! certificate against the real address. And it accepts a server that presents the very certificate of `--cacert`, even if
+//! that is a CA: `openssl req -x509` creates such certificates, other clients accept them, and webpki rejects them as *CA
+//! used as end entity*.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -73,7 +72,7 @@ pub(crate) fn read_roots(path: &Path) -> Result<Vec<CertificateDer<'static>>, Cl
     Ok(roots)
 }
 
-/// Decides whether a server is who it should be.
+/// Verifies a server's certificate.
 #[derive(Debug, Clone)]
 struct CertificateVerifier {
     /// The system's roots, and those that the user named.

@@ -26,7 +26,7 @@ pub(crate) struct Plain {
     idle: Mutex<Option<Live>>,
 }
 
-/// A connection that stands. Dropping it closes it.
+/// An open connection. Dropping it closes it.
 #[derive(Debug)]
 struct Live {
     sender: SendRequest<Full<Bytes>>,

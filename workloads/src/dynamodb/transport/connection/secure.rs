@@ -67,7 +67,7 @@ impl Secure {
     }
 }
 
-/// What it means that a request ended before a response began, and why it did.
+/// Classifies a request that ended before a response began.
 fn interrupted(error: &reqwest::Error) -> (Seen, String) {
     let io = || causes(error).find_map(|cause| cause.downcast_ref::<io::Error>());
     let tls = || causes(error).find_map(wrapped_in_io);
@@ -98,7 +98,7 @@ fn unboxed(error: &io::Error) -> &io::Error {
     error.get_ref().and_then(|inner| inner.downcast_ref()).map_or(error, unboxed)
 }
 
-/// What TLS said. An `io::Error` is no cause's source but its box, and there may be several around one another.
+/// The TLS error. An `io::Error` does not expose what it wraps as its source, and several may be nested.
 fn wrapped_in_io<'a>(cause: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls::Error> {
     cause.downcast_ref().or_else(|| wrapped_in_io(cause.downcast_ref::<io::Error>()?.get_ref()?))
 }
