@@ -7,8 +7,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use crate::dynamodb::request::request;
-use crate::dynamodb::request::{InPages, Query, QueryOutput, Request, RequestKind, Scan};
+use crate::dynamodb::request::{InPages, Query, QueryOutput, Scan, request};
 use crate::dynamodb::{Answer, Client, Item, Outcome, Pairs, Text, exchange};
 use crate::set_up::features::{Feature, Features};
 

@@ -9,8 +9,7 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 use serde::Serialize;
 
-use crate::dynamodb::request::{Expressions, GetItem, PutItem};
-use crate::dynamodb::{Client, Failure, Item, Number, Outcome, Request};
+use crate::dynamodb::{Client, Failure, Item, Number, Outcome};
 use crate::set_up::error::{PrepareError, SetUpError};
 use crate::set_up::retry::Retrier;
 use crate::tables::{ItemKey, Table, Tables};

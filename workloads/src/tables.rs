@@ -30,7 +30,7 @@ pub(crate) use regions::Replicated;
 pub use tracker::{TABLE_WAIT, Tracker};
 
 use crate::dynamodb::request::{DescribeTable, Expressions, GetItem, PutItem, TableDescription};
-use crate::dynamodb::{Client, Failure, Number, Outcome, Request, Text};
+use crate::dynamodb::{Client, Failure, Number, Request, Text};
 use crate::set_up::error::{PrepareError, SetUpError};
 use crate::set_up::retry::Retrier;
 use existing::Existing;

@@ -14,17 +14,14 @@ mod transactions;
 
 use std::time::Duration;
 
-use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::projection::retry_decides;
 use serde::Serialize;
 use serde_json::json;
 
 use crate::descriptor::prelude::*;
 use crate::descriptor::promised::ISOLATION;
-use crate::dynamodb::request::request;
 use crate::dynamodb::request::{
-    GetItem, Request, RequestKind, TransactGetItem, TransactGetItems, TransactGetOutput, TransactWriteItems,
-    WriteOutput,
+    TransactGetItem, TransactGetItems, TransactGetOutput, TransactWriteItems, WriteOutput, request,
 };
 use crate::generator::TransactionGenerator;
 use crate::operations::request_tokens::RequestTokens;

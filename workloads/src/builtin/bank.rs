@@ -8,7 +8,6 @@
 
 mod transfers;
 
-use growler_checker::dynamodb::call::Schema;
 use growler_checker::invariants::bank::{Balances, Bank as Conservation};
 use growler_checker::invariants::transfers::Transfers;
 use growler_checker::provenance::Provenance;
@@ -19,8 +18,7 @@ use serde_json::Map;
 use crate::descriptor::prelude::*;
 use crate::dynamodb::Text;
 use crate::dynamodb::request::{
-    Expressions, PutItem, Query, TransactGetItem, TransactGetItems, TransactGetOutput, TransactWriteItems,
-    UpdateItem,
+    Expressions, Query, TransactGetItem, TransactGetItems, TransactGetOutput, TransactWriteItems, UpdateItem,
 };
 use crate::operations::request_tokens::RequestTokens;
 use crate::pages;

@@ -9,12 +9,11 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::dynamodb::call::Schema;
 use serde::Serialize;
 
 use crate::descriptor::prelude::*;
 use crate::descriptor::promised::{CONVERGES, EVENTUAL_READS, NO_HINT, NO_REPAIR, Row, When};
-use crate::dynamodb::request::{Expressions, GetItem, GetOutput, PutItem};
+use crate::dynamodb::request::GetOutput;
 use crate::dynamodb::{Ask, Numbers};
 use crate::generator::{ElementsGenerator, REPLICA_READ, Share, Through};
 use crate::operations::replicas;

@@ -5,11 +5,9 @@
 
 mod increments;
 
-use growler_checker::dynamodb::call::Schema;
-
 use crate::descriptor::prelude::*;
 use crate::dynamodb::AttributeValue;
-use crate::dynamodb::request::{ALL_OLD, Expressions, GetItem, UpdateItem, WriteOutput};
+use crate::dynamodb::request::{ALL_OLD, Expressions, UpdateItem, WriteOutput};
 use increments::CounterGenerator;
 
 pub(crate) static COUNTER: Descriptor = Descriptor {

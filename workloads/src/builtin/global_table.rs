@@ -11,7 +11,6 @@ use crate::builtin::register::Registers;
 use crate::descriptor::prelude::*;
 use crate::generator::{Regions, invocation};
 use crate::tables::Replicated;
-use crate::workload::Options;
 use generator::GlobalGenerator;
 
 pub(crate) static GLOBAL_TABLE: Descriptor = Descriptor {

@@ -6,7 +6,6 @@ mod generator;
 
 use futures_util::future::join_all;
 use growler_checker::convergence::staleness::Staleness;
-use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::indexes::{self, LOCAL_INDEX, WithIndexEntries};
 use growler_checker::dynamodb::item::{INDEX_KEY, INDEX_KEYS};

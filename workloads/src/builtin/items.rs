@@ -35,7 +35,7 @@ use crate::operations::request_tokens::RequestTokens;
 use crate::pages::Options;
 use crate::set_up::features::Features;
 use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Journal, SetUpError, Shape};
+use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Journal, Shape};
 use create::CreateGenerator;
 use item_generator::ItemsGenerator;
 pub(crate) use item_generator::{COLD, COLD_PREFIX};

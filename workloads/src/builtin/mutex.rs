@@ -6,8 +6,6 @@
 
 mod leases;
 
-use growler_checker::dynamodb::call::Schema;
-
 use crate::descriptor::prelude::*;
 use crate::dynamodb::request::{Expressions, UpdateItem, WriteOutput};
 use crate::operations::expiry::{self, MONTH, in_seconds};

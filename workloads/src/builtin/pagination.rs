@@ -3,7 +3,6 @@
 //! Small limits end the pages of the load. Before it, one partition is filled beyond 1 MB, so that the server has to end a
 //! page by itself.
 
-use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::LARGE;
 
 use crate::builtin::items::{GET, Items, Mix, PUT, QUERY, SCAN, UPDATE, read, write};

@@ -13,15 +13,13 @@ mod probes;
 mod register_generator;
 pub(crate) mod strong;
 
-use growler_checker::dynamodb::call::Schema;
-
 use crate::descriptor::prelude::*;
 use crate::descriptor::promised::{
     CONVERGES, EVENTUAL_READS, LINEARIZABLE, NO_HINT, NO_REPAIR, ONE_REGION, Row, When,
 };
 use crate::dynamodb::Ask;
 use crate::dynamodb::request::{
-    ALL_OLD, DeleteItem, Expressions, GetItem, GetOutput, PutItem, UpdateItem, WriteOutput,
+    ALL_OLD, DeleteItem, Expressions, GetOutput, PutItem, UpdateItem, WriteOutput,
 };
 use crate::generator::{REPLICA_READ, Through};
 use crate::operations::old_images::WriteCall;

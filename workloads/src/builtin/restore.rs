@@ -14,7 +14,7 @@ use serde_json::json;
 
 use crate::descriptor::prelude::*;
 use crate::dynamodb::request::backup::{CreateBackup, RecoverySpecification, UpdateContinuousBackups};
-use crate::dynamodb::request::{DeleteItem, Expressions, PutItem, TransactWriteItems};
+use crate::dynamodb::request::{DeleteItem, Expressions, TransactWriteItems};
 use crate::generator::invocation;
 use crate::operations::request_tokens::RequestTokens;
 use crate::set_up::error::rejects_shape;

@@ -6,13 +6,12 @@
 //! Versions belong to single items and cannot be compared across a set, so the history omits them. A replica can be read
 //! only item by item: `replica-read` lists the elements that it requests, and returns those that the node has.
 
-use growler_checker::dynamodb::call::Schema;
 use serde::Serialize;
 
 use crate::descriptor::prelude::*;
 use crate::descriptor::promised::{CONVERGES, EVENTUAL_READS, NO_HINT, NO_REPAIR, Row};
 use crate::dynamodb::Text;
-use crate::dynamodb::request::{Expressions, GetItem, PutItem, Query};
+use crate::dynamodb::request::Query;
 use crate::generator::{ElementsGenerator, REPLICA_READ, Share, Through};
 use crate::operations::replicas;
 use crate::pages;

@@ -8,14 +8,13 @@ mod closing;
 mod consumer;
 mod generator;
 
-use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::deadline;
 use growler_checker::history::POLL;
 use serde_json::json;
 use tokio::sync::Mutex;
 
 use crate::descriptor::prelude::*;
-use crate::dynamodb::request::{DeleteItem, Expressions, PutItem, UpdateItem};
+use crate::dynamodb::request::{DeleteItem, Expressions, UpdateItem};
 use crate::tables::{Register, describe};
 use consumer::Consumer;
 use generator::StreamGenerator;

@@ -8,13 +8,10 @@ mod renewals;
 
 use std::time::Duration;
 
-use growler_checker::dynamodb::call::Schema;
 use serde::Serialize;
 
 use crate::descriptor::prelude::*;
-use crate::dynamodb::request::{
-    ALL_OLD, Expressions, GetItem, PutItem, TimeToLive, UpdateItem, UpdateTimeToLive,
-};
+use crate::dynamodb::request::{ALL_OLD, Expressions, PutItem, TimeToLive, UpdateItem, UpdateTimeToLive};
 use crate::operations::expiry::{self, MONTH, in_seconds};
 use crate::operations::old_images::{Replaced, WriteCall};
 use renewals::RenewalGenerator;

@@ -8,8 +8,8 @@ use crate::set_up::error::PrepareError;
 use crate::tables::Table;
 use crate::workload::{Completion, Deadline, Generator, Invocation, Journal, Service, SetUpError, Shape};
 
-/// Sends a workload's operations as DynamoDB's requests. Each method is that of [`crate::workload::Workload`], with typed
-/// errors and notes. The rest of that trait comes from the workload's descriptor.
+/// Sends a workload's operations as DynamoDB's requests. The methods are those of [`crate::workload::Workload`], with typed
+/// errors and notes. The rest of that trait follows from the table and the descriptor.
 #[async_trait]
 pub(crate) trait Binding: Send + Sync {
     /// The table that the history is about.

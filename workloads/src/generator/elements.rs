@@ -150,10 +150,8 @@ impl Generator for ElementsGenerator {
 mod tests {
     use super::*;
     use crate::generator::REPLICA_READ;
-    use crate::tables::Tables;
     use crate::workload::{Mode, Popularity};
     use growler_checker::history::{Consistency, Number, Process};
-    use growler_checker::promise::Terms;
     use std::collections::HashSet;
 
     const CART: Share = Share { reads: 40, removes: 15 };

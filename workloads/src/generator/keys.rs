@@ -221,13 +221,10 @@ impl KeyPool {
 mod tests {
     use super::*;
     use crate::registry::tests::shape;
-    use crate::workload::{Mode, Popularity};
     use growler_checker::history::Process;
-    use growler_checker::promise::Terms;
     use rand::SeedableRng;
     use rand::rngs::ChaCha8Rng;
     use serde_json::json;
-    use std::time::Duration;
 
     fn pool(ops_per_key: u64) -> KeyPool {
         KeyPool::new(&Shape { keys: 1, ops_per_key, ..shape() })

@@ -16,9 +16,8 @@ use std::time::Duration;
 use growler_checker::history::{Event, EventType, REPLICA_READ, Version};
 use serde_json::Value;
 
-use super::GIVE_UP_AFTER;
-use super::IDLE;
 use super::final_reads::refused_by_cap;
+use super::{GIVE_UP_AFTER, IDLE};
 use crate::workload::{Context, Invocation, NOT_A_REPLICA, Next};
 
 /// How long after the last write an ordinary read may lag behind. The check of convergence takes reads for the

@@ -10,12 +10,12 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::dynamodb::request::{GetItem, GetOutput, Request};
-use crate::dynamodb::{Answer, Ask, Client, Outcome, Versioning};
+use crate::dynamodb::request::GetOutput;
+use crate::dynamodb::{Answer, Ask, Client, Versioning};
 use crate::generator::{NOT_A_REPLICA, Through};
 use crate::set_up::error::PrepareError;
 use crate::set_up::retry::Retrier;
-use crate::tables::{ItemKey, Table};
+use crate::tables::Table;
 use crate::workload::{Completion, Invocation};
 
 /// Requests all versions from one node's own copy.

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::dynamodb::outcome::Seen;
-use crate::dynamodb::{Client, Failure, Outcome, Request};
+use crate::dynamodb::{Client, Failure, Request};
 use crate::set_up::error::{PrepareError, SetUpError, is_unsupported};
 
 /// How long a responsive server may take. A table that reports being busy gets longer.

@@ -9,10 +9,9 @@ use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 use super::{IndexedBy, PK, SK, active, describe, describe_until, replica_deletion, tracker};
-use crate::dynamodb::request::request;
 use crate::dynamodb::request::{
-    AttributeDefinition, CreateTable, DeleteTable, Index, IndexUpdate, KeySchema, Projection, RequestKind,
-    StreamSpecification, TableDescription, UpdateTable,
+    AttributeDefinition, CreateTable, DeleteTable, Index, IndexUpdate, KeySchema, Projection,
+    StreamSpecification, TableDescription, UpdateTable, request,
 };
 use crate::dynamodb::{Client, Failure, Outcome, Request};
 use crate::set_up::error::{PrepareError, SetUpError};

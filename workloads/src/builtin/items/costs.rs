@@ -5,7 +5,7 @@ use growler_checker::dynamodb::item::Layout;
 use serde::{Deserialize, Serialize};
 
 use super::{GET, Items, PUT, write};
-use crate::dynamodb::request::{GetItem, PutItem, Request, RequestKind};
+use crate::dynamodb::request::{Request, RequestKind};
 use crate::dynamodb::{Answer, AttributeValue, Client, Item};
 use crate::workload::{Invocation, Journal};
 

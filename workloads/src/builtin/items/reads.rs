@@ -6,9 +6,8 @@ use growler_checker::dynamodb::projection::Reads;
 use serde_json::{Value, json};
 
 use super::{BATCH, ItemOp, Items, QUERY, SCAN, TXN, each, key_of, unprocessed};
-use crate::dynamodb::Item;
-use crate::dynamodb::request::{BatchGetItem, GetItem, Keys, Query, Scan, TransactGetItem, TransactGetItems};
-use crate::dynamodb::{Answer, Client, Outcome, Pairs, Text};
+use crate::dynamodb::request::{BatchGetItem, Keys, Query, Scan, TransactGetItem, TransactGetItems};
+use crate::dynamodb::{Answer, Client, Item, Outcome, Pairs, Text};
 use crate::pages::{self, Options, Pages};
 use crate::tables::ItemKey;
 use crate::workload::{Completion, Invocation};

@@ -7,7 +7,6 @@
 //!
 //! An operation is translated into those of [`Items`], and their completions back.
 
-use growler_checker::dynamodb::call::Schema;
 use growler_checker::history::EventType;
 use serde_json::json;
 

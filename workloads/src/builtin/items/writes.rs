@@ -7,10 +7,9 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{BATCH, CHECK, ItemOp, Items, NESTED, TXN, UPDATE, each, key_of, unprocessed};
-use crate::dynamodb::request::request;
 use crate::dynamodb::request::{
-    ALL_OLD, BatchWriteItem, DeleteItem, DeleteRequest, Expressions, PutItem, PutRequest, Request,
-    RequestKind, TransactWriteItems, WriteOutput, WriteRequest,
+    ALL_OLD, BatchWriteItem, DeleteItem, DeleteRequest, Expressions, PutItem, PutRequest, TransactWriteItems,
+    WriteOutput, WriteRequest, request,
 };
 use crate::dynamodb::{Answer, AttributeValue, Client, Failure, Item, Number, Outcome, Pairs};
 use crate::operations::old_images::WriteCall;

@@ -3,7 +3,6 @@
 //! The workers run `register` on the quiet table. Clients of their own send the noise ([`Generator::noise`]), so that neither
 //! load can block the other inside growler. Both go into one history, where the key tells the table.
 
-use growler_checker::dynamodb::call::Schema;
 use growler_checker::history::{Event, Key};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};

@@ -247,10 +247,8 @@ fn failing(key: &KeyState, rng: &mut impl Rng) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tables::Tables;
-    use crate::workload::{Mode, Popularity};
+    use crate::workload::Popularity;
     use growler_checker::history::Process;
-    use growler_checker::promise::Terms;
     use std::collections::HashSet;
     use std::time::Duration;
 

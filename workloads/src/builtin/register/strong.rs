@@ -1,13 +1,12 @@
 //! The workload `global-table-strong`: `cas-register` in a strongly consistent global table, from three regions at once.
 
-use growler_checker::dynamodb::call::Schema;
 use growler_checker::history::Event;
 
 use super::{Pattern, Registers, conditional_cost};
 use crate::descriptor::prelude::*;
 use crate::generator::Regions;
 use crate::tables::Replicated;
-use crate::workload::{Context, Next, Options};
+use crate::workload::{Context, Next};
 
 pub(crate) static GLOBAL_TABLE_STRONG: Descriptor = Descriptor {
     description: Description {

@@ -3,8 +3,6 @@
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
-use super::{Request, RequestKind};
-
 /// Takes a backup.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]

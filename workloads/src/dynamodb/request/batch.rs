@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Request, RequestKind};
 use crate::dynamodb::value::{Item, Pairs};
 
 /// Reads up to a hundred items.

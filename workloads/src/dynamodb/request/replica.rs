@@ -3,7 +3,7 @@
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
-use super::{DescribeTable, Request, RequestKind, UpdateTable};
+use super::DescribeTable;
 
 /// The value of `MultiRegionConsistency` that makes items linearizable across regions.
 pub(crate) const STRONG: &str = "STRONG";

@@ -189,7 +189,7 @@ mod tests {
     }
 
     fn plain(route: &Route) -> (&str, &str) {
-        let Transport::Plain(address) = &route.way else { panic!("{route:?}") };
+        let Transport::Plain(address) = &route.transport else { panic!("{route:?}") };
         (address, route.host.to_str().unwrap())
     }
 
@@ -206,12 +206,12 @@ mod tests {
 
         let named = route("https://db.example:8443/", proxy);
         assert_eq!(named.host, "db.example:8443");
-        let Transport::Secure { url, resolve, certified } = named.way else { panic!() };
+        let Transport::Secure { url, resolve, certified } = named.transport else { panic!() };
         assert_eq!((url.as_str(), resolve.unwrap().1.port(), certified), ("https://db.example/", 4000, None));
 
         let bare = route("https://10.0.0.7:8443", proxy);
         assert_eq!(bare.host, "10.0.0.7:8443");
-        let Transport::Secure { url, resolve, certified } = bare.way else { panic!() };
+        let Transport::Secure { url, resolve, certified } = bare.transport else { panic!() };
         assert_eq!((url.as_str(), resolve), ("https://127.0.0.1:4000/", None));
         assert_eq!(certified, ServerName::try_from("10.0.0.7").ok());
     }

@@ -2,10 +2,8 @@
 
 use super::*;
 use crate::generator::REPLICA_READ;
-use crate::tables::Tables;
 use crate::workload::{Mode, Popularity};
 use growler_checker::history::{Number, Process};
-use growler_checker::promise::Terms;
 use std::collections::{BTreeSet, HashSet};
 
 fn shape() -> Shape {
