@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::clients::support::{DEADLINE, Reply, Server, client, endpoint, try_factory};
+use crate::ports::reserve_address;
 use growler_workloads::dynamodb::outcome::{Class, TABLE};
 use growler_workloads::dynamodb::request::{Expressions, GetItem, PutItem, RequestKind};
 use growler_workloads::dynamodb::{Ask, Caps, Client, Failure, Outcome, Pairs, Request, Text};
@@ -86,9 +87,7 @@ async fn the_table_holds_every_certain_refusal_that_is_documented() {
 
 #[tokio::test]
 async fn a_refused_connection_is_certain() {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    drop(listener);
+    let url = format!("http://{}", reserve_address());
     expect(&client(&url, DEADLINE), Class::Fail, "connection-refused").await;
 }
 

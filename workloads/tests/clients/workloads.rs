@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::clients::support::fake::{Gaps, dynamodb};
 use crate::clients::support::{Probed, Reply, Seen, Server, client};
+use crate::ports::reserve_address;
 use growler_checker::history::{Consistency, EventType, Name};
 use growler_workloads::dynamodb::Client;
 use growler_workloads::generator::invocation;
@@ -199,9 +200,7 @@ async fn a_server_without_transactions_is_refused_by_name() {
 
 #[tokio::test]
 async fn nobody_at_the_address_is_said_soon_and_names_it() {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    drop(listener);
+    let url = format!("http://{}", reserve_address());
     let mut register = create("register", &shape()).unwrap();
     let set_up = register.set_up(&client(&url, Duration::from_secs(5))).await;
     let message = set_up.unwrap_err().to_string();
