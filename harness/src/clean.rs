@@ -132,23 +132,21 @@ pub(crate) enum Fate {
 /// When the endpoint cannot be asked for it.
 pub(crate) async fn survey(place: Place<'_>, now: Timestamp) -> Result<Vec<Leftover>, SetUpError> {
     let mut runs: BTreeMap<String, Fate> = BTreeMap::new();
-    let mut found = Vec::new();
-    for (name, items, backup) in names(place, PREFIX).await? {
-        let fate = match run_of(&name) {
-            None => Fate::Foreign,
-            Some((prefix, started)) => {
-                if !runs.contains_key(prefix) {
-                    runs.insert(prefix.to_owned(), fate_of(place, prefix, started, now).await);
-                }
-                let of_run = runs[prefix].clone();
-                if items.is_empty() && backup.is_none() {
-                    of_table(place.client, &name, of_run, now).await
-                } else {
-                    of_run
-                }
-            }
-        };
-        found.push(Leftover { name, items, backup, fate });
+    let mut found = leftovers(place, PREFIX).await?;
+    for Leftover { name, items, backup, fate } in &mut found {
+        let Some((prefix, started)) = run_of(name) else { continue };
+        if !runs.contains_key(prefix) {
+            runs.insert(prefix.to_owned(), fate_of(place, prefix, started, now).await);
+        }
+        *fate = runs[prefix].clone();
+        // The server may know that a table is younger than its name says.
+        if let Fate::Abandoned { age, mark } = *fate
+            && items.is_empty()
+            && backup.is_none()
+        {
+            let made = tables::made_at(place.client, name).await;
+            *fate = made.map_or_else(|e| Fate::Unsure(e.to_string()), |made| younger(age, mark, made, now));
+        }
     }
     Ok(found)
 }
@@ -163,12 +161,9 @@ pub(crate) async fn survey_run(
     now: Timestamp,
 ) -> Result<Vec<Leftover>, SetUpError> {
     let age = run_of(prefix).map_or(SignedDuration::ZERO, |(_, started)| now.duration_since(started));
-    let names = names(place, prefix).await?;
+    let found = leftovers(place, prefix).await?;
     let fate = place.last_mark(prefix).await.map_or_else(Fate::Unsure, |mark| Fate::Abandoned { age, mark });
-    Ok(names
-        .into_iter()
-        .map(|(name, items, backup)| Leftover { name, items, backup, fate: fate.clone() })
-        .collect())
+    Ok(found.into_iter().map(|leftover| Leftover { fate: fate.clone(), ..leftover }).collect())
 }
 
 /// Reads `--run`: the prefix of a run's tables, or the name of one.
@@ -208,23 +203,21 @@ fn access_options(mut arguments: impl Iterator<Item = String>) -> Vec<String> {
     kept
 }
 
-/// The tables and backups with this prefix, or the items of a table, by their runs.
-async fn names(
-    place: Place<'_>,
-    prefix: &str,
-) -> Result<Vec<(String, Vec<Left>, Option<Backup>)>, SetUpError> {
+/// The tables and backups with this prefix, or the items of a table by run. Each is `Foreign` until it is examined.
+async fn leftovers(place: Place<'_>, prefix: &str) -> Result<Vec<Leftover>, SetUpError> {
+    let leftover = |name, items, backup| Leftover { name, items, backup, fate: Fate::Foreign };
     let Some(table) = place.table else {
         let tables = BTreeSet::from_iter(tables::list(place.client, prefix).await?).into_iter();
         let backups = tables::backups(place.client, prefix).await?.into_iter();
-        let backups = backups.map(|backup| (backup.name.clone(), Vec::new(), Some(backup)));
-        return Ok(tables.map(|name| (name, Vec::new(), None)).chain(backups).collect());
+        let backups = backups.map(|backup| leftover(backup.name.clone(), Vec::new(), Some(backup)));
+        return Ok(tables.map(|name| leftover(name, Vec::new(), None)).chain(backups).collect());
     };
     let mut runs: BTreeMap<String, Vec<Left>> = BTreeMap::new();
     for item in tables::items(place.client, table, prefix).await? {
         let name = run_of(&item.pk).map_or(item.pk.as_str(), |(prefix, _)| prefix).to_owned();
         runs.entry(name).or_default().push(item);
     }
-    Ok(runs.into_iter().map(|(name, items)| (name, items, None)).collect())
+    Ok(runs.into_iter().map(|(name, items)| leftover(name, items, None)).collect())
 }
 
 /// What may become of what the run has left that began then.
@@ -233,10 +226,7 @@ async fn fate_of(place: Place<'_>, prefix: &str, started: Timestamp, now: Timest
     if age < YOUNG {
         return Fate::Young(age);
     }
-    match place.last_mark(prefix).await {
-        Ok(mark) => judge(age, mark, now),
-        Err(why) => Fate::Unsure(why),
-    }
+    place.last_mark(prefix).await.map_or_else(Fate::Unsure, |mark| judge(age, mark, now))
 }
 
 /// Of a run that is old enough: alive or over. A mark from the future is one of a clock that goes ahead.
@@ -244,15 +234,6 @@ fn judge(age: SignedDuration, mark: Option<i64>, now: Timestamp) -> Fate {
     match mark.map(|at| now.duration_since(Timestamp::from_second(at).unwrap_or(now))) {
         Some(since) if since < ALIVE => Fate::Alive(since),
         _ => Fate::Abandoned { age, mark },
-    }
-}
-
-/// What may become of one table of a run: the server may know that it is younger than its name says.
-async fn of_table(client: &Client, table: &str, of_run: Fate, now: Timestamp) -> Fate {
-    let Fate::Abandoned { age, mark } = of_run else { return of_run };
-    match tables::made_at(client, table).await {
-        Ok(made) => younger(age, mark, made, now),
-        Err(failure) => Fate::Unsure(failure.to_string()),
     }
 }
 

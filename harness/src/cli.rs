@@ -26,11 +26,7 @@ use growler_results::visible::without_secrets;
 use crate::error::{Blame, CommandError};
 use crate::spec::What;
 use crate::terminal::{complain, has_colours, print, print_json, print_lines, print_verdict};
-use inspect::compare;
-use inspect::export;
-use inspect::report;
-use inspect::repro;
-use inspect::runs;
+use inspect::{compare, export, report, repro, runs};
 
 /// Test a DynamoDB-compatible store's consistency guarantees under faults.
 ///

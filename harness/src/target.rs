@@ -28,6 +28,7 @@ pub(crate) use scratch::{Scratch, remove_abandoned_scratch, scratch_directories}
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use anyhow::Context;
 use growler_nemesis::cluster::Cluster;
 use growler_results::test_file::SystemUnderTest;
 use growler_results::verdict::Crash;
@@ -35,6 +36,7 @@ use growler_workloads::dynamodb::Endpoint;
 
 use crate::clock::RunClock;
 use crate::spec::{Target, TestSpec};
+use crate::terminal::counted;
 
 /// A system under test that is up.
 pub(crate) enum System {
@@ -43,7 +45,7 @@ pub(crate) enum System {
     /// A cluster of the user's own.
     Cluster(OwnCluster),
     /// Given by the user.
-    Endpoints(Endpoints),
+    Endpoints(Arc<Endpoints>),
 }
 
 impl System {
@@ -51,16 +53,17 @@ impl System {
     pub(crate) async fn start(spec: &TestSpec, logs: PathBuf) -> anyhow::Result<Self> {
         match &spec.target {
             Target::Bundled(store) => {
-                let bundled = Bundled::start(BundledOptions {
+                let scratch = Scratch::create().context("cannot create a temporary data directory")?;
+                let options = BundledOptions {
                     store: store.clone(),
                     roster: store.roster(),
                     first_port: None,
-                    data: None,
+                    data: scratch.path().to_owned(),
                     logs,
                     seed: spec.seeds.stream("store"),
                     under_test: true,
-                });
-                Ok(Self::Bundled(bundled.await?))
+                };
+                Ok(Self::Bundled(Bundled::start(options, Some(scratch)).await?))
             }
             Target::Cluster(file) => {
                 let seed = spec.seeds.stream("packets");
@@ -68,10 +71,7 @@ impl System {
             }
             Target::Endpoints(endpoints) => {
                 let proxied = !spec.faults.kinds.is_empty();
-                let hops = endpoints.next_hops()?;
-                endpoints::wait_for(&hops, endpoints.wait).await?;
-                let connected = Endpoints::connect(spec.target.nodes(), &endpoints.urls, hops, proxied);
-                Ok(Self::Endpoints(connected.await?))
+                Ok(Self::Endpoints(Arc::new(Endpoints::connect(endpoints, proxied).await?)))
             }
         }
     }
@@ -85,17 +85,17 @@ impl System {
     pub(crate) fn endpoints(&self) -> Vec<Endpoint> {
         match self {
             Self::Bundled(b) => b.endpoints(),
-            Self::Cluster(c) => c.endpoints(),
-            Self::Endpoints(e) => e.endpoints(),
+            Self::Cluster(c) => c.endpoints.clone(),
+            Self::Endpoints(e) => e.endpoints.clone(),
         }
     }
 
     /// What the nemesis may do to it.
     pub(crate) fn cluster(&self) -> Arc<dyn Cluster> {
         match self {
-            Self::Bundled(b) => b.cluster(),
+            Self::Bundled(b) => b.cluster.clone(),
             Self::Cluster(c) => c.cluster(),
-            Self::Endpoints(e) => e.cluster(),
+            Self::Endpoints(e) => e.clone(),
         }
     }
 
@@ -111,7 +111,7 @@ impl System {
     /// Nodes that died unasked so far.
     pub(crate) fn crashes(&self, clock: &RunClock) -> Vec<Crash> {
         let (exits, alarms) = match self {
-            Self::Bundled(bundled) => (bundled.crashes(), Vec::new()),
+            Self::Bundled(bundled) => (bundled.cluster.processes.unexpected_exits(), Vec::new()),
             Self::Cluster(cluster) => (cluster.exits(), cluster.alarms()),
             Self::Endpoints(_) => return Vec::new(),
         };
@@ -155,8 +155,8 @@ impl System {
     /// What the machine is short of right now, as a sentence: nothing that is seen from then on is the system's doing.
     pub(crate) fn shortage(&self) -> Option<String> {
         shortage::of_descriptors().or_else(|| match self {
-            Self::Bundled(b) => shortage::of_room(b.data()),
-            Self::Cluster(c) => shortage::of_room(c.data()),
+            Self::Bundled(b) => shortage::of_room(&b.data),
+            Self::Cluster(c) => shortage::of_room(&c.data),
             Self::Endpoints(_) => None,
         })
     }
@@ -165,7 +165,7 @@ impl System {
     pub(crate) fn shortage_told(&self) -> Option<String> {
         let told = |b: &Bundled| b.logs().into_iter().find_map(|(node, log)| shortage::told_in(&log, &node));
         self.shortage().or_else(|| match self {
-            Self::Bundled(b) => b.start_shortage().or_else(|| told(b)),
+            Self::Bundled(b) => b.cluster.processes.shortage.sentence().or_else(|| told(b)),
             Self::Cluster(c) => c.start_shortage(),
             Self::Endpoints(_) => None,
         })
@@ -175,7 +175,7 @@ impl System {
     pub(crate) fn is_foreign(&self) -> bool {
         match self {
             Self::Bundled(_) => false,
-            Self::Cluster(cluster) => !cluster.is_ours(),
+            Self::Cluster(cluster) => !cluster.file().is_ours(),
             Self::Endpoints(_) => true,
         }
     }
@@ -190,11 +190,15 @@ impl System {
 
     /// What `test.json` says of it.
     pub(crate) fn describe(&self) -> SystemUnderTest {
-        match self {
+        let urls: Vec<_> = self.endpoints().into_iter().map(|endpoint| endpoint.url).collect();
+        let system = SystemUnderTest::new("", &urls);
+        let description = match self {
             Self::Bundled(b) => b.describe(),
-            Self::Cluster(c) => c.describe(),
-            Self::Endpoints(e) => e.describe(),
-        }
+            Self::Cluster(c) => format!("{}, {}", c.file().name, counted(urls.len(), "node")),
+            Self::Endpoints(_) if urls.len() == 1 => format!("endpoint {}", system.endpoints[0]),
+            Self::Endpoints(_) => format!("endpoints {}", system.endpoints.join(", ")),
+        };
+        SystemUnderTest { description, ..system }
     }
 
     /// Stops what growler started: what could not be stopped, as sentences.

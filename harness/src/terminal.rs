@@ -21,6 +21,7 @@ use growler_results::verdict::Verdict;
 use growler_results::visible::{self, visible};
 use serde::Serialize;
 
+pub(crate) use self::LogWriter::{Log, Warnings};
 use crate::status_file::{self, Record};
 
 /// Whether progress is told: not with `--quiet`.
@@ -132,12 +133,21 @@ fn shortened(line: &str) -> Cow<'_, str> {
     format!("{} … ({} bytes left out) … {}", &line[..begin], end - begin, &line[end..]).into()
 }
 
-/// Where log lines go: to standard error, each event as one line.
-pub(crate) struct Log;
+/// Where log events go, each as one line.
+pub(crate) enum LogWriter {
+    /// Standard error.
+    Log,
+    /// The status file.
+    Warnings,
+}
 
-impl Write for Log {
+impl Write for LogWriter {
     fn write(&mut self, event: &[u8]) -> std::io::Result<usize> {
-        warn(String::from_utf8_lossy(event).trim_end_matches('\n'));
+        let text = String::from_utf8_lossy(event);
+        match self {
+            Log => warn(text.trim_end_matches('\n')),
+            Warnings => report_warning(text.trim()),
+        }
         Ok(event.len())
     }
 
@@ -146,18 +156,9 @@ impl Write for Log {
     }
 }
 
-/// Where logged warnings go besides: to the status file.
-pub(crate) struct Warnings;
-
-impl Write for Warnings {
-    fn write(&mut self, event: &[u8]) -> std::io::Result<usize> {
-        report_warning(String::from_utf8_lossy(event).trim());
-        Ok(event.len())
-    }
-
-    fn flush(&mut self) -> std::io::Result<()> {
-        Ok(())
-    }
+/// `1 table`, `2 tables`.
+pub(crate) fn counted(n: usize, noun: &str) -> String {
+    format!("{n} {noun}{}", if n == 1 { "" } else { "s" })
 }
 
 fn write_line(mut stream: impl Write, text: &str) {

@@ -15,18 +15,17 @@
 //! was cut short, and [`salvage`] the results that it did not record. A failed run is never repeated.
 
 mod arguments;
-mod child;
+pub(super) mod child;
 mod file;
 mod matrix;
 mod merge;
-mod outcome;
+pub(super) mod outcome;
 mod record;
 mod reports;
 mod resume;
 mod run;
 mod salvage;
 mod shard;
-pub(crate) mod single;
 
 use std::fs::File;
 use std::io::Read;
@@ -39,7 +38,7 @@ use growler_results::suite::{Row, Run, Shard, SuiteFile};
 pub(crate) use file::Seeds;
 pub(crate) use merge::merge;
 pub(crate) use reports::Reports;
-pub(crate) use run::{resume, run};
+pub(crate) use run::run;
 
 use crate::spec::{Arguments, TestSpec};
 
@@ -90,8 +89,7 @@ impl Ready {
 /// The first mistake in the file, with its line.
 pub fn rows_of_suite(text: &str) -> anyhow::Result<usize> {
     let file = file::File::parse("suite", text)?;
-    let seeds = file.seeds.clone().unwrap_or_default().list();
-    Ok(matrix::rows(&file, "suite", text, seeds.len())?.len())
+    Ok(matrix::rows(&file, "suite", text, file.seeds.0.len())?.len())
 }
 
 /// Reads a suite's file, and checks every row of it.
@@ -118,31 +116,21 @@ pub(crate) fn parse(
     parallel: Option<usize>,
 ) -> anyhow::Result<Ready> {
     let file = file::File::parse(name, text)?;
-    let seeds = seeds.or_else(|| file.seeds.clone()).unwrap_or_default().list();
+    let seeds = seeds.unwrap_or_else(|| file.seeds.clone()).0;
     let rows = matrix::rows(&file, name, text, seeds.len())?;
     let mut arguments = Vec::new();
     for row in &rows {
         let checked = arguments::checked(row, &seeds);
-        arguments.push(checked.with_context(|| format!("{name}:{}: row `{}`", row.line, row.name))?);
+        arguments.push(checked.with_context(|| format!("{name}:{}: row `{}`", row.line, row.record.name))?);
     }
-    let no_runs = |row: matrix::PlannedRow| Row {
-        name: row.name,
-        test: row.test,
-        options: matrix::nested(&row.options),
-        judge: row.judge,
-        expect_verdict: row.expect,
-        measure: row.measure,
-        all_reads: row.all_reads,
-        verdict: None,
-        runs: seeds.iter().map(|seed| Run { seed: *seed, ..Run::default() }).collect(),
-    };
+    let runs = || seeds.iter().map(|seed| Run { seed: *seed, ..Run::default() }).collect();
     let suite = SuiteFile {
         name: file.name.get_ref().clone(),
         // With `--resume`, the command would repeat nothing.
         command: crate::run::arguments().into_iter().filter(|argument| argument != "--resume").collect(),
         versions: [("growler".to_owned(), env!("CARGO_PKG_VERSION").to_owned())].into(),
         parallel: parallel.unwrap_or(file.parallel),
-        rows: rows.into_iter().map(no_runs).collect(),
+        rows: rows.into_iter().map(|row| Row { runs: runs(), ..row.record }).collect(),
         seeds,
         map: file.map,
         ..SuiteFile::default()

@@ -80,7 +80,7 @@ pub(crate) struct AuditCommand {
 impl AuditCommand {
     pub(crate) fn run(mut self) -> Result<Verdict, CommandError> {
         self.selection.check().usage()?;
-        let earlier = self.expect_file.as_deref().map(earlier).transpose()?;
+        let earlier = self.expect_file.as_deref().map(earlier).transpose().usage()?;
         let cluster = self.cluster.as_deref().map(ClusterFile::read).transpose().usage()?;
         if self.client.is_some() || cluster.as_ref().is_some_and(|cluster| cluster.client.is_some()) {
             let why = "an audit checks DynamoDB's API, which an external client hides; use `growler test` or `growler suite`";
@@ -104,7 +104,7 @@ impl AuditCommand {
             return Ok(Verdict::Pass);
         }
         preview.iter().for_each(|line| terminal::say(line));
-        let mut reports = suite::run(suite, &self.out)?;
+        let mut reports = suite::run(suite, &self.out, false)?;
         let target = match cluster {
             Some(cluster) => cluster.name,
             None if self.endpoint.is_empty() => "the bundled store".to_owned(),
@@ -144,10 +144,6 @@ impl AuditCommand {
     }
 }
 
-/// What an earlier audit found.
-fn earlier(file: &Path) -> Result<Audit, CommandError> {
-    let read = read_json(file).map_err(anyhow::Error::from);
-    let found = read
-        .and_then(|found| found.with_context(|| format!("--expect-file: there is no {}", file.display())));
-    found.usage()
+fn earlier(file: &Path) -> anyhow::Result<Audit> {
+    read_json(file)?.with_context(|| format!("--expect-file: there is no {}", file.display()))
 }

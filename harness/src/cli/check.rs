@@ -249,10 +249,14 @@ impl CheckCommand {
         test: Option<&TestFile>,
     ) -> Result<String, CommandError> {
         let recorded = || test.map(|test| test.model.clone()).filter(|name| !name.is_empty());
-        match self.model.clone().or_else(recorded) {
-            Some(name) => Ok(name),
-            None => Ok(self.of_file(model_of(events, format))?.to_owned()),
+        if let Some(name) = self.model.clone().or_else(recorded) {
+            return Ok(name);
         }
+        let inferred = match (growler_checker::infer_model(events), format.model()) {
+            (Err(InferError::Empty), Some(model)) => Ok(model),
+            (inferred, _) => inferred,
+        };
+        Ok(inferred.with_context(|| self.history.display().to_string()).usage()?.to_owned())
     }
 
     /// The events as a history. It stays until the process ends, which a check that is out of time may outlive.
@@ -273,14 +277,6 @@ impl CheckCommand {
         let context = place
             .map_or_else(|| self.no_history(model), |place| format!("{place}: not a valid {model} history"));
         Err(error).context(context).usage()
-    }
-
-    /// Names the file beside a mistake in it.
-    fn of_file<T, E>(&self, result: Result<T, E>) -> Result<T, CommandError>
-    where
-        Result<T, E>: Context<T, E>,
-    {
-        result.with_context(|| self.history.display().to_string()).usage()
     }
 
     /// Runs the checks, and adds what they found to the verdict's input.
@@ -369,12 +365,4 @@ const SHOWN: usize = 200;
 /// Reads a value as JSON; what is none is a text.
 fn value(text: &str) -> Result<Value, Infallible> {
     Ok(serde_json::from_str(text).unwrap_or_else(|_| Value::from(text)))
-}
-
-/// The model that the functions tell; where there is none, the one that the format is for.
-fn model_of(events: &[Event], format: Format) -> Result<&'static str, InferError> {
-    match (growler_checker::infer_model(events), format.model()) {
-        (Err(InferError::Empty), Some(model)) => Ok(model),
-        (told, _) => told,
-    }
 }

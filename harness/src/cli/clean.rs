@@ -14,7 +14,7 @@ use crate::clean::{Fate, Leftover, Place, WATCHED_FOR, Watch, run_prefix, survey
 use crate::error::{Blame, CommandError};
 use crate::spec::ClusterFile;
 use crate::target::{OwnCluster, remove_abandoned_scratch};
-use crate::terminal::say;
+use crate::terminal::{counted, say};
 
 /// What a user should know who lets it delete.
 const MARKS: &str = "A run writes a heartbeat to its canary table every 30 s, outside --max-requests. With --yes, a run \
@@ -72,26 +72,19 @@ impl CleanCommand {
             let runtime = tokio::runtime::Runtime::new().environment()?;
             let mended = runtime.block_on(OwnCluster::mend(&file)).environment()?;
             mended.iter().for_each(|line| super::print(line));
-            super::print(&format!("{} healed", count(mended.len(), "fault")));
+            super::print(&format!("{} healed", counted(mended.len(), "fault")));
             return Ok(Verdict::Pass);
         }
-        match self.endpoint.is_empty() {
-            true => {
-                let removed = remove_abandoned_scratch();
-                for path in &removed {
-                    super::print(&format!("removed {}", path.display()));
-                }
-                super::print(&format!("directories of killed runs removed: {}", removed.len()));
-                Ok(Verdict::Pass)
-            }
-            false => {
-                let runtime = tokio::runtime::Runtime::new().environment()?;
-                let tracker = Tracker::new(self.table_wait.unwrap_or(TABLE_WAIT), |line| {
-                    say(&format!("waiting: {line}"));
-                });
-                runtime.block_on(tracker.track(self.clean()))
-            }
+        if self.endpoint.is_empty() {
+            let removed = remove_abandoned_scratch();
+            removed.iter().for_each(|path| super::print(&format!("removed {}", path.display())));
+            super::print(&format!("directories of killed runs removed: {}", removed.len()));
+            return Ok(Verdict::Pass);
         }
+        let runtime = tokio::runtime::Runtime::new().environment()?;
+        let tracker =
+            Tracker::new(self.table_wait.unwrap_or(TABLE_WAIT), |line| say(&format!("waiting: {line}")));
+        runtime.block_on(tracker.track(self.clean()))
     }
 
     async fn clean(&self) -> Result<Verdict, CommandError> {
@@ -170,7 +163,7 @@ impl CleanCommand {
 
     fn summary(&self, noun: &str, gone: usize, failed: usize, kept: usize) -> String {
         let kept = format!("{kept} kept");
-        let count = |n| count(n, noun);
+        let count = |n| counted(n, noun);
         match (gone, self.yes) {
             (0, _) => format!("nothing to delete, {kept}"),
             (_, false) => {
@@ -190,14 +183,9 @@ fn label(place: Place<'_>, leftover: &Leftover) -> String {
     let region = place.client.region().map(|region| format!(" in {region}")).unwrap_or_default();
     let items = match leftover.items.len() {
         0 => String::new(),
-        n => format!("  {}", count(n, "item")),
+        n => format!("  {}", counted(n, "item")),
     };
     format!("{kind}{}{region}{items}", leftover.name)
-}
-
-/// `1 table`, `2 tables`.
-fn count(n: usize, what: &str) -> String {
-    format!("{n} {what}{}", if n == 1 { "" } else { "s" })
 }
 
 /// A length of time in its greatest unit: `3 h`, `12 min`, `4 s`.

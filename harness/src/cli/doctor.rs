@@ -116,7 +116,7 @@ impl DoctorCommand {
         let nodes: Vec<_> = file.nodes.keys().cloned().collect();
         let leaders = cluster.leaders(file.deadline).await;
         let trials = tokio::select! {
-            trials = cluster.try_out(file) => trials,
+            trials = cluster.try_out() => trials,
             () = interrupt.wait() => Vec::new(),
         };
         let troubles = cluster.shut_down().await;

@@ -63,10 +63,7 @@ fn rows(what: What) -> serde_json::Result<Vec<Value>> {
         What::Settings => serde_json::to_value(growler_store::node::settings())?,
         What::Formats => serde_json::to_value(Format::all().map(Format::info).collect::<Vec<_>>())?,
     };
-    match value {
-        Value::Array(rows) => Ok(rows),
-        other => Ok(vec![other]),
-    }
+    serde_json::from_value(value)
 }
 
 /// The workloads, each with the consistency model that each target guarantees for it, and why.
@@ -117,17 +114,11 @@ fn table(rows: &[Value]) -> String {
             if field == "name" || field == "about" || value.is_null() {
                 continue;
             }
-            if field == "promised" {
-                lines.extend(
-                    value
-                        .as_array()
-                        .into_iter()
-                        .flatten()
-                        .map(|p| format!("{:<width$}    {}", "", promised(p))),
-                );
-                continue;
-            }
-            lines.push(format!("{:<width$}    {field}: {}", "", plain_text(value)));
+            let texts = match field.as_str() {
+                "promised" => value.as_array().into_iter().flatten().map(promised).collect(),
+                _ => vec![format!("{field}: {}", plain_text(value))],
+            };
+            lines.extend(texts.iter().map(|text| format!("{:<width$}    {text}", "")));
         }
     }
     lines.join("\n")

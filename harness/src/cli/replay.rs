@@ -103,7 +103,6 @@ impl ReplayCommand {
         let mut runs = Vec::new();
         for number in 1..=self.repeat.unwrap_or(if endless { u32::MAX } else { 1 }) {
             let tested = session.replay(&self.source.out, number);
-            tested.warnings.iter().for_each(|warning| warn(warning));
             let reproduced = match &session.original.anomaly {
                 Some(anomaly) => tested.results.as_ref().is_some_and(|results| shows(results, anomaly)),
                 None => tested.verdict == Verdict::Violation,

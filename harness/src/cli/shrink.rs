@@ -1,9 +1,9 @@
 //! `growler shrink`: reduces a failing run, and prints the smallest command.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::anyhow;
-use clap::{Args, value_parser};
+use clap::Args;
 use growler_results::schema::Versioned;
 use growler_results::test_file::command_line;
 use growler_results::verdict::Verdict;
@@ -11,7 +11,6 @@ use serde_json::{Value, json};
 
 use crate::campaign::shrink::{Candidate, Limits, Original, Session, Shrunk, Source, Stop, Trials, shrink};
 use crate::error::{Blame, CommandError};
-use crate::spec::duration;
 use crate::terminal::{print_json, print_lines, say, warn};
 
 const EXIT_CODES: &str = "Exit codes: 0 the printed command reproduced in fresh runs, 2 it was not confirmed, 3 the run \
@@ -21,21 +20,8 @@ const EXIT_CODES: &str = "Exit codes: 0 the printed command reproduced in fresh 
 #[derive(Debug, Args)]
 #[command(after_help = EXIT_CODES)]
 pub(crate) struct ShrinkCommand {
-    /// Time for the search and the final measurement
-    #[arg(long, default_value = "10m", value_parser = duration, value_name = "TIME")]
-    budget: Duration,
-
-    /// Most runs of each candidate; raise it for a rare failure
-    #[arg(long, default_value_t = 4, value_name = "N", value_parser = value_parser!(u32).range(1..))]
-    tries: u32,
-
-    /// Fresh runs that measure how often the result reproduces
-    #[arg(long, default_value_t = 10, value_name = "N", value_parser = value_parser!(u32).range(1..))]
-    repeat: u32,
-
-    /// Concurrent runs of a candidate; they must not share nodes or ports
-    #[arg(long, default_value_t = 1, value_name = "N", value_parser = value_parser!(u32).range(1..=64))]
-    parallel: u32,
+    #[command(flatten)]
+    limits: Limits,
 
     #[command(flatten)]
     source: Source,
@@ -59,12 +45,10 @@ impl ShrinkCommand {
         let first = &session.original.candidate;
         // Not silenced by --quiet: the options may be somebody else's.
         warn(&format!("shrinking: {}", command_line(&session.command(first)?)));
-        say(&format!("looking for {anomaly}, from {}, for up to {:?}", first.describe(), self.budget));
+        say(&format!("looking for {anomaly}, from {}, for up to {:?}", first.describe(), self.limits.budget));
 
-        let limits =
-            Limits { budget: self.budget, tries: self.tries, repeat: self.repeat, parallel: self.parallel };
         let mut trials = Trials::new(&session, &anomaly);
-        let shrunk = shrink(first, &findings, limits, &mut trials);
+        let shrunk = shrink(first, &findings, self.limits, &mut trials);
         let example = trials.example();
         let (verdict, outcome) = conclusion(&shrunk, &trials, &anomaly);
         let command = shrunk.best.as_ref().map(|best| session.command(best)).transpose()?;

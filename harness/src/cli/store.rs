@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use clap::{Args, Subcommand};
+use growler_nemesis::cluster::Cluster;
 use growler_results::verdict::Verdict;
 use growler_store::migration::migrate;
 use growler_store::node::Style;
@@ -158,34 +159,34 @@ impl StoreCommand {
             migrate_nodes(data, &roster).environment()?;
         }
         let interrupt = Interrupt::install().environment()?;
-        let scratch = match &self.data {
-            Some(_) => None,
-            None => Some(Scratch::create().environment()?),
+        let (data, scratch) = match self.data {
+            Some(data) => (data, None),
+            None => {
+                Scratch::create().map(|scratch| (scratch.path().to_owned(), Some(scratch))).environment()?
+            }
         };
-        let data = self.data.clone().or_else(|| scratch.as_ref().map(|s| s.path().to_owned()));
-        let data = data.ok_or_else(|| anyhow!("no data directory")).internal()?;
         let options = BundledOptions {
-            store: chosen.clone(),
+            store: chosen,
             roster,
             first_port: Some(self.port),
             logs: data.join("logs"),
-            data: Some(data),
+            data,
             seed: any_seed(),
             under_test: false,
         };
         let store = tokio::select! {
-            started = Bundled::start(options) => started.environment()?,
+            started = Bundled::start(options, scratch) => started.environment()?,
             () = interrupt.wait() => return Ok(Verdict::Interrupted),
         };
-        let supervisor = Supervisor::new(&store, chosen).environment()?;
-        super::print_lines(how_to_use(&store.endpoints(), &store.cluster().regions()));
+        let supervisor = Supervisor::new(&store).environment()?;
+        super::print_lines(how_to_use(&store.endpoints(), &store.cluster.regions()));
         tokio::select! {
             () = supervisor.run() => (),
             () = interrupt.wait() => (),
         }
         drop(supervisor);
         // One may have ended just before Ctrl-C.
-        let died = store.crashes();
+        let died = store.cluster.processes.unexpected_exits();
         store.shut_down().await;
         match died.first() {
             None => Ok(Verdict::Pass),

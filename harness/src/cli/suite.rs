@@ -53,9 +53,7 @@ impl SuiteCommand {
         if let Some(shard) = self.shard {
             ready.keep_only(shard).internal()?;
         }
-        let reports =
-            if self.resume { suite::resume(ready, &self.out) } else { suite::run(ready, &self.out) };
-        publish(reports?, self.json)
+        publish(suite::run(ready, &self.out, self.resume)?, self.json)
     }
 }
 

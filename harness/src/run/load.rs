@@ -172,26 +172,11 @@ impl Load {
         self.concurrency
     }
 
-    /// See [`Arrivals::backlog`].
-    pub(crate) fn backlog(&self) -> (u64, Duration) {
-        self.arrivals.as_ref().map(|all| all.lock().backlog(self.clock.elapsed())).unwrap_or_default()
-    }
-
-    /// The arrivals so far for which the generator had no operation.
-    pub(crate) fn skipped(&self) -> u64 {
-        self.arrivals.as_ref().map_or(0, |arrivals| arrivals.lock().skipped)
-    }
-
     /// Workers avoid these nodes from now on.
     pub(crate) fn outage_begins(&self, fault: FaultId, outage: Outage, nodes: Vec<usize>) {
         let mut source = self.source.lock();
         source.outages.begin(fault, outage, nodes);
         source.generator.outage_begins();
-    }
-
-    /// The nodes that will answer once this fault is healed.
-    pub(crate) fn returning(&self, fault: FaultId) -> Vec<usize> {
-        self.source.lock().outages.returning(fault)
     }
 
     /// Workers return to the nodes of this fault.

@@ -58,24 +58,23 @@ impl Refusals {
         refusals
     }
 
-    fn count(&self, cause: Cause) -> u64 {
-        self.0.iter().filter(|(error, _)| cause_of(error) == cause).map(|(_, count)| count).sum()
+    /// Whether more than half of the requests had one of these causes.
+    fn are_mostly(&self, causes: &[Cause]) -> bool {
+        let matching = self.0.iter().filter(|(error, _)| causes.contains(&cause_of(error)));
+        2 * matching.map(|(_, count)| count).sum::<u64>() > self.0.values().sum()
     }
 
     /// Whether throttling is what most requests met.
     pub(crate) fn are_throttling(&self) -> bool {
-        2 * self.count(Cause::Throttled) > self.0.values().sum()
+        self.are_mostly(&[Cause::Throttled])
     }
 
     /// What most requests met, as the beginning of a sentence about the endpoint.
     pub(crate) fn headline(&self) -> &'static str {
-        let all: u64 = self.0.values().sum();
         match () {
             () if self.are_throttling() => "the endpoint throttles growler",
-            () if 2 * (self.count(Cause::Throttled) + self.count(Cause::Overloaded)) > all => {
-                "the endpoint is overloaded"
-            }
-            () if 2 * self.count(Cause::Gone) > all => {
+            () if self.are_mostly(&[Cause::Throttled, Cause::Overloaded]) => "the endpoint is overloaded",
+            () if self.are_mostly(&[Cause::Gone]) => {
                 "the endpoint has lost growler's table and its acknowledged writes, or the table was deleted"
             }
             () => "the endpoint stopped serving",
@@ -91,7 +90,7 @@ impl Refusals {
 
     /// A sentence about a system that serves, and has lost what it held.
     pub(crate) fn of_loss(&self) -> Option<String> {
-        (2 * self.count(Cause::Gone) > self.0.values().sum()).then(|| {
+        self.are_mostly(&[Cause::Gone]).then(|| {
             format!("{}: requests after the last heal ended with {}", self.headline(), self.counts())
         })
     }

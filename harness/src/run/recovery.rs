@@ -106,7 +106,7 @@ impl Probes {
 
     async fn measure_through(
         &self,
-        asked: impl Fn(&str) -> bool,
+        is_probed: impl Fn(&str) -> bool,
         healed_ns: u64,
         cut_short: impl Future<Output = ()>,
     ) -> Recovery {
@@ -114,10 +114,20 @@ impl Probes {
         *self.refusals.lock() = Refusals::default();
         let mut pending = JoinSet::new();
         let mut per = Vec::new();
-        for (node, key, service, part) in self.parts().into_iter().filter(|(.., part)| asked(&part.node)) {
-            let (slot, probe) = (per.len(), self.clone());
-            per.push(part);
-            pending.spawn(async move { (slot, probe.until_served(node, &key, service).await) });
+        for (node, name) in self.nodes.iter().enumerate().filter(|(_, name)| is_probed(name)) {
+            for (key, partition) in &self.keys {
+                for &service in self.services {
+                    let (slot, probes, key) = (per.len(), self.clone(), key.clone());
+                    let asked = service.name().to_owned();
+                    per.push(PartRecovery {
+                        node: name.clone(),
+                        partition: partition.clone(),
+                        asked,
+                        acked_ns: None,
+                    });
+                    pending.spawn(async move { (slot, probes.until_served(node, &key, service).await) });
+                }
+            }
         }
         tokio::pin!(cut_short);
         let left = Duration::from_nanos(deadline_ns.saturating_sub(self.clock.now_ns()));
@@ -140,22 +150,6 @@ impl Probes {
             per.iter().map(|a| a.acked_ns).collect::<Option<Vec<_>>>().and_then(|all| all.into_iter().max());
         let cut_short_ns = (interrupted && recovered_ns.is_none()).then(|| self.clock.now_ns());
         Recovery { healed_ns, deadline_ns, recovered_ns, cut_short_ns, per }
-    }
-
-    /// Everything that is asked for: the node, the key, the sort of request, and where the answer is noted.
-    fn parts(&self) -> Vec<(usize, String, Service, PartRecovery)> {
-        let mut parts = Vec::new();
-        for (node, name) in self.nodes.iter().enumerate() {
-            for (key, partition) in &self.keys {
-                for &service in self.services {
-                    let asked = service.name().to_owned();
-                    let (name, partition) = (name.clone(), partition.clone());
-                    let part = PartRecovery { node: name, partition, asked, acked_ns: None };
-                    parts.push((node, key.clone(), service, part));
-                }
-            }
-        }
-        parts
     }
 
     async fn until_served(&self, node: usize, key: &str, service: Service) -> u64 {

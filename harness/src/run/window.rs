@@ -4,13 +4,15 @@
 //! history stays in this one.
 
 mod checking;
-mod logs;
 
-use std::path::PathBuf;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use growler_nemesis::internal::Property;
+use growler_results::run::RunFolder;
 
 pub(crate) use checking::{Unchecked, check_window};
 
@@ -52,22 +54,17 @@ impl Session {
         let connector = Arc::new(Connector::new(&access).await.usage()?);
         let logs = spec.out.join(format!(".watch-{}", std::process::id()));
         // Left by a killed watch that had the same process id, as is usual in containers.
-        let _ = std::fs::remove_dir_all(&logs);
+        let _ = fs::remove_dir_all(&logs);
         let system = System::start(spec, logs.clone()).await.environment()?;
-        match Tenancy::new(spec, &system, &connector, carried_keys, Health::new(listener, outage_after)) {
-            Ok(tenancy) => Ok(Self {
-                spec: spec.clone(),
-                system,
-                connector,
-                tenancy: Arc::new(tenancy),
-                interrupt,
-                logs,
-            }),
+        let health = Health::new(listener, outage_after);
+        let tenancy = match Tenancy::new(spec, &system, &connector, carried_keys, health) {
+            Ok(tenancy) => Arc::new(tenancy),
             Err(e) => {
                 system.shut_down().await;
-                Err(e).environment()
+                return Err(e).environment();
             }
-        }
+        };
+        Ok(Self { spec: spec.clone(), system, connector, tenancy, interrupt, logs })
     }
 
     /// Runs window `number`, counted from 1.
@@ -85,7 +82,10 @@ impl Session {
         run.use_system(&self.system, began).await;
         if let Some(times) = times {
             run.notes.warnings.extend(times.stop());
-            run.notes.warnings.extend(logs::cut(&self.logs, &run.folder, &nodes));
+            for node in &nodes {
+                let error = cut_log(&self.logs.join(node), &run.folder, node).err();
+                run.notes.warnings.extend(error.map(|e| format!("cannot keep the log of {node}: {e}")));
+            }
             self.system.excuses().logs_were_cut();
         }
         let outage = self.tenancy.health.end_window();
@@ -99,7 +99,23 @@ impl Session {
         let mut left = Vec::from_iter(self.tenancy.vacate(&self.spec, &self.interrupt).await);
         left.extend(self.system.shut_down().await);
         // Endpoints have no logs.
-        let _ = std::fs::remove_dir_all(&self.logs);
+        let _ = fs::remove_dir_all(&self.logs);
         left
+    }
+}
+
+/// Moves what a running node has logged into the window's directory. Nodes append, so a log can be copied and then
+/// truncated. As with logrotate's `copytruncate`, a line that is written between the two system calls is lost.
+fn cut_log(from: &Path, folder: &RunFolder, node: &str) -> io::Result<()> {
+    let mut log = match OpenOptions::new().read(true).write(true).open(from.join("node.log")) {
+        Err(e) if e.kind() == ErrorKind::NotFound => return Ok(()),
+        log => log?,
+    };
+    let to = folder.node(node).map_err(io::Error::other)?;
+    io::copy(&mut log, &mut File::create(to.join("node.log"))?)?;
+    log.set_len(0)?;
+    match fs::rename(from.join("node.times"), to.join("node.times")) {
+        Err(e) if e.kind() == ErrorKind::NotFound => Ok(()),
+        moved => moved,
     }
 }

@@ -310,6 +310,12 @@ mod tests {
     }
 
     #[test]
+    fn the_options_that_name_files_are_known() {
+        let names = Arguments::samples().filter(|(name, arguments)| arguments.paths().contains(name));
+        assert_eq!(Vec::from_iter(names.map(|(name, _)| name)), ["cluster", "cacert", "plan", "out"]);
+    }
+
+    #[test]
     fn a_path_need_not_be_utf8() {
         for (name, mut arguments) in
             Arguments::samples().filter(|(name, arguments)| arguments.paths().contains(name))

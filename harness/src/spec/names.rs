@@ -36,26 +36,6 @@ pub(crate) enum What {
 }
 
 impl What {
-    /// The noun for one entry.
-    fn singular(self) -> &'static str {
-        match self {
-            Self::Workloads => "workload",
-            Self::Faults => "fault",
-            Self::Recipes => "recipe",
-            Self::Models => "model",
-            Self::Promises => "promise",
-            Self::Anomalies => "anomaly",
-            Self::Bugs => "bug",
-            Self::Settings => "setting",
-            Self::Formats => "format",
-        }
-    }
-
-    /// As on the command line.
-    fn plural(self) -> String {
-        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
-    }
-
     fn names(self) -> Vec<&'static str> {
         match self {
             Self::Workloads => growler_workloads::workloads().iter().map(|known| known.name).collect(),
@@ -79,7 +59,9 @@ impl What {
         if names.contains(&name) {
             return Ok(());
         }
-        let (what, all, proposal) = (self.singular(), self.plural(), proposal(name, &names));
+        let all = self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
+        let what = if self == Self::Anomalies { "anomaly" } else { all.trim_end_matches('s') };
+        let proposal = proposal(name, &names);
         let then = if proposal.ends_with('?') { "" } else { ";" };
         Err(anyhow!("unknown {what} `{name}`; {proposal}{then} see `growler list {all}`"))
     }

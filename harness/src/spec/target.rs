@@ -25,7 +25,8 @@ pub(crate) use endpoints::Endpoints;
 pub(crate) use topology::{NodeState, StoreNode, Topology};
 
 use self::endpoints::node_names;
-use super::{ClusterFile, TestOptions, What};
+use super::{ClusterFile, Kept, TestOptions, What};
+use crate::terminal::counted;
 
 /// How long endpoints are taken to take until they notice that a node is gone.
 const SLOW: Duration = Duration::from_secs(5);
@@ -69,9 +70,7 @@ impl Target {
     pub(crate) fn runs_nodes(&self) -> bool {
         match self {
             Self::Endpoints(_) => false,
-            Self::Cluster(file) => {
-                file.nodes.values().any(|node| matches!(node.kept, super::Kept::Process(_)))
-            }
+            Self::Cluster(file) => file.nodes.values().any(|node| matches!(node.kept, Kept::Process(_))),
             Self::Bundled(_) => true,
         }
     }
@@ -126,21 +125,23 @@ impl Target {
 
     /// The names of the faults that it has of its own.
     pub(crate) fn own_faults(&self) -> Vec<String> {
-        match self {
-            Self::Cluster(file) => file.faults.keys().cloned().collect(),
-            Self::Bundled(_) | Self::Endpoints(_) => Vec::new(),
-        }
+        self.cluster().into_iter().flat_map(|file| file.faults.keys().cloned()).collect()
     }
 
     /// Which nodes stand together, where that is known.
     pub(crate) fn zones(&self) -> Vec<Vec<String>> {
-        match self {
-            Self::Bundled(store) => groups(store.roster().into_iter().map(|node| (node.name, node.zone))),
+        let labels = match self {
+            Self::Bundled(store) => store.roster().into_iter().map(|node| (node.name, node.zone)).collect(),
             Self::Cluster(file) => {
-                groups(file.nodes.iter().map(|(name, node)| (name.clone(), node.zone.clone())))
+                file.nodes.iter().map(|(name, node)| (name.clone(), node.zone.clone())).collect()
             }
             Self::Endpoints(_) => Vec::new(),
+        };
+        let mut zones: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for (node, zone) in labels.into_iter().filter_map(|(node, zone)| Some((node, zone?))) {
+            zones.entry(zone).or_default().push(node);
         }
+        zones.into_values().collect()
     }
 
     /// The bundled store, arranged as the options say for these kinds of fault. Other targets stay as they are.
@@ -183,8 +184,6 @@ impl Target {
 
     /// What a nemesis can do to it.
     pub(crate) fn capabilities(&self) -> Capabilities {
-        let style = self.store().map(|store| store.style);
-        // Nobody leads in the quorum store.
         if let Self::Cluster(file) = self {
             let roles = file.nodes.values().any(|node| node.leads.is_some());
             return Capabilities {
@@ -193,6 +192,8 @@ impl Target {
                 most_away: file.max_unavailable,
             };
         }
+        let style = self.store().map(|store| store.style);
+        // The quorum store has no leaders.
         let roles = style == Some(Style::Leader);
         Capabilities { roles, peer_links: style.is_some(), most_away: usize::MAX }
     }
@@ -215,17 +216,6 @@ impl Target {
         let settings = complete_settings(style, nodes, &given).unwrap_or(given);
         Self::Bundled(Store { style, nodes, topology, archive: None, settings, bugs: Vec::new() })
     }
-}
-
-/// The nodes of each named group.
-fn groups(nodes: impl Iterator<Item = (String, Option<String>)>) -> Vec<Vec<String>> {
-    let mut groups: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for (node, group) in nodes {
-        if let Some(group) = group {
-            groups.entry(group).or_default().push(node);
-        }
-    }
-    groups.into_values().collect()
 }
 
 impl Store {
@@ -282,13 +272,12 @@ impl Store {
     /// Its nodes in words: `3 nodes`, or `2 cells of 3 nodes in 3 zones and 1 spare`.
     pub(crate) fn shape(&self) -> String {
         let Topology { zones, cells, regions, spares } = self.topology;
-        let count = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });
         let clusters =
-            cells.map(|cells| count(cells, "cell")).or(regions.map(|regions| count(regions, "region")));
+            cells.map(|cells| counted(cells, "cell")).or(regions.map(|regions| counted(regions, "region")));
         let clusters = clusters.map(|clusters| format!("{clusters} of ")).unwrap_or_default();
-        let zones = zones.map(|zones| format!(" in {}", count(zones, "zone"))).unwrap_or_default();
-        let spares = if spares > 0 { format!(" and {}", count(spares, "spare")) } else { String::new() };
-        format!("{clusters}{}{zones}{spares}", count(self.nodes, "node"))
+        let zones = zones.map(|zones| format!(" in {}", counted(zones, "zone"))).unwrap_or_default();
+        let spares = if spares > 0 { format!(" and {}", counted(spares, "spare")) } else { String::new() };
+        format!("{clusters}{}{zones}{spares}", counted(self.nodes, "node"))
     }
 
     /// How many replicas an item has.

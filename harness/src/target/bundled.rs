@@ -12,15 +12,14 @@ mod processes;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
 use futures_util::future::join_all;
-use growler_nemesis::cluster::{CLIENTS, Cluster, Membership, NodeName, ProcessState, Processes};
-use growler_nemesis::{ClockPages, Exit, ProxyNetwork};
-use growler_results::test_file::SystemUnderTest;
+use growler_nemesis::cluster::{CLIENTS, NodeName, ProcessState, Processes};
+use growler_nemesis::{ClockPages, ProxyNetwork};
 use growler_store::node::Style;
 use growler_store::peer::Secret;
 use growler_workloads::dynamodb::Endpoint;
@@ -36,7 +35,7 @@ use self::processes::NodeProcesses;
 use super::leader_probe::LeaderProbe;
 use super::scratch::Scratch;
 use super::status::Observer;
-use crate::spec::{NodeState, Store, StoreNode};
+use crate::spec::{NodeState, StoreNode};
 
 /// How long the nodes may take until they have found each other.
 const READY: Duration = Duration::from_secs(30);
@@ -47,23 +46,16 @@ const PROBE_EVERY: Duration = Duration::from_millis(200);
 
 /// The running store.
 pub(crate) struct Bundled {
-    cluster: Arc<LocalCluster>,
-    data: PathBuf,
+    pub(crate) cluster: Arc<LocalCluster>,
+    pub(crate) data: PathBuf,
     _scratch: Option<Scratch>,
 }
 
 impl Bundled {
-    /// Starts all members, and waits until each listens and they have found each other.
-    pub(crate) async fn start(options: BundledOptions) -> anyhow::Result<Self> {
-        let scratch = match options.data {
-            Some(_) => None,
-            None => Some(Scratch::create().context("cannot create a temporary data directory")?),
-        };
-        let data = options.data.clone().or_else(|| scratch.as_ref().map(|s| s.path().to_owned()));
-        let data = data.context("no data directory")?;
-        let (store, under_test, log_directory) =
-            (options.store.clone(), options.under_test, options.logs.clone());
-        let layout = Layout::new(options, &data)?;
+    /// Starts all members, and waits until they have found each other. `scratch` is the data directory, if it is temporary.
+    pub(crate) async fn start(options: BundledOptions, scratch: Option<Scratch>) -> anyhow::Result<Self> {
+        let BundledOptions { store, data, logs, under_test, .. } = options.clone();
+        let layout = Layout::new(options)?;
         let network = match under_test {
             true => Some(Arc::new(ProxyNetwork::bind(layout.links()).await?)),
             false => None,
@@ -84,9 +76,9 @@ impl Bundled {
             bundled.cluster.processes.shutdown().await?;
             let fatal = bundled.cluster.processes.fatal_error();
             let printed = fatal.map(|(node, message)| anyhow!("node {node}: {message}"));
-            let why = super::System::Bundled(bundled).shortage_told().unwrap_or_else(|| {
-                format!("the bundled store did not start (logs in {})", log_directory.display())
-            });
+            let why = super::System::Bundled(bundled)
+                .shortage_told()
+                .unwrap_or_else(|| format!("the bundled store did not start (logs in {})", logs.display()));
             return Err(printed.unwrap_or(e).context(why));
         }
         Ok(bundled)
@@ -127,11 +119,6 @@ impl Bundled {
         self.hosts().map(endpoint).collect()
     }
 
-    /// What the nemesis may do.
-    pub(crate) fn cluster(&self) -> Arc<dyn Cluster> {
-        Arc::clone(&self.cluster) as Arc<dyn Cluster>
-    }
-
     /// A probe for each node of a leader store.
     pub(crate) fn leader_probes(&self) -> Vec<LeaderProbe> {
         let probe = |host: Host| {
@@ -147,20 +134,10 @@ impl Bundled {
                         Some(led.map(|replica| partition_name(&host.node, &replica.id)).collect())
                     })
                 }),
-                cluster: self.cluster(),
+                cluster: self.cluster.clone(),
             }
         };
         self.hosts().filter(|_| self.cluster.store.style == Style::Leader).map(probe).collect()
-    }
-
-    /// Nodes that died unasked so far.
-    pub(crate) fn crashes(&self) -> Vec<Exit> {
-        self.cluster.processes.unexpected_exits()
-    }
-
-    /// Where the nodes keep their data.
-    pub(crate) fn data(&self) -> &Path {
-        &self.data
     }
 
     /// Each node's log.
@@ -169,10 +146,12 @@ impl Bundled {
         layout.hosts.iter().map(|host| (host.node.name.clone(), layout.log(&host.node.name))).collect()
     }
 
-    /// What `test.json` says of it.
-    pub(crate) fn describe(&self) -> SystemUnderTest {
-        let urls: Vec<_> = self.endpoints().into_iter().map(|e| e.url).collect();
-        SystemUnderTest::new(describe(&self.cluster.store), &urls)
+    /// The description in `test.json`.
+    pub(super) fn describe(&self) -> String {
+        let store = &self.cluster.store;
+        let settings = store.changed().map(|(key, value)| format!(", {key}={value}"));
+        let bugs = store.bugs.iter().map(|bug| format!(", planted bug {bug}"));
+        format!("bundled {} store, {}{}", store.style, store.shape(), String::from_iter(settings.chain(bugs)))
     }
 
     /// Kills and reaps all nodes.
@@ -180,14 +159,6 @@ impl Bundled {
         if let Err(e) = self.cluster.processes.shutdown().await {
             tracing::error!("{e}");
         }
-    }
-}
-
-/// What `growler store` needs to change its shape.
-impl Bundled {
-    /// All nodes, with removed ones.
-    pub(crate) fn roster(&self) -> Vec<StoreNode> {
-        self.cluster.roster().collect()
     }
 
     /// The nodes that have not been removed, with their peer addresses.
@@ -197,16 +168,6 @@ impl Bundled {
 
     pub(crate) fn is_running(&self, node: &str) -> bool {
         self.cluster.processes.state(node) != ProcessState::Dead
-    }
-
-    /// The shortage that kept a node from starting, if any.
-    pub(super) fn start_shortage(&self) -> Option<String> {
-        self.cluster.processes.shortage.sentence()
-    }
-
-    /// Whether the node was added, and its cluster has not admitted it yet.
-    pub(crate) fn must_join(&self, node: &str) -> bool {
-        self.cluster.processes.must_join(node)
     }
 
     /// Adds a node to the roster, without starting it. Returns its client address.
@@ -219,19 +180,6 @@ impl Bundled {
 
     pub(crate) fn set_state(&self, node: &str, state: NodeState) {
         self.cluster.layout.lock().set_state(node, state);
-    }
-
-    pub(crate) fn processes(&self) -> &dyn Processes {
-        &self.cluster.processes
-    }
-
-    pub(crate) fn membership(&self) -> &dyn Membership {
-        &*self.cluster
-    }
-
-    /// Kills a node and erases its data.
-    pub(crate) async fn erase(&self, node: &str) -> anyhow::Result<()> {
-        self.cluster.erase(node).await
     }
 }
 
@@ -249,15 +197,4 @@ fn clock_pages(layout: &Layout, observer: &Observer) -> anyhow::Result<ClockPage
         })
     });
     Ok(ClockPages::create(pages, report)?)
-}
-
-fn describe(store: &Store) -> String {
-    let mut words = format!("bundled {} store, {}", store.style, store.shape());
-    for (key, value) in store.changed() {
-        words.push_str(&format!(", {key}={value}"));
-    }
-    for bug in &store.bugs {
-        words.push_str(&format!(", planted bug {bug}"));
-    }
-    words
 }

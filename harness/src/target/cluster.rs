@@ -25,7 +25,6 @@ use growler_nemesis::cluster::{
     Placements, ProcessState, Processes, Roles, Splits,
 };
 use growler_nemesis::{Exit, LocalProcesses, ProxyNetwork};
-use growler_results::test_file::SystemUnderTest;
 use growler_workloads::dynamodb::Endpoint;
 
 use super::Excuses;
@@ -35,7 +34,7 @@ use super::scratch::{Scratch, remove_abandoned_links};
 use crate::spec::{ClusterFile, Condition, Kept, Place};
 use journal::Journal;
 use layout::{choose_ports, commands, links, own_endpoints, places};
-use orders::{Orders, Shell};
+use orders::Orders;
 use paths::PlainPaths;
 use sandbox::Sandbox;
 pub(crate) use sandbox::enter_namespaces;
@@ -56,8 +55,8 @@ const EXITS_WITHIN: Duration = Duration::from_millis(50);
 /// The running cluster.
 pub(crate) struct OwnCluster {
     nodes: Arc<Nodes>,
-    endpoints: Vec<Endpoint>,
-    data: PathBuf,
+    pub(super) endpoints: Vec<Endpoint>,
+    pub(super) data: PathBuf,
     /// Removed once the processes are gone.
     _scratch: Scratch,
     _ports: Ports,
@@ -98,7 +97,7 @@ impl OwnCluster {
     ) -> anyhow::Result<Self> {
         let scratch = Scratch::create().context("cannot create a scratch directory for the nodes' data")?;
         let data = scratch.path().to_owned();
-        let mut ports = Ports::new();
+        let mut ports = Ports::default();
         let addresses = choose_ports(file, &mut ports)?;
         let log_of = |node: &NodeName| (node.clone(), logs.join(node).join("node.log"));
         let logs: BTreeMap<_, _> = file.nodes.keys().map(log_of).collect();
@@ -117,7 +116,7 @@ impl OwnCluster {
         let processes = sandbox.processes(commands, network.clone())?;
         let outlives = !file.is_ours() || !file.faults.is_empty();
         let journal = outlives.then(|| Journal::open(&file.path)).transpose()?;
-        let orders = Orders::new(file, Shell::of(file, &data), journal, sandbox.switch.clone());
+        let orders = Orders::new(file, &data, journal, sandbox.switch.clone());
         orders.mend().await?;
         remove_abandoned_links();
         let excuses = Arc::new(Excuses::new(logs));
@@ -140,14 +139,8 @@ impl OwnCluster {
     /// Mends what a run broke by commands that was killed before it could: what was done, a line each.
     pub(crate) async fn mend(file: &Arc<ClusterFile>) -> anyhow::Result<Vec<String>> {
         let scratch = Scratch::create().context("cannot create a scratch directory for command output")?;
-        let orders =
-            Orders::new(file, Shell::of(file, scratch.path()), Some(Journal::open(&file.path)?), None);
+        let orders = Orders::new(file, scratch.path(), Some(Journal::open(&file.path)?), None);
         orders.mend().await.inspect(|_| remove_abandoned_links())
-    }
-
-    /// How clients reach the nodes.
-    pub(crate) fn endpoints(&self) -> Vec<Endpoint> {
-        self.endpoints.clone()
     }
 
     /// What the nemesis may do.
@@ -221,22 +214,8 @@ impl OwnCluster {
         })
     }
 
-    /// Whether growler has started all nodes.
-    pub(crate) fn is_ours(&self) -> bool {
-        self.nodes.file.is_ours()
-    }
-
-    /// Where the nodes keep their data.
-    pub(crate) fn data(&self) -> &Path {
-        &self.data
-    }
-
-    /// What `test.json` says of it.
-    pub(crate) fn describe(&self) -> SystemUnderTest {
-        let urls: Vec<_> = self.endpoints.iter().map(|endpoint| endpoint.url.clone()).collect();
-        let nodes = if urls.len() == 1 { "node" } else { "nodes" };
-        let description = format!("{}, {} {nodes}", self.nodes.file.name, urls.len());
-        SystemUnderTest::new(description, &urls)
+    pub(super) fn file(&self) -> &ClusterFile {
+        &self.nodes.file
     }
 
     /// Stops what growler started: what could not be stopped, as sentences.
@@ -267,10 +246,7 @@ impl Nodes {
     async fn start_first(&self, node: &str) -> Result<(), ClusterError> {
         match self.kept(node) {
             Some(Kept::Attached) | None => {
-                if let Some(Err(e)) = self.network.as_ref().map(|network| network.node_up(node)) {
-                    return Err(e);
-                }
-                Ok(())
+                self.network.as_ref().map_or(Ok(()), |network| network.node_up(node))
             }
             Some(_) => self.start(node).await,
         }

@@ -2,15 +2,15 @@
 //! broken, and only where a proxy of ours stands in between.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use growler_nemesis::cluster::{CLIENTS, Cluster, Network, NodeName};
 use growler_nemesis::{Link, ProxyNetwork};
-use growler_results::test_file::SystemUnderTest;
 use growler_workloads::dynamodb::Endpoint;
 use tokio::net::TcpStream;
+
+use crate::spec;
 
 /// How long an endpoint may take to accept a connection.
 const CONNECTS_WITHIN: Duration = Duration::from_secs(2);
@@ -20,55 +20,35 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Endpoints that can be reached.
 pub(crate) struct Endpoints {
-    cluster: Arc<EndpointCluster>,
-    endpoints: Vec<Endpoint>,
+    pub(super) endpoints: Vec<Endpoint>,
+    network: Option<ProxyNetwork>,
     /// For each endpoint, the URL that is connected to: its own, or that of the user's proxy.
     hops: Vec<String>,
 }
 
-struct EndpointCluster {
-    nodes: Vec<NodeName>,
-    network: Option<Arc<ProxyNetwork>>,
-}
-
 impl Endpoints {
-    /// Finds the addresses of these nodes, and puts proxies before them where faults need some.
-    pub(crate) async fn connect(
-        nodes: Vec<NodeName>,
-        urls: &[String],
-        hops: Vec<String>,
-        proxied: bool,
-    ) -> anyhow::Result<Self> {
-        let network = match proxied {
-            true => {
-                let mut links = Vec::new();
-                for (node, url) in nodes.iter().zip(&hops) {
-                    links.push(Link { from: CLIENTS.to_owned(), to: node.clone(), target: find(url).await? });
-                }
-                Some(Arc::new(ProxyNetwork::bind(links).await?))
-            }
-            false => None,
-        };
-        if let Some(network) = &network {
-            for node in &nodes {
-                network.node_up(node)?;
-            }
+    /// Waits for the endpoints if `--wait` asks for that. With `proxied`, puts a proxy before each.
+    pub(super) async fn connect(given: &spec::Endpoints, proxied: bool) -> anyhow::Result<Self> {
+        let hops = given.next_hops()?;
+        wait_for(&hops, given.wait).await?;
+        let mut endpoints = given.nodes();
+        if !proxied {
+            return Ok(Self { endpoints, network: None, hops });
         }
-        let endpoints = nodes
-            .iter()
-            .zip(urls)
-            .map(|(node, url)| Endpoint {
-                name: node.clone(),
-                url: url.clone(),
-                connect_to: network.as_ref().and_then(|n| n.address(CLIENTS, node)),
-            })
-            .collect();
-        Ok(Self { cluster: Arc::new(EndpointCluster { nodes, network }), endpoints, hops })
-    }
-
-    /// How the clients reach them.
-    pub(crate) fn endpoints(&self) -> Vec<Endpoint> {
-        self.endpoints.clone()
+        let mut links = Vec::new();
+        for (endpoint, hop) in endpoints.iter().zip(&hops) {
+            links.push(Link {
+                from: CLIENTS.to_owned(),
+                to: endpoint.name.clone(),
+                target: find(hop).await?,
+            });
+        }
+        let network = ProxyNetwork::bind(links).await?;
+        for endpoint in &mut endpoints {
+            network.node_up(&endpoint.name)?;
+            endpoint.connect_to = network.address(CLIENTS, &endpoint.name);
+        }
+        Ok(Self { endpoints, network: Some(network), hops })
     }
 
     /// Those that refuse a direct connection now. One that leaves a connection waiting is there, and has no time for it.
@@ -81,33 +61,20 @@ impl Endpoints {
         }
         gone
     }
-
-    /// What the nemesis may do.
-    pub(crate) fn cluster(&self) -> Arc<dyn Cluster> {
-        Arc::clone(&self.cluster) as Arc<dyn Cluster>
-    }
-
-    /// What `test.json` says of them.
-    pub(crate) fn describe(&self) -> SystemUnderTest {
-        let urls: Vec<_> = self.endpoints.iter().map(|e| e.url.clone()).collect();
-        let system = SystemUnderTest::new("", &urls);
-        let several = if urls.len() == 1 { "endpoint" } else { "endpoints" };
-        SystemUnderTest { description: format!("{several} {}", system.endpoints.join(", ")), ..system }
-    }
 }
 
-impl Cluster for EndpointCluster {
+impl Cluster for Endpoints {
     fn nodes(&self) -> Vec<NodeName> {
-        self.nodes.clone()
+        self.endpoints.iter().map(|endpoint| endpoint.name.clone()).collect()
     }
 
     fn network(&self) -> Option<&dyn Network> {
-        self.network.as_deref().map(|n| n as &dyn Network)
+        self.network.as_ref().map(|n| n as &dyn Network)
     }
 }
 
 /// Waits until each of these takes a connection, at most so long.
-pub(super) async fn wait_for(urls: &[String], longest: Duration) -> anyhow::Result<()> {
+async fn wait_for(urls: &[String], longest: Duration) -> anyhow::Result<()> {
     if longest.is_zero() {
         return Ok(());
     }

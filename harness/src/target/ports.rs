@@ -17,7 +17,7 @@ const RANGE: std::ops::Range<u16> = 15_000..32_000;
 const BLOCK: u16 = 100;
 
 /// Hands out ports that nothing listens on, no port twice, and to nobody else while it lives.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Ports {
     /// Each holds a block.
     claims: Vec<TcpListener>,
@@ -26,11 +26,6 @@ pub(crate) struct Ports {
 }
 
 impl Ports {
-    /// None yet.
-    pub(crate) fn new() -> Self {
-        Self { claims: Vec::new(), next: 0, end: 0 }
-    }
-
     /// The next free address.
     pub(crate) fn free(&mut self) -> std::io::Result<SocketAddr> {
         loop {
@@ -78,7 +73,7 @@ mod tests {
 
     #[test]
     fn nobody_gets_a_port_of_another() {
-        let mut runs: Vec<_> = (0..20).map(|_| Ports::new()).collect();
+        let mut runs: Vec<_> = (0..20).map(|_| Ports::default()).collect();
         let mut given = BTreeSet::new();
         for _ in 0..6 {
             for run in &mut runs {
@@ -91,7 +86,7 @@ mod tests {
 
     #[test]
     fn a_run_may_need_more_than_a_block() {
-        let mut ports = Ports::new();
+        let mut ports = Ports::default();
         let given: BTreeSet<_> = (0..150).map(|_| ports.free().unwrap()).collect();
         assert_eq!((given.len(), ports.claims.len()), (150, 2));
     }

@@ -86,8 +86,7 @@ pub(crate) fn remove_abandoned_scratch() -> Vec<PathBuf> {
 
 /// This user's scratch folders.
 pub(crate) fn scratch_directories() -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(std::env::temp_dir()).into_iter().flatten().flatten();
-    entries.map(|entry| entry.path()).filter(|path| is_ours(path, PREFIX)).collect()
+    own_directories(&std::env::temp_dir(), PREFIX).collect()
 }
 
 /// Removes the links of killed runs.
@@ -96,27 +95,19 @@ pub(super) fn remove_abandoned_links() {
 }
 
 fn remove_abandoned(root: &Path, prefix: &str) -> Vec<PathBuf> {
-    let mut removed = Vec::new();
-    let Ok(entries) = std::fs::read_dir(root) else { return removed };
-    for entry in entries.flatten() {
-        // Only folders that were left with their lock file are ours to judge.
-        let path = entry.path();
-        if is_ours(&path, prefix)
-            && path.join("lock").exists()
-            && matches!(lock(&path), Ok(Some(_)))
-            && std::fs::remove_dir_all(&path).is_ok()
-        {
-            removed.push(path);
-        }
-    }
-    removed
+    // A directory without a lock file may be one that another run is just creating.
+    let is_abandoned = |path: &Path| path.join("lock").exists() && matches!(lock(path), Ok(Some(_)));
+    own_directories(root, prefix)
+        .filter(|path| is_abandoned(path) && std::fs::remove_dir_all(path).is_ok())
+        .collect()
 }
 
-/// Whether this is a scratch folder itself, no link to one, and belongs to this user.
-fn is_ours(path: &Path, prefix: &str) -> bool {
-    let is_named = path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(prefix));
-    let metadata = if is_named { path.symlink_metadata().ok() } else { None };
-    metadata.is_some_and(|found| found.is_dir() && found.uid() == nix::unistd::getuid().as_raw())
+/// The directories in `root` with this prefix that belong to this user. Links are not followed.
+fn own_directories(root: &Path, prefix: &str) -> impl Iterator<Item = PathBuf> {
+    let is_own = |found: std::fs::Metadata| found.is_dir() && found.uid() == nix::unistd::getuid().as_raw();
+    let entries = std::fs::read_dir(root).into_iter().flatten().flatten();
+    let named = entries.filter(move |entry| entry.file_name().to_string_lossy().starts_with(prefix));
+    named.map(|entry| entry.path()).filter(move |path| path.symlink_metadata().is_ok_and(is_own))
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use growler_nemesis::PlannedFault;
 use serde_json::Value;
 
 use crate::clock::nanoseconds;
+use crate::terminal::counted;
 
 const SECOND: u64 = 1_000_000_000;
 /// Load before the first fault, so that there is data to lose.
@@ -114,13 +115,17 @@ impl Candidate {
 
     /// `2 faults (kill, pause), 6s, 24 clients, 32 keys`.
     pub(crate) fn describe(&self) -> String {
-        let count = |n: usize, what: &str| format!("{n} {what}{}", if n == 1 { "" } else { "s" });
-        let mut faults = count(self.faults.len(), "fault");
+        let mut faults = counted(self.faults.len(), "fault");
         if (1..=4).contains(&self.faults.len()) {
             let kinds: Vec<&str> = self.faults.iter().map(|fault| &*fault.fault).collect();
             faults = format!("{faults} ({})", kinds.join(", "));
         }
-        format!("{faults}, {:?}, {}, {}", self.time, count(self.clients, "client"), count(self.keys, "key"))
+        format!(
+            "{faults}, {:?}, {}, {}",
+            self.time,
+            counted(self.clients, "client"),
+            counted(self.keys, "key")
+        )
     }
 }
 

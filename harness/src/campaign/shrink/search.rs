@@ -7,9 +7,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use clap::{Args, value_parser};
 use serde::Serialize;
 
 use super::candidate::Candidate;
+use crate::spec::duration;
 
 /// Reproductions that a candidate with fewer faults needs.
 const HITS_FOR_FAULTS: u32 = 2;
@@ -33,13 +35,22 @@ pub(crate) trait Oracle {
 }
 
 /// The limits on the search's time and runs.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct Limits {
+    /// Time for the search and the final measurement
+    #[arg(long, default_value = "10m", value_parser = duration, value_name = "TIME")]
     pub(crate) budget: Duration,
-    /// The most runs of one candidate.
+
+    /// Most runs of each candidate; raise it for a rare failure
+    #[arg(long, default_value_t = 4, value_name = "N", value_parser = value_parser!(u32).range(1..))]
     pub(crate) tries: u32,
-    /// Fresh runs of the result.
+
+    /// Fresh runs that measure how often the result reproduces
+    #[arg(long, default_value_t = 10, value_name = "N", value_parser = value_parser!(u32).range(1..))]
     pub(crate) repeat: u32,
+
+    /// Concurrent runs of a candidate; they must not share nodes or ports
+    #[arg(long, default_value_t = 1, value_name = "N", value_parser = value_parser!(u32).range(1..=64))]
     pub(crate) parallel: u32,
 }
 

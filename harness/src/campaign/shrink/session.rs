@@ -5,16 +5,19 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use futures_util::future::join_all;
 use growler_results::schema::Versioned;
+use nix::sys::signal::Signal;
 use serde_json::json;
 use tokio::runtime::Runtime;
 
 use super::candidate::Candidate;
 use super::original::Original;
-use crate::campaign::suite::single::{self, TestOutcome};
+use crate::campaign::suite::child;
+use crate::campaign::suite::outcome::Outcome;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::run::storable;
 use crate::spec::{Arguments, TestSpec};
+use crate::terminal::warn;
 
 /// Runs variants of a recorded run.
 pub(crate) struct Session {
@@ -76,18 +79,25 @@ impl Session {
     }
 
     /// Runs the original once, as a new run in `out`.
-    pub(crate) fn replay(&self, out: &Path, number: u32) -> TestOutcome {
-        let words = self.original.arguments(&self.original.candidate, &self.plan()).words();
+    pub(crate) fn replay(&self, out: &Path, number: u32) -> Outcome {
+        let arguments = self.original.arguments(&self.original.candidate, &self.plan());
         let log = self.directory.join(format!("{number}.log"));
-        self.runtime.block_on(single::test(words, out, &log, &self.interrupt))
+        self.runtime.block_on(self.test(&arguments, out, &log))
     }
 
     /// Runs a test in each of these directories, concurrently.
-    pub(super) fn run_in(&self, arguments: &Arguments, directories: &[PathBuf]) -> Vec<TestOutcome> {
-        let run = async |out: &PathBuf| {
-            single::test(arguments.words(), out, &out.join("log"), &self.interrupt).await
-        };
+    pub(super) fn run_in(&self, arguments: &Arguments, directories: &[PathBuf]) -> Vec<Outcome> {
+        let run = async |out: &PathBuf| self.test(arguments, out, &out.join("log")).await;
         self.runtime.block_on(join_all(directories.iter().map(run)))
+    }
+
+    /// Runs `growler test`, and prints its warnings, such as tables that were not removed: the log may be deleted.
+    async fn test(&self, arguments: &Arguments, out: &Path, log: &Path) -> Outcome {
+        let words =
+            [arguments.words(), vec![format!("--out={}", out.display()), "--json".to_owned()]].concat();
+        let ended = child::run(&words, log, &self.interrupt, Signal::SIGINT).await;
+        child::warnings(log).iter().for_each(|warning| warn(warning));
+        ended.outcome
     }
 }
 

@@ -11,7 +11,7 @@ use super::candidate::Candidate;
 use super::original::shows;
 use super::search::{Oracle, Tally};
 use super::session::{Session, check, remove};
-use crate::campaign::suite::single::TestOutcome;
+use crate::campaign::suite::outcome::Outcome;
 use crate::error::{Blame, CommandError};
 use crate::terminal::{say, warn};
 
@@ -108,9 +108,7 @@ impl<'a> Trials<'a> {
     }
 
     /// Whether the run showed the anomaly. Otherwise it is removed.
-    fn record(&mut self, tested: TestOutcome, out: PathBuf) -> bool {
-        // Such as tables that could not be removed: the log is about to go.
-        tested.warnings.iter().for_each(|warning| warn(warning));
+    fn record(&mut self, tested: Outcome, out: PathBuf) -> bool {
         if let Some(results) = tested.results.filter(|results| shows(results, self.anomaly)) {
             let slot = if self.measuring { &mut self.best } else { &mut self.latest };
             replace(slot, Some(Example { out, run: results.run }));

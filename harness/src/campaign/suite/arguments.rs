@@ -21,7 +21,7 @@ pub(super) fn checked(row: &PlannedRow, seeds: &[u64]) -> anyhow::Result<Argumen
         options.seed = Some(*seed);
         let spec = TestSpec::of(&options).and_then(|spec| crate::run::check(&spec));
         spec.map_err(|e| anyhow!(e.describe()))?;
-        for promise in &row.measure {
+        for promise in &row.record.measure {
             check_measure(&options.workload, promise)?;
         }
     }

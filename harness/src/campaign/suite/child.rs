@@ -15,12 +15,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use growler_nemesis::process::die_with_parent;
+use growler_results::verdict::Verdict;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::io::AsyncReadExt;
-use tokio::process::{Child, ChildStdout, Command};
+use tokio::process::{Child, Command};
 
-use super::outcome::Exit;
+use super::outcome::{self, Exit, Outcome};
 use crate::interrupt::Interrupt;
 use crate::status_file::{self, Record};
 
@@ -31,33 +32,34 @@ const TAIL_LINES: usize = 3;
 /// How many of a child's warnings are reported. The rest are counted.
 const WARNINGS_MAX: usize = 10;
 
-/// What an interruption means for a child.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum OnInterrupt {
-    /// Send SIGINT: the child has faults to heal and a history to keep.
-    Forward,
-    /// Send SIGKILL: the child only reads.
-    Kill,
-}
-
-/// A child that has ended.
+/// A child that has ended, or could not be started.
 #[derive(Debug)]
-pub(super) struct Ended {
-    pub(super) exit: Exit,
-    /// Its standard output.
-    pub(super) output: Vec<u8>,
-    /// The end of its standard error, on one line.
+pub(crate) struct Ended {
+    pub(crate) outcome: Outcome,
+    /// The end of its standard error on one line, or why it could not be run.
     pub(super) stderr_tail: String,
     pub(super) took: Duration,
 }
 
-/// Runs growler with these arguments to its end. Must be called on a thread that lives as long as the suite:
-/// the child dies with it.
-pub(super) async fn run(
+/// Runs growler with these arguments to its end. Call it on the main thread: the child dies with its thread.
+///
+/// An interruption sends it `signal`: SIGINT if it has faults to heal and a history to keep, SIGKILL if it only reads.
+pub(crate) async fn run(arguments: &[String], log: &Path, interrupt: &Interrupt, signal: Signal) -> Ended {
+    try_run(arguments, log, interrupt, signal).await.unwrap_or_else(|e| {
+        let why = format!("{e:#}");
+        Ended {
+            outcome: Outcome::failure(Verdict::Environment, why.clone()),
+            stderr_tail: why,
+            took: Duration::ZERO,
+        }
+    })
+}
+
+async fn try_run(
     arguments: &[String],
     log: &Path,
     interrupt: &Interrupt,
-    on_interrupt: OnInterrupt,
+    signal: Signal,
 ) -> anyhow::Result<Ended> {
     let program = std::env::current_exe().context("growler cannot find its own executable")?;
     let kept = OpenOptions::new().create(true).append(true).open(log);
@@ -68,39 +70,25 @@ pub(super) async fn run(
     let mut command = std::process::Command::new(program);
     let mut option = OsString::from(status_file::OPTION);
     option.push(status_file_of(log));
-    command
-        .arg(option)
-        .args(arguments)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(kept)
-        .process_group(0);
+    command.arg(option).args(arguments).process_group(0);
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(kept);
     // The suite writes one summary for all its runs.
     command.env_remove("GITHUB_STEP_SUMMARY");
     die_with_parent(&mut command);
     let started = Instant::now();
     let mut command = Command::from(command);
     let mut child = command.kill_on_drop(true).spawn().context("cannot start a run")?;
-    let stdout = child.stdout.take();
-    let (output, exit) = tokio::join!(read_all(stdout), wait(&mut child, interrupt, on_interrupt));
-    let stderr_tail = log_tail(log, log_start).unwrap_or_default();
-    Ok(Ended { exit: exit?, output: output?, stderr_tail, took: started.elapsed() })
-}
-
-async fn read_all(stdout: Option<ChildStdout>) -> std::io::Result<Vec<u8>> {
+    let mut stdout = child.stdout.take().expect("it is piped");
     let mut output = Vec::new();
-    if let Some(mut stdout) = stdout {
-        stdout.read_to_end(&mut output).await?;
-    }
-    Ok(output)
+    let (read, exit) = tokio::join!(stdout.read_to_end(&mut output), wait(&mut child, interrupt, signal));
+    let (exit, took) = (exit?, started.elapsed());
+    read?;
+    let stderr_tail = log_tail(log, log_start).unwrap_or_default();
+    Ok(Ended { outcome: outcome::read(exit, &output, &stderr_tail), stderr_tail, took })
 }
 
 /// Waits for the child to exit, and forwards interruptions to it.
-async fn wait(child: &mut Child, interrupt: &Interrupt, on_interrupt: OnInterrupt) -> std::io::Result<Exit> {
-    let signal = match on_interrupt {
-        OnInterrupt::Forward => Signal::SIGINT,
-        OnInterrupt::Kill => Signal::SIGKILL,
-    };
+async fn wait(child: &mut Child, interrupt: &Interrupt, signal: Signal) -> std::io::Result<Exit> {
     let mut sent = 0;
     loop {
         tokio::select! {
@@ -132,7 +120,7 @@ pub(super) fn status_file_of(log: &Path) -> PathBuf {
 }
 
 /// The warnings of the children that write to this log.
-pub(super) fn warnings(log: &Path) -> Vec<String> {
+pub(crate) fn warnings(log: &Path) -> Vec<String> {
     let mut found = status_file::read(&status_file_of(log)).filter_map(|record| match record {
         Record::Warning(message) => Some(format!("warning: {message}")),
         Record::Run(_) => None,

@@ -25,7 +25,8 @@ pub(super) struct File {
     #[serde(default = "one")]
     pub(super) parallel: usize,
     /// The seeds of every row.
-    pub(super) seeds: Option<Seeds>,
+    #[serde(default)]
+    pub(super) seeds: Seeds,
     /// Options of every test.
     #[serde(default)]
     pub(super) defaults: Options,
@@ -65,14 +66,9 @@ pub(super) struct Test {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Options(pub(super) Vec<(Spanned<String>, Value)>);
 
-/// The seeds of a suite.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Seeds {
-    /// The seeds from 1 to this one.
-    First(u64),
-    /// The listed seeds.
-    These(Vec<u64>),
-}
+/// The seeds of a suite, each once.
+#[derive(Debug, Clone)]
+pub(crate) struct Seeds(pub(super) Vec<u64>);
 
 fn one() -> usize {
     1
@@ -131,19 +127,11 @@ fn check_map(map: &Map, name: &str) -> anyhow::Result<()> {
 }
 
 impl Seeds {
-    /// Each seed once, in order of appearance.
-    pub(super) fn list(&self) -> Vec<u64> {
-        match self {
-            Self::First(n) => (1..=*n).collect(),
-            Self::These(seeds) => seeds.clone(),
-        }
-    }
-
     fn first(n: u64) -> Result<Self, String> {
         match n {
             0 => Err("0 seeds: at least one is needed".to_owned()),
             n if n > SEEDS_MAX => Err(format!("{n} seeds: a suite allows at most {SEEDS_MAX}")),
-            n => Ok(Self::First(n)),
+            n => Ok(Self((1..=n).collect())),
         }
     }
 
@@ -156,13 +144,13 @@ impl Seeds {
                 return Err(format!("the seed {seed} appears twice"));
             }
         }
-        Ok(Self::These(seeds))
+        Ok(Self(seeds))
     }
 }
 
 impl Default for Seeds {
     fn default() -> Self {
-        Self::First(1)
+        Self(vec![1])
     }
 }
 
@@ -205,12 +193,9 @@ impl<'de> Deserialize<'de> for Seeds {
             fn visit_u64<E: de::Error>(self, n: u64) -> Result<Seeds, E> {
                 Seeds::first(n).map_err(E::custom)
             }
-            fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Seeds, A::Error> {
-                let mut seeds = Vec::new();
-                while let Some(seed) = list.next_element::<u64>()? {
-                    seeds.push(seed);
-                }
-                Seeds::these(seeds).map_err(de::Error::custom)
+            fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<Seeds, A::Error> {
+                Seeds::these(Vec::deserialize(de::value::SeqAccessDeserializer::new(list))?)
+                    .map_err(de::Error::custom)
             }
         }
         deserializer.deserialize_any(Wanted)

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::bail;
-use growler_results::verdict::Verdict;
+use growler_results::suite::Row;
 use serde_json::Value;
 
 use super::file::{File, Options, Test};
@@ -24,19 +24,13 @@ const COPIES_MAX: usize = 64 << 20;
 pub(super) type FlatOptions = BTreeMap<String, Value>;
 
 /// A row whose options are not checked yet.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug)]
 pub(super) struct PlannedRow {
-    /// The test's name and this row's values from the matrix.
-    pub(super) name: String,
-    /// The test's name.
-    pub(super) test: String,
+    /// The row as `suite.json` shows it, without runs.
+    pub(super) record: Row,
     /// The test's line in the file.
     pub(super) line: usize,
     pub(super) options: FlatOptions,
-    pub(super) judge: bool,
-    pub(super) expect: Option<Verdict>,
-    pub(super) measure: Vec<String>,
-    pub(super) all_reads: bool,
 }
 
 /// The rows of a file called `name`, each of which will run `seeds` times.
@@ -48,8 +42,9 @@ pub(super) fn rows(file: &File, name: &str, text: &str, seeds: usize) -> anyhow:
     let mut names = BTreeSet::new();
     for test in &file.test {
         for row in source.rows_of(test, &defaults, RUNS_MAX / seeds.max(1))? {
-            if !names.insert(row.name.clone()) {
-                bail!("{name}:{}: a second row is called `{}`: row names must be unique", row.line, row.name);
+            let PlannedRow { record, line, .. } = &row;
+            if !names.insert(record.name.clone()) {
+                bail!("{name}:{line}: a second row is called `{}`: row names must be unique", record.name);
             }
             rows.push(row);
         }
@@ -61,7 +56,7 @@ pub(super) fn rows(file: &File, name: &str, text: &str, seeds: usize) -> anyhow:
 }
 
 /// Options with settings under `set`, as `suite.json` shows them.
-pub(super) fn nested(options: &FlatOptions) -> serde_json::Map<String, Value> {
+fn nested(options: &FlatOptions) -> serde_json::Map<String, Value> {
     let mut nested = serde_json::Map::new();
     let mut settings = serde_json::Map::new();
     for (name, value) in options {
@@ -123,29 +118,32 @@ impl Source<'_> {
         let own = self.flat(&test.options)?;
         let matrix = self.matrix(test, &own)?;
         options.extend(own.into_iter().map(|entry| (entry.option, entry.value)));
+        let line = line_of(self.text, &test.name);
         let count = matrix.iter().try_fold(1_usize, |n, (_, values)| n.checked_mul(values.len()));
         // Every row has a copy of the options.
         if count.is_none_or(|count| count > most || count.saturating_mul(self.text.len()) > COPIES_MAX) {
-            let line = line_of(self.text, &test.name);
             bail!("{}:{line}: the matrix of `{}` has too many combinations", self.name, test.name.get_ref());
         }
         let row = |combination: Vec<(&str, &Value)>| {
-            let mut row = PlannedRow {
-                name: test.name.get_ref().clone(),
-                test: test.name.get_ref().clone(),
-                line: line_of(self.text, &test.name),
-                options: options.clone(),
-                judge: test.judge,
-                expect: test.expect_verdict,
-                measure: test.measure.clone(),
-                all_reads: test.all_reads,
-            };
+            let mut name = test.name.get_ref().clone();
+            let mut options = options.clone();
             for (option, value) in combination {
                 let short = option.strip_prefix("set.").unwrap_or(option);
-                row.name = format!("{} {short}={}", row.name, words(&stored(option, value)));
-                row.options.insert(option.to_owned(), value.clone());
+                name = format!("{name} {short}={}", words(&stored(option, value)));
+                options.insert(option.to_owned(), value.clone());
             }
-            row
+            let record = Row {
+                name,
+                test: test.name.get_ref().clone(),
+                options: nested(&options),
+                judge: test.judge,
+                expect_verdict: test.expect_verdict,
+                measure: test.measure.clone(),
+                all_reads: test.all_reads,
+                verdict: None,
+                runs: Vec::new(),
+            };
+            PlannedRow { record, line, options }
         };
         Ok(combinations(&matrix).into_iter().map(row).collect())
     }
@@ -170,18 +168,14 @@ impl Source<'_> {
 
 /// Every combination, the last option changing fastest. An empty matrix has one empty combination.
 fn combinations(matrix: &[(String, Vec<Value>)]) -> Vec<Vec<(&str, &Value)>> {
-    let mut found = vec![Vec::new()];
+    let mut found: Vec<Vec<(&str, &Value)>> = vec![Vec::new()];
     for (option, values) in matrix {
-        found = found
-            .into_iter()
-            .flat_map(|combination: Vec<(&str, &Value)>| {
-                values.iter().map(move |value| {
-                    let mut longer = combination.clone();
-                    longer.push((option, value));
-                    longer
-                })
-            })
-            .collect();
+        let mut longer = Vec::new();
+        for combination in &found {
+            longer
+                .extend(values.iter().map(|value| [&combination[..], &[(option.as_str(), value)]].concat()));
+        }
+        found = longer;
     }
     found
 }

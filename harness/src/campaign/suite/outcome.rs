@@ -22,24 +22,26 @@ pub(super) enum Exit {
 
 /// The verdict of a process.
 #[derive(Debug)]
-pub(super) struct Outcome {
-    pub(super) verdict: Verdict,
+pub(crate) struct Outcome {
+    pub(crate) verdict: Verdict,
     pub(super) also: Vec<Verdict>,
-    pub(super) reasons: Vec<String>,
-    /// The results that it printed, both parsed and as the complete JSON document.
-    pub(super) results: Option<(Results, Value)>,
+    pub(crate) reasons: Vec<String>,
+    /// The results that it printed.
+    pub(crate) results: Option<Results>,
+    /// The same as the complete JSON document, or null.
+    pub(super) document: Value,
 }
 
 impl Outcome {
     /// The outcome of a process with these results.
-    pub(super) fn of(results: Results, whole: Value) -> Self {
+    pub(super) fn of(results: Results, document: Value) -> Self {
         let (verdict, also, reasons) = (results.verdict, results.also.clone(), results.reasons.clone());
-        Self { verdict, also, reasons, results: Some((results, whole)) }
+        Self { verdict, also, reasons, results: Some(results), document }
     }
 
     /// The outcome of a process without results.
     pub(super) fn failure(verdict: Verdict, why: String) -> Self {
-        Self { verdict, also: Vec::new(), reasons: vec![why], results: None }
+        Self { verdict, also: Vec::new(), reasons: vec![why], results: None, document: Value::Null }
     }
 
     /// The record of a run with this outcome, without its paths and measurements.
@@ -49,7 +51,7 @@ impl Outcome {
             verdict: Some(self.verdict),
             also: self.also.clone(),
             reasons: self.reasons.clone(),
-            stats: self.results.as_ref().map(|(results, _)| results.stats),
+            stats: self.results.as_ref().map(|results| results.stats),
             ..Run::default()
         }
     }
@@ -69,9 +71,9 @@ pub(super) fn read(exit: Exit, printed: &[u8], stderr_tail: &str) -> Outcome {
     match (exit, results) {
         (Exit::Interrupted, _) => bare(Verdict::Interrupted, "it was stopped with the suite".to_owned()),
         (Exit::Signal(number), _) => {
-            let name =
-                Signal::try_from(number).map_or_else(|_| number.to_string(), |s| s.as_str().to_owned());
-            match Signal::try_from(number) {
+            let signal = Signal::try_from(number);
+            let name = signal.map_or_else(|_| number.to_string(), |s| s.as_str().to_owned());
+            match signal {
                 Ok(Signal::SIGKILL | Signal::SIGTERM | Signal::SIGINT | Signal::SIGHUP | Signal::SIGXCPU) => {
                     bare(Verdict::Environment, format!("it was killed ({name}; out of memory?); {detail}"))
                 }
@@ -127,7 +129,7 @@ mod tests {
     fn results_count_only_if_the_exit_code_agrees() {
         let outcome = read(Exit::Code(0), &printed(&[]), "");
         assert_eq!(outcome.verdict, Verdict::Pass);
-        let (results, whole) = outcome.results.unwrap();
+        let (results, whole) = (outcome.results.unwrap(), outcome.document);
         assert_eq!((results.run.as_deref(), &whole["seed"]), (Some("runs/a"), &Value::from(7)));
         assert_eq!(verdict(Exit::Code(255), &printed(&["a worker panicked"])), Verdict::Internal);
         assert_eq!(verdict(Exit::Code(1), &printed(&[])), Verdict::Internal, "a pass does not end with 1");

@@ -13,10 +13,11 @@ use futures_util::future::join_all;
 use growler_results::Results;
 use growler_results::suite::{Measured, Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use super::child::{self, Ended, OnInterrupt};
-use super::outcome::{self, Outcome};
+use super::child::{self, Ended};
+use super::outcome::Outcome;
 use super::reports::Reports;
 use super::resume::{Earlier, find, lock};
 use super::{Ready, record, salvage};
@@ -25,21 +26,13 @@ use crate::interrupt::Interrupt;
 use crate::spec::Arguments;
 use crate::terminal::{say, warn};
 
-/// Runs a suite, whose reports are then to be published. It returns an error only before the suite's directory exists.
-pub(crate) fn run(ready: Ready, out: &Path) -> Result<Reports, CommandError> {
-    run_from(ready, out, None)
-}
-
-/// Continues the newest such suite in `out`. Without one, it is [`run`].
-pub(crate) fn resume(ready: Ready, out: &Path) -> Result<Reports, CommandError> {
-    let earlier = find(out, &ready.suite)?;
-    if earlier.is_none() {
+/// Runs a suite, whose reports are then to be published. With `resume`, it continues the newest such suite in `out`, if any.
+/// It returns an error only before the first run starts.
+pub(crate) fn run(ready: Ready, out: &Path, resume: bool) -> Result<Reports, CommandError> {
+    let earlier = if resume { find(out, &ready.suite)? } else { None };
+    if resume && earlier.is_none() {
         say(&format!("nothing to resume in {}: starting afresh", out.display()));
     }
-    run_from(ready, out, earlier)
-}
-
-fn run_from(ready: Ready, out: &Path, earlier: Option<Earlier>) -> Result<Reports, CommandError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().environment()?;
     runtime.block_on(async {
         let interrupt = Interrupt::install().environment()?;
@@ -164,8 +157,7 @@ impl Runner {
     }
 
     fn label(&self, outcome: &Outcome) -> &'static str {
-        let label = outcome.results.as_ref().and_then(|(results, _)| (self.label)(results));
-        label.unwrap_or(outcome.verdict.name())
+        outcome.results.as_ref().and_then(self.label).unwrap_or(outcome.verdict.name())
     }
 
     fn store(&self, job: &Job, run: Run) {
@@ -210,9 +202,10 @@ impl Runner {
         arguments.set("seed", &job.seed);
         arguments.set("out", &self.folder.runs().display());
         arguments.enable("json");
-        let (outcome, took_ms) = self.child(&arguments.words(), &log, OnInterrupt::Forward).await;
-        let directory =
-            outcome.results.as_ref().and_then(|(results, _)| results.run.as_ref().map(PathBuf::from));
+        let Ended { outcome, took, .. } =
+            child::run(&arguments.words(), &log, &self.interrupt, Signal::SIGINT).await;
+        let took_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
+        let directory = outcome.results.as_ref().and_then(|results| results.run.as_ref().map(PathBuf::from));
         let label = self.label(&outcome);
         let run = Run { took_ms: Some(took_ms), ..self.recorded(job, outcome, directory).await };
         say(&format!("end   {}: {label} ({:.1} s)", job.title, took_ms as f64 / 1000.0));
@@ -222,10 +215,10 @@ impl Runner {
     /// The record of a run that has ended, with its measurements and figures.
     async fn recorded(&self, job: &Job, outcome: Outcome, directory: Option<PathBuf>) -> Run {
         let log = salvage::log_of(&self.folder, &job.stem);
-        let notes = outcome.results.iter().flat_map(|(results, _)| results.notes.iter().cloned());
+        let notes = outcome.results.iter().flat_map(|results| results.notes.iter().cloned());
         self.add_notes(job.row, notes.chain(child::warnings(&log)));
         let mut run = Run { log: Some(self.folder.relative(&log)), ..outcome.to_run(job.seed) };
-        let Some((results, mut document)) = outcome.results else { return run };
+        let Outcome { results: Some(results), mut document, .. } = outcome else { return run };
         run.run = directory.as_ref().map(|directory| self.folder.relative(directory));
         let was_checked = matches!(
             results.verdict,
@@ -243,17 +236,6 @@ impl Runner {
         notes.into_iter().for_each(|note| record::add_note(suite, row, note));
     }
 
-    /// Runs a child, and reads how it ended.
-    async fn child(&self, arguments: &[String], log: &Path, on_interrupt: OnInterrupt) -> (Outcome, u64) {
-        match child::run(arguments, log, &self.interrupt, on_interrupt).await {
-            Ok(Ended { exit, output, stderr_tail, took }) => {
-                let took_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
-                (outcome::read(exit, &output, &stderr_tail), took_ms)
-            }
-            Err(e) => (Outcome::failure(Verdict::Environment, format!("{e:#}")), 0),
-        }
-    }
-
     /// Checks a run's history against each consistency model in `measure`, and records the results in the run.
     async fn measured(&self, job: &Job, folder: &str, log: &Path, run: &mut Run) -> Value {
         let mut document = json!({});
@@ -265,8 +247,8 @@ impl Runner {
             let all_reads = job.all_reads.then_some("--all-reads");
             let arguments = ["check", "--json", "--promise", promise, folder].into_iter().chain(all_reads);
             let arguments: Vec<String> = arguments.map(str::to_owned).collect();
-            let (outcome, _) = self.child(&arguments, log, OnInterrupt::Kill).await;
-            let Some((results, whole)) = outcome.results else {
+            let outcome = child::run(&arguments, log, &self.interrupt, Signal::SIGKILL).await.outcome;
+            let Some(results) = outcome.results else {
                 let why = outcome.reasons.first().map_or("it printed no result", String::as_str);
                 record_failure(run, outcome.verdict, promise, why);
                 continue;
@@ -278,7 +260,7 @@ impl Runner {
                 }
             }
             let file = self.folder.measured().join(format!("{}-{promise}.json", job.stem));
-            self.reports.borrow_mut().write_text(&file, &whole.to_string());
+            self.reports.borrow_mut().write_text(&file, &outcome.document.to_string());
             let mut measured = Measured {
                 valid: results.valid,
                 anomalies: Default::default(),
@@ -289,7 +271,7 @@ impl Runner {
                 *measured.anomalies.entry(anomaly.kind.clone()).or_default() += 1;
             }
             run.measured.insert(promise.clone(), measured);
-            document[promise] = whole;
+            document[promise] = outcome.document;
         }
         document
     }

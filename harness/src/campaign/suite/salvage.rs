@@ -10,10 +10,11 @@ use growler_results::run::read_json;
 use growler_results::suite::SuiteFolder;
 use growler_results::verdict::Verdict;
 use growler_results::{Results, RunFolder};
+use nix::sys::signal::Signal;
 use serde_json::Value;
 
-use super::child::{self, OnInterrupt};
-use super::outcome::{self, Outcome};
+use super::child::{self, Ended};
+use super::outcome::Outcome;
 use crate::compat;
 use crate::interrupt::Interrupt;
 use crate::status_file::{self, Record};
@@ -46,10 +47,8 @@ pub(super) async fn examine(directory: &Path, log: &Path, interrupt: &Interrupt)
         return None;
     }
     let arguments = ["check", "--json", "--", &directory.to_string_lossy()].map(str::to_owned);
-    let (mut outcome, stderr_tail) = match child::run(&arguments, log, interrupt, OnInterrupt::Kill).await {
-        Ok(ended) => (outcome::read(ended.exit, &ended.output, &ended.stderr_tail), ended.stderr_tail),
-        Err(e) => (Outcome::failure(Verdict::Environment, String::new()), format!("{e:#}")),
-    };
+    let Ended { mut outcome, stderr_tail, .. } =
+        child::run(&arguments, log, interrupt, Signal::SIGKILL).await;
     if outcome.results.is_none() {
         outcome.reasons =
             vec![format!("the history of the unfinished run could not be checked: {stderr_tail}")];
@@ -65,7 +64,7 @@ fn stored_results(directory: &Path) -> Option<(Results, Value)> {
 
 /// Writes the verdict and the report that a killed run did not write.
 pub(super) fn complete(directory: &Path, outcome: &Outcome) -> anyhow::Result<()> {
-    let Some((results, _)) = &outcome.results else { return Ok(()) };
+    let Some(results) = &outcome.results else { return Ok(()) };
     let run = RunFolder::open(directory)?;
     let is_stored = stored_results(directory).is_some_and(|(stored, _)| stored == *results);
     if !is_stored {

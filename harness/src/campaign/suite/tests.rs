@@ -118,7 +118,7 @@ fn a_matrix_of_plain_keys_is_one_of_settings_too() {
     let rows = planned(&format!(
         "{HEAD}[test.matrix]\nset.r = [1, 2]\nset.w = [3]\nfaults = [\"kill\", [\"kill\", \"pause\"]]"
     ));
-    let names: Vec<_> = rows.iter().map(|row| row.name.as_str()).collect();
+    let names: Vec<_> = rows.iter().map(|row| row.record.name.as_str()).collect();
     assert_eq!(
         names,
         [
@@ -218,7 +218,7 @@ fn a_matrix_that_would_take_days_is_rejected() {
 
 #[test]
 fn seeds_are_given_in_three_ways() {
-    let list = |text: &str| text.parse::<Seeds>().map(|seeds| seeds.list());
+    let list = |text: &str| text.parse::<Seeds>().map(|seeds| seeds.0);
     assert_eq!(list("3"), Ok(vec![1, 2, 3]));
     assert_eq!(list("9,4"), Ok(vec![9, 4]));
     assert_eq!(list("9,"), Ok(vec![9]));
@@ -251,8 +251,8 @@ fn the_examples_are_suites() {
     let setting = |row: &PlannedRow, name: &str| row.options.get(name).and_then(serde_json::Value::as_u64);
     for row in &rows {
         let [n, r, w] = ["set.n", "set.r", "set.w"].map(|name| setting(row, name).unwrap());
-        assert!(r <= n && w <= n && r > 0 && w > 0, "{}", row.name);
-        assert!(arguments::written(&row.options).is_ok(), "{}", row.name);
+        assert!(r <= n && w <= n && r > 0 && w > 0, "{}", row.record.name);
+        assert!(arguments::written(&row.options).is_ok(), "{}", row.record.name);
     }
     assert!(map.map.is_some_and(|map| map.panels.len() == 3));
 }

@@ -236,7 +236,7 @@ impl Delivery {
 
     /// The command's text is never printed: it may hold a webhook's token.
     fn report(&self, kind: &str, window: u64, failure: &str) {
-        self.metrics.undelivered();
+        self.metrics.undelivered.inc();
         let failure = Secrets::of(self.options.on_alarm.as_deref().into_iter()).redact(failure);
         warn(&self.redact(&format!("warning: the alarm command for {kind} in window {window} {failure}")));
     }

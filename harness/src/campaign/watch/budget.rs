@@ -84,10 +84,10 @@ impl Budget {
         if let Some(Pause { until, flag, cap }) = self.pause(Instant::now()) {
             let seconds = until.saturating_duration_since(Instant::now()).as_secs() + 1;
             let (minutes, seconds) = (seconds / 60, seconds % 60);
-            self.metrics.set_paused(true);
+            self.metrics.paused.set(1);
             warn(&format!("paused for {minutes}m {seconds}s: {flag} {cap} leaves too little for a window"));
             tokio::time::sleep_until(until.into()).await;
-            self.metrics.set_paused(false);
+            self.metrics.paused.set(0);
             warn("resumed: the hourly caps allow another window");
         }
         let left = self.left(Instant::now());

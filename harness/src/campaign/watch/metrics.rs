@@ -91,9 +91,9 @@ pub(crate) struct Metrics {
     latency: Family<Labels<1>, Histogram>,
     windows: Family<Labels<1>, Counter>,
     alarms: Family<Labels<1>, Counter>,
-    undelivered: Counter,
-    up: Gauge,
-    paused: Gauge,
+    pub(super) undelivered: Counter,
+    pub(super) up: Gauge,
+    pub(super) paused: Gauge,
     last_window: Gauge<f64, AtomicU64>,
     requests: Counter,
     units: Family<Labels<1>, Counter>,
@@ -154,16 +154,6 @@ impl Metrics {
         self.last_window.set(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64());
     }
 
-    /// Sets whether the system under test responds.
-    pub(crate) fn set_up(&self, is_up: bool) {
-        self.up.set(is_up.into());
-    }
-
-    /// Sets whether an hourly cap has paused the load.
-    pub(super) fn set_paused(&self, is_paused: bool) {
-        self.paused.set(is_paused.into());
-    }
-
     /// Counts spent requests, write units and read units.
     pub(super) fn spend(&self, [requests, writes, reads]: [u64; 3]) {
         self.requests.inc_by(requests);
@@ -179,11 +169,6 @@ impl Metrics {
         let is_listed = growler_checker::anomaly::find(kind).is_some();
         let kind = if is_listed { kind.into() } else { self.alarm_types.admit(kind) };
         self.alarms.get_or_create(&[("type", kind)]).inc();
-    }
-
-    /// Counts an alarm whose command failed or was not run.
-    pub(super) fn undelivered(&self) {
-        self.undelivered.inc();
     }
 
     /// The OpenMetrics text.

@@ -58,12 +58,12 @@ impl Listener for Reporter {
     }
 
     fn outage(&self, explanation: String) {
-        self.metrics.set_up(false);
+        self.metrics.up.set(0);
         self.raise("endpoint-down", explanation);
     }
 
     fn serves(&self, after: Option<Duration>) {
-        self.metrics.set_up(true);
+        self.metrics.up.set(1);
         if let Some(outage) = after {
             warn(&format!("the outage is over after {:.1} s", outage.as_secs_f64()));
         }

@@ -1,13 +1,15 @@
 //! What `growler store` does while its nodes run: it reports crashes, starts added nodes and stops removed ones.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use growler_nemesis::cluster::{Membership, Processes};
 use tokio::time::sleep;
 
 use super::control::{self, Listener, NodeStatus, Request, Response};
 use super::manifest::Manifest;
-use crate::spec::{NodeState, Store, StoreNode};
+use crate::spec::{NodeState, StoreNode};
 use crate::target::Bundled;
 use crate::terminal::{say, warn};
 
@@ -17,21 +19,20 @@ const CHECK_EVERY: Duration = Duration::from_millis(100);
 /// Looks after a running store.
 pub(super) struct Supervisor<'a> {
     bundled: &'a Bundled,
-    store: Store,
     /// None on a file system without sockets.
     listener: Option<Listener>,
 }
 
 impl<'a> Supervisor<'a> {
     /// Records the store's shape, and listens for its owner.
-    pub(super) fn new(bundled: &'a Bundled, store: Store) -> anyhow::Result<Self> {
-        let listener = Listener::bind(bundled.data()).inspect_err(|error| {
+    pub(super) fn new(bundled: &'a Bundled) -> anyhow::Result<Self> {
+        let listener = Listener::bind(&bundled.data).inspect_err(|error| {
             warn(&format!(
                 "`growler store map`, `add`, `remove` and `split` cannot reach this store: {error}"
             ));
         });
-        let supervisor = Self { bundled, store, listener: listener.ok() };
-        supervisor.save(bundled.roster())?;
+        let supervisor = Self { bundled, listener: listener.ok() };
+        supervisor.save(supervisor.roster())?;
         Ok(supervisor)
     }
 
@@ -49,7 +50,7 @@ impl<'a> Supervisor<'a> {
         loop {
             let peers = self.bundled.peers();
             let running = peers.iter().filter(|(node, _)| self.bundled.is_running(&node.name)).count();
-            for exit in self.bundled.crashes().into_iter().skip(reported) {
+            for exit in self.bundled.cluster.processes.unexpected_exits().into_iter().skip(reported) {
                 let log = self.bundled.logs().into_iter().find(|(node, _)| *node == exit.node);
                 let log = log.map(|(_, log)| log.display().to_string()).unwrap_or_default();
                 say(&format!(
@@ -98,13 +99,17 @@ impl<'a> Supervisor<'a> {
         status.collect()
     }
 
+    fn roster(&self) -> Vec<StoreNode> {
+        self.bundled.cluster.roster().collect()
+    }
+
     fn members(&self) -> Vec<StoreNode> {
-        self.bundled.roster().into_iter().filter(|node| node.state == NodeState::Member).collect()
+        self.bundled.cluster.roster().filter(|node| node.state == NodeState::Member).collect()
     }
 
     fn check_can_change(&self) -> anyhow::Result<()> {
         ensure!(
-            self.store.topology.regions.is_none(),
+            self.bundled.cluster.store.topology.regions.is_none(),
             "a store with regions cannot add or remove nodes: each region knows the others' nodes from its start"
         );
         Ok(())
@@ -112,7 +117,7 @@ impl<'a> Supervisor<'a> {
 
     async fn add(&self, zone: Option<String>, cell: Option<String>) -> anyhow::Result<()> {
         self.check_can_change()?;
-        let (mut roster, mut members) = (self.bundled.roster(), self.members());
+        let (mut roster, mut members) = (self.roster(), self.members());
         let cell = choose("cell", cell, &members, &roster, |node| node.cell.as_ref())?;
         members.retain(|node| node.cell == cell);
         let zone = choose("zone", zone, &members, &roster, |node| node.zone.as_ref())?;
@@ -129,14 +134,14 @@ impl<'a> Supervisor<'a> {
         roster.push(node.clone());
         self.save(roster)?;
         let address = self.bundled.declare(node)?;
-        self.bundled.processes().start(&name).await?;
+        self.bundled.cluster.processes.start(&name).await?;
         say(&format!("added {name} at http://{address}"));
         Ok(())
     }
 
     async fn remove(&self, name: &str) -> anyhow::Result<()> {
         self.check_can_change()?;
-        let (roster, members) = (self.bundled.roster(), self.members());
+        let (roster, members) = (self.roster(), self.members());
         let node = roster.iter().find(|node| node.name == name).with_context(|| {
             let names: Vec<_> = members.iter().map(|node| node.name.as_str()).collect();
             format!("there is no node `{name}`; the nodes are {}", names.join(", "))
@@ -146,24 +151,24 @@ impl<'a> Supervisor<'a> {
         }
         let others: Vec<_> =
             members.iter().filter(|other| other.name != name && other.cell == node.cell).collect();
-        let replicas = self.store.replicas();
+        let replicas = self.bundled.cluster.store.replicas();
         ensure!(
             others.len() >= replicas,
             "cannot remove {name}: {replicas} replicas of each item need as many nodes; add a node first"
         );
         ensure!(
-            self.store.topology.cells.is_none_or(|cells| cells == 1)
+            self.bundled.cluster.store.topology.cells.is_none_or(|cells| cells == 1)
                 || others.iter().any(|other| other.is_founder),
             "cannot remove {name}: other cells reach its cell through the founders, and it is the last one"
         );
-        let membership = self.bundled.membership();
+        let cluster = &self.bundled.cluster;
         let mut is_listed = true;
-        if self.bundled.must_join(name) {
-            self.bundled.processes().kill(name).await?;
-            is_listed = membership.members().await?.is_none_or(|listed| listed.iter().any(|n| n == name));
+        if cluster.processes.must_join(name) {
+            cluster.processes.kill(name).await?;
+            is_listed = cluster.members().await?.is_none_or(|listed| listed.iter().any(|n| n == name));
         }
         if is_listed {
-            membership.leave(name, &[]).await?;
+            cluster.leave(name, &[]).await?;
         }
         self.set_state(name, NodeState::Leaving)
     }
@@ -171,8 +176,8 @@ impl<'a> Supervisor<'a> {
     async fn stop_removed(&self) {
         loop {
             sleep(CHECK_EVERY).await;
-            for node in self.bundled.roster().into_iter().filter(|node| node.state == NodeState::Leaving) {
-                if let Ok(Some(listed)) = self.bundled.membership().members().await
+            for node in self.bundled.cluster.roster().filter(|node| node.state == NodeState::Leaving) {
+                if let Ok(Some(listed)) = self.bundled.cluster.members().await
                     && !listed.contains(&node.name)
                     && let Err(error) = self.retire(&node.name).await
                 {
@@ -184,14 +189,14 @@ impl<'a> Supervisor<'a> {
 
     /// Recorded before the data is erased: a node without data would join again at the next start.
     async fn retire(&self, node: &str) -> anyhow::Result<()> {
-        self.bundled.processes().kill(node).await?;
-        let mut roster = self.bundled.roster();
+        self.bundled.cluster.processes.kill(node).await?;
+        let mut roster = self.roster();
         roster
             .iter_mut()
             .filter(|known| known.name == node)
             .for_each(|known| known.state = NodeState::Removed);
         let saved = self.save(roster);
-        let erased = if saved.is_ok() { self.bundled.erase(node).await } else { saved };
+        let erased = if saved.is_ok() { self.bundled.cluster.erase(node).await } else { saved };
         self.set_state(node, NodeState::Removed)?;
         say(&format!("removed {node}"));
         erased
@@ -199,11 +204,11 @@ impl<'a> Supervisor<'a> {
 
     fn set_state(&self, node: &str, state: NodeState) -> anyhow::Result<()> {
         self.bundled.set_state(node, state);
-        self.save(self.bundled.roster())
+        self.save(self.roster())
     }
 
     fn save(&self, nodes: Vec<StoreNode>) -> anyhow::Result<()> {
-        Manifest::new(&self.store, nodes).write(self.bundled.data())
+        Manifest::new(&self.bundled.cluster.store, nodes).write(&self.bundled.data)
     }
 }
 
@@ -215,9 +220,7 @@ fn choose(
     roster: &[StoreNode],
     group: fn(&StoreNode) -> Option<&String>,
 ) -> anyhow::Result<Option<String>> {
-    let mut known: Vec<_> = roster.iter().filter_map(group).cloned().collect();
-    known.sort();
-    known.dedup();
+    let known = Vec::from_iter(roster.iter().filter_map(group).cloned().collect::<BTreeSet<_>>());
     let size = |name: &String| members.iter().filter(|node| group(node) == Some(name)).count();
     match wanted {
         None => Ok(known.into_iter().min_by_key(size)),

@@ -131,6 +131,10 @@ impl Bursts {
         }
     }
 
+    fn returning(&self, fault: FaultId) -> Vec<usize> {
+        self.load.source.lock().outages.returning(fault)
+    }
+
     fn index(&self, node: &str) -> Option<usize> {
         self.load.nodes().iter().position(|name| *name == node)
     }
@@ -149,16 +153,16 @@ impl Observer for Bursts {
     }
 
     fn heal_is_near(&self, fault: FaultId) {
-        self.order(&self.load.returning(fault), 1, true);
+        self.order(&self.returning(fault), 1, true);
     }
 
     fn waiting(&self, fault: FaultId) -> Option<u64> {
         let open = |node: &usize| self.nodes[*node].open.load(Ordering::Relaxed);
-        Some(self.load.returning(fault).iter().map(open).sum())
+        Some(self.returning(fault).iter().map(open).sum())
     }
 
     fn outage_ends(&self, fault: FaultId) {
-        let nodes = self.load.returning(fault);
+        let nodes = self.returning(fault);
         let had_notice = self.load.outage_ends(fault) != Some(Outage::Unreachable);
         self.order(&nodes, if had_notice { 1 } else { 2 }, false);
     }

@@ -180,27 +180,3 @@ impl Shared {
         Some(load.invoke(&mut source, Invocation { node: Some(node), ..op }, &context, processes, None))
     }
 }
-
-impl Load {
-    /// A surge begins or ends. At its end, the workers' arrivals that are still waiting are dropped, or they would prolong it.
-    pub(crate) fn set_surging(&self, is_surging: bool) {
-        let was_surging = self.is_surging.swap(is_surging, Ordering::Relaxed);
-        if let Some(arrivals) = self.arrivals.as_ref().filter(|_| was_surging && !is_surging) {
-            arrivals.lock().shed(self.clock.elapsed());
-        }
-    }
-
-    pub(crate) fn is_surging(&self) -> bool {
-        self.is_surging.load(Ordering::Relaxed)
-    }
-
-    /// About how many of the workers' arrivals were dropped so far.
-    pub(crate) fn shed(&self) -> u64 {
-        self.arrivals.as_ref().map_or(0, |arrivals| arrivals.lock().shed)
-    }
-
-    /// The requests that the workers have sent.
-    pub(crate) fn sent(&self) -> u64 {
-        self.sent.load(Ordering::Relaxed)
-    }
-}

@@ -1,6 +1,7 @@
 //! Measures how late growler's own tasks run, to tell a starved harness from a slow system.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use growler_results::test_file::Pacing;
@@ -29,21 +30,22 @@ pub(crate) async fn measure<T>(load: &Arc<Load>, phase: impl Future<Output = T>)
                 due = ticks.tick() => {
                     let delay = nanoseconds((Instant::now() - due).saturating_sub(RESOLUTION));
                     delays.push(delay);
-                    calm.extend((!watched.is_surging()).then_some(delay));
+                    calm.extend((!watched.is_surging.load(Ordering::Relaxed)).then_some(delay));
                 }
                 _ = &mut stopped => return (delays, calm),
             }
         }
     });
-    let skipped_before = load.skipped();
+    let arrivals = || load.arrivals.as_ref().map(|arrivals| arrivals.lock());
+    let skipped_before = arrivals().map_or(0, |all| all.skipped);
     let output = phase.await;
-    let (backlog, age) = load.backlog();
-    let skipped = load.skipped() - skipped_before;
+    let (backlog, age) = arrivals().map(|all| all.backlog(load.clock.elapsed())).unwrap_or_default();
+    let skipped = arrivals().map_or(0, |all| all.skipped) - skipped_before;
     drop(stop);
     let (delays, calm) = timer.await.unwrap_or_default();
     let calm = if calm.len() < delays.len() { calm } else { Vec::new() };
     let mut pacing = Pacing::with_delays(delays).with_calm_delays(calm);
-    pacing.shed = load.shed();
+    pacing.shed = arrivals().map_or(0, |all| all.shed);
     (pacing.backlog, pacing.backlog_age_ns, pacing.skipped) = (backlog, nanoseconds(age), skipped);
     (output, pacing)
 }

@@ -1,6 +1,7 @@
 //! The load's side of the fault `surge`.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use growler_nemesis::Plan;
@@ -64,11 +65,15 @@ impl LoadControl for Surges {
             _ => (self.load.concurrency() as usize).saturating_mul(added as usize),
         };
         self.crowd.order(clients, self.rate.map(|rate| rate * f64::from(added)));
-        self.load.set_surging(added > 0);
+        let was_surging = self.load.is_surging.swap(added > 0, Ordering::Relaxed);
+        // The workers' arrivals that are still waiting would prolong the surge.
+        if let Some(arrivals) = self.load.arrivals.as_ref().filter(|_| was_surging && added == 0) {
+            arrivals.lock().shed(self.load.clock.elapsed());
+        }
     }
 
     fn offered(&self) -> u64 {
-        self.load.sent() + self.crowd.sent()
+        self.load.sent.load(Ordering::Relaxed) + self.crowd.sent()
     }
 
     fn added(&self) -> u64 {

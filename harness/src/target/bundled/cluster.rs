@@ -26,10 +26,10 @@ use crate::target::status::{NodeStatus, Observer};
 type Cell = Option<String>;
 
 /// The nodes, and what controls them.
-pub(super) struct LocalCluster {
-    pub(super) store: Store,
+pub(crate) struct LocalCluster {
+    pub(crate) store: Store,
     pub(super) layout: Mutex<Layout>,
-    pub(super) processes: NodeProcesses,
+    pub(crate) processes: NodeProcesses,
     pub(super) network: Option<Arc<ProxyNetwork>>,
     pub(super) clocks: Option<ClockPages>,
     pub(super) observer: Observer,
@@ -95,7 +95,8 @@ impl LocalCluster {
         self.layout.lock().hosts.clone()
     }
 
-    pub(super) fn roster(&self) -> impl Iterator<Item = StoreNode> + use<> {
+    /// All nodes, with removed ones.
+    pub(crate) fn roster(&self) -> impl Iterator<Item = StoreNode> + use<> {
         self.hosts().into_iter().map(|host| host.node)
     }
 
@@ -154,7 +155,7 @@ impl LocalCluster {
     }
 
     /// Kills a node and erases its data.
-    pub(super) async fn erase(&self, node: &str) -> anyhow::Result<()> {
+    pub(crate) async fn erase(&self, node: &str) -> anyhow::Result<()> {
         self.processes.kill(node).await?;
         let directory = self.layout.lock().directory(node);
         match tokio::fs::remove_dir_all(&directory).await {

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -22,7 +22,7 @@ pub(crate) const SECRET: &str = "secret";
 const ARCHIVE: &str = "archive";
 
 /// How the bundled store is started.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct BundledOptions {
     /// The store, with its settings and bugs.
     pub(crate) store: Store,
@@ -30,8 +30,7 @@ pub(crate) struct BundledOptions {
     pub(crate) roster: Vec<StoreNode>,
     /// The first node's client port, which the others' follow; none for any free ports.
     pub(crate) first_port: Option<u16>,
-    /// Where the nodes keep their data; a scratch folder where there is none.
-    pub(crate) data: Option<PathBuf>,
+    pub(crate) data: PathBuf,
     /// Each node's log goes to `<logs>/<node>/node.log`.
     pub(crate) logs: PathBuf,
     /// Seed of the nodes' own random choices.
@@ -60,15 +59,14 @@ impl Host {
 pub(super) struct Layout {
     pub(super) hosts: Vec<Host>,
     options: BundledOptions,
-    data: PathBuf,
     /// Nobody else may take them while a node is down.
     ports: Ports,
 }
 
 impl Layout {
-    pub(super) fn new(mut options: BundledOptions, data: &Path) -> anyhow::Result<Self> {
+    pub(super) fn new(mut options: BundledOptions) -> anyhow::Result<Self> {
         let roster = std::mem::take(&mut options.roster);
-        let mut layout = Self { hosts: Vec::new(), options, data: data.to_owned(), ports: Ports::new() };
+        let mut layout = Self { hosts: Vec::new(), options, ports: Ports::default() };
         roster.into_iter().try_for_each(|node| layout.add(node).map(drop))?;
         Ok(layout)
     }
@@ -104,11 +102,11 @@ impl Layout {
     }
 
     pub(super) fn directory(&self, node: &str) -> PathBuf {
-        self.data.join(node)
+        self.options.data.join(node)
     }
 
     pub(super) fn clock_page(&self, node: &str) -> PathBuf {
-        self.data.join(format!("{node}.clock"))
+        self.options.data.join(format!("{node}.clock"))
     }
 
     pub(super) fn log(&self, node: &str) -> PathBuf {
@@ -142,14 +140,17 @@ impl Layout {
         add("--data", self.directory(node).into());
         add("--client", own.client.to_string().into());
         add("--listen", own.peer.to_string().into());
-        add("--secret", self.data.join(SECRET).into());
+        add("--secret", self.options.data.join(SECRET).into());
         add("--error-file", FatalError::file_beside(&self.log(node)).into());
         add("--seed", options.seed.to_string().into());
         for (option, value) in self.neighbours(own, joins, network) {
             add(option, value.into());
         }
         if options.store.has_archive() {
-            add("--archive", options.store.archive.clone().unwrap_or_else(|| self.data.join(ARCHIVE)).into());
+            add(
+                "--archive",
+                options.store.archive.clone().unwrap_or_else(|| options.data.join(ARCHIVE)).into(),
+            );
         }
         for (key, value) in options.store.changed() {
             add("--set", format!("{key}={value}").into());

@@ -25,12 +25,12 @@ const JOIN_WAIT: Duration = Duration::from_secs(2);
 const RETRY: Duration = Duration::from_millis(20);
 
 /// The processes of all nodes.
-pub(super) struct NodeProcesses {
+pub(crate) struct NodeProcesses {
     nodes: Mutex<BTreeMap<NodeName, Arc<Node>>>,
     /// Crashes under commands that have been replaced.
     earlier_exits: Mutex<Vec<Exit>>,
     network: Option<Arc<ProxyNetwork>>,
-    pub(super) shortage: Arc<StartShortage>,
+    pub(in crate::target) shortage: Arc<StartShortage>,
 }
 
 struct Node {
@@ -66,12 +66,12 @@ impl NodeProcesses {
     }
 
     /// Whether the node has yet to be admitted by its cluster.
-    pub(super) fn must_join(&self, node: &str) -> bool {
+    pub(crate) fn must_join(&self, node: &str) -> bool {
         self.node(node, "join").is_ok_and(|node| node.joining.lock().is_some())
     }
 
     /// Processes that ended unasked, in that order.
-    pub(super) fn unexpected_exits(&self) -> Vec<Exit> {
+    pub(crate) fn unexpected_exits(&self) -> Vec<Exit> {
         let mut exits = self.earlier_exits.lock().clone();
         exits.extend(self.all().iter().flat_map(|node| node.process.unexpected_exits()));
         exits.sort_by_key(|exit| exit.time);

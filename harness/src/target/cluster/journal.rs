@@ -19,7 +19,7 @@ type Open = BTreeMap<String, String>;
 /// The journal of one run.
 #[derive(Debug)]
 pub(super) struct Journal {
-    path: PathBuf,
+    pub(super) path: PathBuf,
     file: Mutex<(Flock<File>, Open)>,
 }
 
@@ -33,11 +33,8 @@ impl Journal {
         let mut options = OpenOptions::new();
         let file = options.read(true).write(true).create(true).truncate(false).open(&path);
         let file = file.with_context(|| format!("cannot keep a journal of faults in {}", path.display()))?;
-        let mut file = match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
-            Ok(file) => file,
-            Err(_) => {
-                bail!("{} is being tested by another run, which holds {}", cluster.display(), path.display())
-            }
+        let Ok(mut file) = Flock::lock(file, FlockArg::LockExclusiveNonblock) else {
+            bail!("{} is being tested by another run, which holds {}", cluster.display(), path.display())
         };
         let mut text = String::new();
         file.read_to_string(&mut text).with_context(|| format!("cannot read {}", path.display()))?;
@@ -46,11 +43,6 @@ impl Journal {
             format!("{} is damaged: heal the faults that it lists, then delete it", path.display())
         })?;
         Ok(Self { path, file: Mutex::new((file, open)) })
-    }
-
-    /// Where it stands.
-    pub(super) fn path(&self) -> &Path {
-        &self.path
     }
 
     /// What is broken now.

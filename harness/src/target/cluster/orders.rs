@@ -42,19 +42,6 @@ const LONGEST_PAGE: usize = 16 * 1024 * 1024;
 /// Letters of that which are told.
 const SAID: usize = 300;
 
-/// Runs commands.
-#[derive(Debug)]
-pub(super) struct Shell {
-    /// Where.
-    folder: PathBuf,
-    /// How long each may take.
-    deadline: Duration,
-    /// Where what they say is kept while they run.
-    scratch: PathBuf,
-    /// Commands so far.
-    said: AtomicU64,
-}
-
 /// Why a command failed, or a condition does not hold.
 #[derive(Debug)]
 pub(super) struct Failure {
@@ -79,28 +66,67 @@ impl Drop for Group {
     }
 }
 
-impl Shell {
-    /// One for the commands of this file. What they say is kept in this folder while they run.
-    pub(super) fn of(file: &ClusterFile, scratch: &Path) -> Self {
-        let (folder, scratch) = (file.folder().to_owned(), scratch.to_owned());
-        Self { folder, deadline: file.deadline, scratch, said: AtomicU64::new(0) }
+/// What is done by commands.
+#[derive(Debug)]
+pub(super) struct Orders {
+    file: Arc<ClusterFile>,
+    /// Holds the output of running commands.
+    scratch: PathBuf,
+    /// Counts commands, to name their output files.
+    executed: AtomicU64,
+    /// None where all that is broken ends with this process.
+    journal: Option<Journal>,
+    switch: Option<Arc<SwitchNetwork>>,
+    http: ProbeClient,
+    states: Mutex<BTreeMap<NodeName, ProcessState>>,
+    /// How long the logs were when their nodes were last started.
+    logged: Mutex<BTreeMap<NodeName, u64>>,
+    /// Nodes that faults have taken away.
+    away: Mutex<BTreeSet<NodeName>>,
+    /// Nodes that were down when the run began: they are brought down again.
+    started: Mutex<BTreeSet<NodeName>>,
+    pub(super) shortage: StartShortage,
+}
+
+impl Orders {
+    pub(super) fn new(
+        file: &Arc<ClusterFile>,
+        scratch: &Path,
+        journal: Option<Journal>,
+        switch: Option<Arc<SwitchNetwork>>,
+    ) -> Self {
+        Self {
+            file: Arc::clone(file),
+            scratch: scratch.to_owned(),
+            executed: AtomicU64::default(),
+            journal,
+            http: ProbeClient::new(switch.as_ref().map(|_| SwitchNetwork::CONTROL.into())),
+            switch,
+            states: Mutex::default(),
+            logged: Mutex::default(),
+            away: Mutex::default(),
+            started: Mutex::default(),
+            shortage: StartShortage::default(),
+        }
     }
 
     /// Runs a command to its end: what it said.
-    async fn run(&self, command: &str, mut shell: Command) -> Result<String, Failure> {
+    async fn execute(&self, command: &str, mut shell: Command) -> Result<String, Failure> {
         let not_run = |e: std::io::Error| Failure {
             reason: format!("`{command}` cannot be run: {e}"),
             shortage: shortage::of_os_error(e.raw_os_error()),
         };
         let mut said = self.paper().map_err(not_run)?;
         let (out, error) = (said.try_clone(), said.try_clone());
-        shell.args(["-c", command]).current_dir(&self.folder).process_group(0).kill_on_drop(true);
+        shell.args(["-c", command]).current_dir(self.file.folder()).process_group(0).kill_on_drop(true);
         shell.stdin(Stdio::null());
         shell.stdout(out.map_err(not_run)?).stderr(error.map_err(not_run)?);
         let mut child = shell.spawn().map_err(not_run)?;
         let mut group = Group(child.id().map(|id| Pid::from_raw(id.cast_signed())));
-        let Ok(ended) = tokio::time::timeout(self.deadline, child.wait()).await else {
-            return Err(format!("`{command}` timed out after {:?} and was stopped", self.deadline).into());
+        let Ok(ended) = tokio::time::timeout(self.file.deadline, child.wait()).await else {
+            return Err(
+                format!("`{command}` timed out after {:?} and was stopped", self.file.deadline).into()
+            );
         };
         let status = ended.map_err(|e| format!("`{command}`: {e}"))?;
         // What it left in the background may be the node itself.
@@ -121,51 +147,10 @@ impl Shell {
 
     /// Where a command writes what it says. It is no pipe, since whatever the command leaves running may hold that for ever.
     fn paper(&self) -> std::io::Result<File> {
-        let path = self.scratch.join(format!("said-{}", self.said.fetch_add(1, Ordering::Relaxed)));
+        let path = self.scratch.join(format!("said-{}", self.executed.fetch_add(1, Ordering::Relaxed)));
         let file = OpenOptions::new().read(true).append(true).create_new(true).open(&path)?;
         std::fs::remove_file(path)?;
         Ok(file)
-    }
-}
-
-/// What is done by commands.
-#[derive(Debug)]
-pub(super) struct Orders {
-    file: Arc<ClusterFile>,
-    shell: Shell,
-    /// None where all that is broken ends with this process.
-    journal: Option<Journal>,
-    switch: Option<Arc<SwitchNetwork>>,
-    http: ProbeClient,
-    states: Mutex<BTreeMap<NodeName, ProcessState>>,
-    /// How long the logs were when their nodes were last started.
-    logged: Mutex<BTreeMap<NodeName, u64>>,
-    /// Nodes that faults have taken away.
-    away: Mutex<BTreeSet<NodeName>>,
-    /// Nodes that were down when the run began: they are brought down again.
-    started: Mutex<BTreeSet<NodeName>>,
-    pub(super) shortage: StartShortage,
-}
-
-impl Orders {
-    pub(super) fn new(
-        file: &Arc<ClusterFile>,
-        shell: Shell,
-        journal: Option<Journal>,
-        switch: Option<Arc<SwitchNetwork>>,
-    ) -> Self {
-        Self {
-            file: Arc::clone(file),
-            shell,
-            journal,
-            http: ProbeClient::new(switch.as_ref().map(|_| SwitchNetwork::CONTROL.into())),
-            switch,
-            states: Mutex::default(),
-            logged: Mutex::default(),
-            away: Mutex::default(),
-            started: Mutex::default(),
-            shortage: StartShortage::default(),
-        }
     }
 
     /// Mends what a run before had broken when it was killed: what was done, a line each.
@@ -175,13 +160,13 @@ impl Orders {
         for (what, command) in journal.broken() {
             tracing::warn!("an earlier run was killed after `{what}`: healing with `{command}`");
             let wrong = |e| {
-                let path = journal.path().display();
+                let path = journal.path.display();
                 anyhow::anyhow!(
                     "an earlier run did `{what}`, and that cannot be undone: {e}; once you have fixed it, \
                      remove {path}"
                 )
             };
-            self.shell.run(&command, Command::new("sh")).await.map_err(|e| wrong(e.reason))?;
+            self.execute(&command, Command::new("sh")).await.map_err(|e| wrong(e.reason))?;
             journal.is_mended(&what)?;
             mended.push(format!("healed `{what}` with `{command}`"));
         }
@@ -199,7 +184,7 @@ impl Orders {
     /// Runs a template's command in the place of a node.
     pub(super) async fn run(&self, what: &str, place: &Place, template: &str) -> Result<String, String> {
         let command = place.fill(template).map_err(|e| format!("{what}: {e:#}"))?;
-        self.shell.run(&command, Command::new("sh")).await.map_err(|failure| {
+        self.execute(&command, Command::new("sh")).await.map_err(|failure| {
             let reason = format!("{what}: {}", failure.reason);
             self.shortage.note(failure.shortage.filter(|_| what == "start"), &reason);
             reason
@@ -216,8 +201,7 @@ impl Orders {
                 if let (Some(switch), "ready" | "leads") = (&self.switch, what) {
                     switch.run_on(&place.node, shell.as_std_mut());
                 }
-                self.shell
-                    .run(&command, shell)
+                self.execute(&command, shell)
                     .await
                     .map_err(|e| Failure { reason: format!("{what}: {}", e.reason), ..e })
             }
@@ -237,7 +221,7 @@ impl Orders {
     async fn page_says(&self, place: &Place, page: &Page) -> Result<String, String> {
         let url = place.fill(&page.url).map_err(|e| format!("{e:#}"))?;
         let told = |e: reqwest::Error| format!("{url}: {}", e.without_url());
-        let answer = self.http.get(&url).timeout(self.shell.deadline).send().await;
+        let answer = self.http.get(&url).timeout(self.file.deadline).send().await;
         let mut answer = answer.and_then(reqwest::Response::error_for_status).map_err(told)?;
         let mut text = Vec::new();
         while let Some(part) = answer.chunk().await.map_err(told)?.filter(|_| text.len() < LONGEST_PAGE) {
@@ -258,7 +242,7 @@ impl Orders {
 
     /// Waits until a node says that it is ready.
     pub(super) async fn until_ready(&self, place: &Place, ready: &Condition) -> Result<(), String> {
-        let deadline = Instant::now() + self.shell.deadline;
+        let deadline = Instant::now() + self.file.deadline;
         loop {
             match self.holds("ready", place, ready).await {
                 Ok(_) => return Ok(()),
@@ -380,7 +364,7 @@ impl Orders {
 
     /// Looks until a node is as it should be; else how it is.
     async fn sees(&self, place: &Place, wanted: ProcessState) -> Result<(), String> {
-        let deadline = Instant::now() + self.shell.deadline;
+        let deadline = Instant::now() + self.file.deadline;
         loop {
             let state = self.look(place).await;
             if state == wanted {
@@ -393,7 +377,7 @@ impl Orders {
                     ProcessState::Stopped => "stopped",
                     ProcessState::Dead => "down",
                 };
-                return Err(format!("{} is {how} {:?} later", place.node, self.shell.deadline));
+                return Err(format!("{} is {how} {:?} later", place.node, self.file.deadline));
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }

@@ -14,7 +14,8 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use super::OwnCluster;
-use crate::spec::{ClusterFile, needs};
+use crate::clock::{RunClock, nanoseconds};
+use crate::spec::needs;
 use crate::target::endpoints::resolve;
 
 /// Between two requests of those who show that a link is cut.
@@ -39,7 +40,8 @@ pub(crate) struct Trial {
 
 impl OwnCluster {
     /// Makes each kind of fault once, on the first node.
-    pub(crate) async fn try_out(&self, file: &ClusterFile) -> Vec<Trial> {
+    pub(crate) async fn try_out(&self) -> Vec<Trial> {
+        let file = self.file();
         let mut trials = Vec::new();
         let nodes: Vec<NodeName> = file.nodes.keys().cloned().collect();
         let first = &nodes[..1];
@@ -107,19 +109,16 @@ impl OwnCluster {
         detail: Value,
         lasts: Duration,
     ) -> Trial {
-        let lasts = u64::try_from(lasts.as_nanos()).unwrap_or(u64::MAX);
         let fault = PlannedFault {
             fault: kind.to_owned(),
             targets: targets.to_vec(),
             detail,
-            planned: [0, lasts],
+            planned: [0, nanoseconds(lasts)],
             ..PlannedFault::default()
         };
-        let began = Instant::now();
-        let clock = Arc::new(move || u64::try_from(began.elapsed().as_nanos()).unwrap_or(u64::MAX));
         let plan = Plan { seed: 0, faults: vec![fault] };
         let (_go_on, stop) = watch::channel(false);
-        let nemesis = Nemesis::new(plan, self.cluster(), clock, Arc::new(|_| ()));
+        let nemesis = Nemesis::new(plan, self.cluster(), RunClock::start().as_function(), Arc::new(|_| ()));
         let report = tokio::select! {
             report = nemesis.run(stop) => report,
             never = self.provoke(kind, &targets[0]) => match never {},

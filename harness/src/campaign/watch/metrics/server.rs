@@ -16,6 +16,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 
+use super::Metrics;
 use crate::terminal::say;
 
 /// Further clients wait in the kernel's backlog.
@@ -30,9 +31,6 @@ const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const REQUEST_BYTES_MAX: usize = 16 << 10;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-
-/// Renders the metrics.
-type Render = Arc<dyn Fn() -> String + Send + Sync>;
 
 /// An open port that is not served yet.
 #[derive(Debug)]
@@ -50,9 +48,8 @@ impl Listener {
     }
 
     /// Prints the URL, and serves until the process ends.
-    pub(crate) fn serve(self, metrics: &Arc<super::Metrics>) -> anyhow::Result<()> {
+    pub(crate) fn serve(self, metrics: &Arc<Metrics>) -> anyhow::Result<()> {
         let metrics = Arc::clone(metrics);
-        let render: Render = Arc::new(move || metrics.text());
         let address = self.0.local_addr()?;
         let (started, has_started) = std::sync::mpsc::channel();
         // The runtime is made on the thread, because it must not be dropped inside the caller's.
@@ -65,7 +62,7 @@ impl Listener {
                         Err(e) => e,
                         Ok(listener) => {
                             let _ = started.send(Ok(()));
-                            match accept(listener, render).await {}
+                            match accept(listener, metrics).await {}
                         }
                     }
                 }),
@@ -82,7 +79,7 @@ impl Listener {
     }
 }
 
-async fn accept(listener: TcpListener, render: Render) -> Infallible {
+async fn accept(listener: TcpListener, metrics: Arc<Metrics>) -> Infallible {
     let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     loop {
         let slot = Arc::clone(&slots).acquire_owned().await;
@@ -91,27 +88,29 @@ async fn accept(listener: TcpListener, render: Render) -> Infallible {
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };
-        let render = Arc::clone(&render);
+        let metrics = Arc::clone(&metrics);
         tokio::spawn(async move {
-            let _ = tokio::time::timeout(CONNECTION_TIMEOUT, connection(stream, render)).await;
+            let _ = tokio::time::timeout(CONNECTION_TIMEOUT, connection(stream, metrics)).await;
             drop(slot);
         });
     }
 }
 
 /// Serves one request. Errors are left for the client to report.
-async fn connection(stream: TcpStream, render: Render) {
+async fn connection(stream: TcpStream, metrics: Arc<Metrics>) {
     let service = service_fn(move |request| {
-        std::future::ready(Ok::<_, Infallible>(respond(request.method(), request.uri().path(), &render)))
+        std::future::ready(Ok::<_, Infallible>(respond(request.method(), request.uri().path(), &metrics)))
     });
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(REQUEST_TIMEOUT).max_buf_size(REQUEST_BYTES_MAX);
     let _ = http.keep_alive(false).half_close(true).serve_connection(TokioIo::new(stream), service).await;
 }
 
-fn respond(method: &Method, path: &str, render: &Render) -> Response<Full<Bytes>> {
+fn respond(method: &Method, path: &str, metrics: &Metrics) -> Response<Full<Bytes>> {
     let (status, header, value, body) = match (path, method) {
-        ("/metrics", &Method::GET | &Method::HEAD) => (StatusCode::OK, CONTENT_TYPE, OPEN_METRICS, render()),
+        ("/metrics", &Method::GET | &Method::HEAD) => {
+            (StatusCode::OK, CONTENT_TYPE, OPEN_METRICS, metrics.text())
+        }
         ("/metrics", _) => (StatusCode::METHOD_NOT_ALLOWED, ALLOW, "GET, HEAD", String::new()),
         _ => (StatusCode::NOT_FOUND, CONTENT_TYPE, "text/plain", "see /metrics\n".to_owned()),
     };
