@@ -8,7 +8,7 @@
 //! A table may go if its run began over an hour ago, if it was not made within the hour, where the server says when, and
 //! if its run has not marked itself for a quarter of an hour ([`survey`]). That holds by the clocks of three machines,
 //! and these need not agree. So before a run's tables are deleted its mark is looked for a second time, and that mark
-//! has to be the first one still, although more time has passed than a live run leaves between two ([`Watch`]). Growlers
+//! has to be the first one still, although more time has passed than a live run leaves between two ([`SecondLook`]). Growlers
 //! before there were marks made none: what protects the tables of their runs is their age alone. Whatever cannot be
 //! told is kept, with the reason.
 //!
@@ -80,18 +80,18 @@ pub(crate) struct Leftover {
     pub(crate) items: Vec<Left>,
     /// The backup, if it is one.
     pub(crate) backup: Option<Backup>,
-    pub(crate) fate: Fate,
+    pub(crate) status: Status,
 }
 
 /// Where leftovers are looked for.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Place<'a> {
+pub(crate) struct Scope<'a> {
     pub(crate) client: &'a Client,
     /// The table that runs were lent. None: among all tables.
     pub(crate) table: Option<&'a str>,
 }
 
-impl Place<'_> {
+impl Scope<'_> {
     /// When this run marked itself last.
     async fn last_mark(&self, prefix: &str) -> Result<Option<i64>, String> {
         let existing = self.table.map(str::to_owned);
@@ -106,7 +106,7 @@ impl Place<'_> {
 
 /// What may become of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum Status {
     /// Its run is over: it may go.
     Abandoned {
         /// For how long since the run began, or the table was made.
@@ -119,7 +119,7 @@ pub(crate) enum Fate {
     /// Its run marked itself this short a time ago.
     Alive(SignedDuration),
     /// Its run marked itself while it was watched.
-    Stirring,
+    Beating,
     /// The name is none that a run gives.
     Foreign,
     /// It could not be told whether its run is alive.
@@ -130,22 +130,23 @@ pub(crate) enum Fate {
 ///
 /// # Errors
 /// When the endpoint cannot be asked for it.
-pub(crate) async fn survey(place: Place<'_>, now: Timestamp) -> Result<Vec<Leftover>, SetUpError> {
-    let mut runs: BTreeMap<String, Fate> = BTreeMap::new();
-    let mut found = leftovers(place, PREFIX).await?;
-    for Leftover { name, items, backup, fate } in &mut found {
+pub(crate) async fn survey(scope: Scope<'_>, now: Timestamp) -> Result<Vec<Leftover>, SetUpError> {
+    let mut runs: BTreeMap<String, Status> = BTreeMap::new();
+    let mut found = leftovers(scope, PREFIX).await?;
+    for Leftover { name, items, backup, status } in &mut found {
         let Some((prefix, started)) = run_of(name) else { continue };
         if !runs.contains_key(prefix) {
-            runs.insert(prefix.to_owned(), fate_of(place, prefix, started, now).await);
+            runs.insert(prefix.to_owned(), status_of(scope, prefix, started, now).await);
         }
-        *fate = runs[prefix].clone();
+        *status = runs[prefix].clone();
         // The server may know that a table is younger than its name says.
-        if let Fate::Abandoned { age, mark } = *fate
+        if let Status::Abandoned { age, mark } = *status
             && items.is_empty()
             && backup.is_none()
         {
-            let made = tables::made_at(place.client, name).await;
-            *fate = made.map_or_else(|e| Fate::Unsure(e.to_string()), |made| younger(age, mark, made, now));
+            let made = tables::made_at(scope.client, name).await;
+            *status =
+                made.map_or_else(|e| Status::Unsure(e.to_string()), |made| younger(age, mark, made, now));
         }
     }
     Ok(found)
@@ -156,14 +157,15 @@ pub(crate) async fn survey(place: Place<'_>, now: Timestamp) -> Result<Vec<Lefto
 /// # Errors
 /// When the endpoint cannot be asked for it.
 pub(crate) async fn survey_run(
-    place: Place<'_>,
+    scope: Scope<'_>,
     prefix: &str,
     now: Timestamp,
 ) -> Result<Vec<Leftover>, SetUpError> {
     let age = run_of(prefix).map_or(SignedDuration::ZERO, |(_, started)| now.duration_since(started));
-    let found = leftovers(place, prefix).await?;
-    let fate = place.last_mark(prefix).await.map_or_else(Fate::Unsure, |mark| Fate::Abandoned { age, mark });
-    Ok(found.into_iter().map(|leftover| Leftover { fate: fate.clone(), ..leftover }).collect())
+    let found = leftovers(scope, prefix).await?;
+    let status =
+        scope.last_mark(prefix).await.map_or_else(Status::Unsure, |mark| Status::Abandoned { age, mark });
+    Ok(found.into_iter().map(|leftover| Leftover { status: status.clone(), ..leftover }).collect())
 }
 
 /// Reads `--run`: the prefix of a run's tables, or the name of one.
@@ -204,16 +206,16 @@ fn access_options(mut arguments: impl Iterator<Item = String>) -> Vec<String> {
 }
 
 /// The tables and backups with this prefix, or the items of a table by run. Each is `Foreign` until it is examined.
-async fn leftovers(place: Place<'_>, prefix: &str) -> Result<Vec<Leftover>, SetUpError> {
-    let leftover = |name, items, backup| Leftover { name, items, backup, fate: Fate::Foreign };
-    let Some(table) = place.table else {
-        let tables = BTreeSet::from_iter(tables::list(place.client, prefix).await?).into_iter();
-        let backups = tables::backups(place.client, prefix).await?.into_iter();
+async fn leftovers(scope: Scope<'_>, prefix: &str) -> Result<Vec<Leftover>, SetUpError> {
+    let leftover = |name, items, backup| Leftover { name, items, backup, status: Status::Foreign };
+    let Some(table) = scope.table else {
+        let tables = BTreeSet::from_iter(tables::list(scope.client, prefix).await?).into_iter();
+        let backups = tables::backups(scope.client, prefix).await?.into_iter();
         let backups = backups.map(|backup| leftover(backup.name.clone(), Vec::new(), Some(backup)));
         return Ok(tables.map(|name| leftover(name, Vec::new(), None)).chain(backups).collect());
     };
     let mut runs: BTreeMap<String, Vec<Left>> = BTreeMap::new();
-    for item in tables::items(place.client, table, prefix).await? {
+    for item in tables::items(scope.client, table, prefix).await? {
         let name = run_of(&item.pk).map_or(item.pk.as_str(), |(prefix, _)| prefix).to_owned();
         runs.entry(name).or_default().push(item);
     }
@@ -221,60 +223,60 @@ async fn leftovers(place: Place<'_>, prefix: &str) -> Result<Vec<Leftover>, SetU
 }
 
 /// What may become of what the run has left that began then.
-async fn fate_of(place: Place<'_>, prefix: &str, started: Timestamp, now: Timestamp) -> Fate {
+async fn status_of(scope: Scope<'_>, prefix: &str, started: Timestamp, now: Timestamp) -> Status {
     let age = now.duration_since(started);
     if age < YOUNG {
-        return Fate::Young(age);
+        return Status::Young(age);
     }
-    place.last_mark(prefix).await.map_or_else(Fate::Unsure, |mark| judge(age, mark, now))
+    scope.last_mark(prefix).await.map_or_else(Status::Unsure, |mark| judge(age, mark, now))
 }
 
 /// Of a run that is old enough: alive or over. A mark from the future is one of a clock that goes ahead.
-fn judge(age: SignedDuration, mark: Option<i64>, now: Timestamp) -> Fate {
+fn judge(age: SignedDuration, mark: Option<i64>, now: Timestamp) -> Status {
     match mark.map(|at| now.duration_since(Timestamp::from_second(at).unwrap_or(now))) {
-        Some(since) if since < ALIVE => Fate::Alive(since),
-        _ => Fate::Abandoned { age, mark },
+        Some(since) if since < ALIVE => Status::Alive(since),
+        _ => Status::Abandoned { age, mark },
     }
 }
 
 /// The younger of two ages counts.
-fn younger(age: SignedDuration, mark: Option<i64>, made: Option<i64>, now: Timestamp) -> Fate {
+fn younger(age: SignedDuration, mark: Option<i64>, made: Option<i64>, now: Timestamp) -> Status {
     let since = made.map(|at| now.duration_since(Timestamp::from_second(at).unwrap_or(now)));
     match age.min(since.unwrap_or(age)) {
-        age if age < YOUNG => Fate::Young(age),
-        age => Fate::Abandoned { age, mark },
+        age if age < YOUNG => Status::Young(age),
+        age => Status::Abandoned { age, mark },
     }
 }
 
 /// The second look at the runs whose tables are to be deleted.
 #[derive(Default)]
-pub(crate) struct Watch {
+pub(crate) struct SecondLook {
     /// Whether a run's mark is what it was, or what was found instead. Asked once for each run: with the first of its
     /// tables the mark may go.
-    runs: BTreeMap<String, Option<Fate>>,
+    runs: BTreeMap<String, Option<Status>>,
 }
 
-impl Watch {
+impl SecondLook {
     /// What may become of a leftover, now that its run was watched for a while.
-    pub(crate) async fn look_again(&mut self, place: Place<'_>, leftover: &Leftover) -> Fate {
-        let (Fate::Abandoned { mark, .. }, Some((prefix, _))) = (&leftover.fate, run_of(&leftover.name))
+    pub(crate) async fn look_again(&mut self, scope: Scope<'_>, leftover: &Leftover) -> Status {
+        let (Status::Abandoned { mark, .. }, Some((prefix, _))) = (&leftover.status, run_of(&leftover.name))
         else {
-            return leftover.fate.clone();
+            return leftover.status.clone();
         };
         if !self.runs.contains_key(prefix) {
-            let changed = changed(*mark, place.last_mark(prefix).await);
+            let changed = changed(*mark, scope.last_mark(prefix).await);
             self.runs.insert(prefix.to_owned(), changed);
         }
-        self.runs[prefix].clone().unwrap_or_else(|| leftover.fate.clone())
+        self.runs[prefix].clone().unwrap_or_else(|| leftover.status.clone())
     }
 }
 
 /// What a second look makes of a run that seemed to be over. None: it is.
-fn changed(first: Option<i64>, second: Result<Option<i64>, String>) -> Option<Fate> {
+fn changed(first: Option<i64>, second: Result<Option<i64>, String>) -> Option<Status> {
     match second {
         Ok(mark) if mark == first => None,
-        Ok(_) => Some(Fate::Stirring),
-        Err(why) => Some(Fate::Unsure(why)),
+        Ok(_) => Some(Status::Beating),
+        Err(why) => Some(Status::Unsure(why)),
     }
 }
 
@@ -341,25 +343,25 @@ mod tests {
         let (minutes, now) = (SignedDuration::from_mins, Timestamp::from_second(1_000_000).unwrap());
         let age = minutes(90);
         let before = |count: i64| Some(1_000_000 - 60 * count);
-        assert_eq!(judge(age, None, now), Fate::Abandoned { age, mark: None });
-        assert_eq!(judge(age, before(15), now), Fate::Abandoned { age, mark: before(15) });
-        assert_eq!(judge(age, before(14), now), Fate::Alive(minutes(14)));
-        assert_eq!(judge(age, before(-300), now), Fate::Alive(minutes(-300)), "a clock that goes ahead");
-        assert_eq!(judge(age, Some(i64::MAX), now), Fate::Alive(minutes(0)), "no moment at all");
+        assert_eq!(judge(age, None, now), Status::Abandoned { age, mark: None });
+        assert_eq!(judge(age, before(15), now), Status::Abandoned { age, mark: before(15) });
+        assert_eq!(judge(age, before(14), now), Status::Alive(minutes(14)));
+        assert_eq!(judge(age, before(-300), now), Status::Alive(minutes(-300)), "a clock that goes ahead");
+        assert_eq!(judge(age, Some(i64::MAX), now), Status::Alive(minutes(0)), "no moment at all");
     }
 
     #[test]
     fn the_younger_of_two_ages_counts() {
         let (minutes, now) = (SignedDuration::from_mins, Timestamp::from_second(1_000_000).unwrap());
         let made = |count: i64| Some(1_000_000 - 60 * count);
-        let abandoned = |age| Fate::Abandoned { age: minutes(age), mark: Some(7) };
-        let fate = |made| younger(minutes(90), Some(7), made, now);
-        assert_eq!(fate(None), abandoned(90), "the server does not say");
-        assert_eq!(fate(made(600)), abandoned(90));
-        assert_eq!(fate(made(60)), abandoned(60));
-        assert_eq!(fate(made(59)), Fate::Young(minutes(59)));
-        assert_eq!(fate(made(-5)), Fate::Young(minutes(-5)), "the server's clock goes ahead");
-        assert_eq!(fate(Some(i64::MAX)), Fate::Young(minutes(0)), "no moment at all");
+        let abandoned = |age| Status::Abandoned { age: minutes(age), mark: Some(7) };
+        let status = |made| younger(minutes(90), Some(7), made, now);
+        assert_eq!(status(None), abandoned(90), "the server does not say");
+        assert_eq!(status(made(600)), abandoned(90));
+        assert_eq!(status(made(60)), abandoned(60));
+        assert_eq!(status(made(59)), Status::Young(minutes(59)));
+        assert_eq!(status(made(-5)), Status::Young(minutes(-5)), "the server's clock goes ahead");
+        assert_eq!(status(Some(i64::MAX)), Status::Young(minutes(0)), "no moment at all");
     }
 
     #[test]
@@ -367,10 +369,10 @@ mod tests {
         assert_eq!(changed(Some(7), Ok(Some(7))), None);
         assert_eq!(changed(None, Ok(None)), None);
         for (first, second) in [(Some(7), Some(8)), (Some(7), Some(6)), (None, Some(7)), (Some(7), None)] {
-            assert_eq!(changed(first, Ok(second)), Some(Fate::Stirring), "{first:?} {second:?}");
+            assert_eq!(changed(first, Ok(second)), Some(Status::Beating), "{first:?} {second:?}");
         }
         let silence = "timeout: 5 s".to_owned();
-        assert_eq!(changed(Some(7), Err(silence.clone())), Some(Fate::Unsure(silence)));
+        assert_eq!(changed(Some(7), Err(silence.clone())), Some(Status::Unsure(silence)));
         assert!(WATCHED_FOR.parse::<SignedDuration>().unwrap().unsigned_abs() > MARKS_EVERY * 2);
     }
 }

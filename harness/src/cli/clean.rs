@@ -10,7 +10,7 @@ use growler_workloads::tables::{self, TABLE_WAIT, Tracker};
 use jiff::{SignedDuration, Timestamp};
 
 use super::access::Access;
-use crate::clean::{Fate, Leftover, Place, WATCHED_FOR, Watch, run_prefix, survey, survey_run};
+use crate::clean::{Leftover, Scope, SecondLook, Status, WATCHED_FOR, run_prefix, survey, survey_run};
 use crate::error::{Blame, CommandError};
 use crate::spec::ClusterFile;
 use crate::target::{OwnCluster, remove_abandoned_scratch};
@@ -92,26 +92,26 @@ impl CleanCommand {
         let mut regions = Vec::new();
         // Replicas go before the table that seeded them.
         for client in clients.iter().rev() {
-            let place = Place { client, table: self.table.as_deref() };
+            let scope = Scope { client, table: self.table.as_deref() };
             let found = match &self.run {
-                Some(prefix) => survey_run(place, prefix, Timestamp::now()).await,
-                None => survey(place, Timestamp::now()).await,
+                Some(prefix) => survey_run(scope, prefix, Timestamp::now()).await,
+                None => survey(scope, Timestamp::now()).await,
             };
-            regions.push((place, found.environment()?));
+            regions.push((scope, found.environment()?));
         }
         self.watch(regions.iter().flat_map(|(_, found)| found)).await;
         let (mut all, mut gone, mut failed) = (0, 0, 0);
         let mut has_backups = false;
-        for (place, found) in regions {
-            let mut watch = Watch::default();
+        for (scope, found) in regions {
+            let mut watch = SecondLook::default();
             for leftover in &found {
-                let fate =
-                    if self.yes { watch.look_again(place, leftover).await } else { leftover.fate.clone() };
-                gone += usize::from(matches!(fate, Fate::Abandoned { .. }));
-                let settled = self.settle(place, leftover, &fate).await;
+                let status =
+                    if self.yes { watch.look_again(scope, leftover).await } else { leftover.status.clone() };
+                gone += usize::from(matches!(status, Status::Abandoned { .. }));
+                let settled = self.settle(scope, leftover, &status).await;
                 failed += usize::from(settled.is_err());
                 has_backups |= leftover.backup.is_some();
-                super::print(&format!("{}  {}", label(place, leftover), settled.unwrap_or_else(|why| why)));
+                super::print(&format!("{}  {}", label(scope, leftover), settled.unwrap_or_else(|why| why)));
             }
             all += found.len();
         }
@@ -127,7 +127,7 @@ impl CleanCommand {
     /// Gives the runs that seem to be over the time to show that they are not.
     async fn watch(&self, mut found: impl Iterator<Item = &Leftover>) {
         // A named run without a heartbeat is not under load, so there is nothing to watch.
-        let is_watched = |leftover: &Leftover| matches!(leftover.fate, Fate::Abandoned { mark, .. } if mark.is_some() || self.run.is_none());
+        let is_watched = |leftover: &Leftover| matches!(leftover.status, Status::Abandoned { mark, .. } if mark.is_some() || self.run.is_none());
         if self.yes && found.any(is_watched) {
             let seconds = self.watch.as_secs_f64();
             say(&format!("watching for heartbeats for {seconds} s"));
@@ -136,28 +136,30 @@ impl CleanCommand {
     }
 
     /// Deletes the leftover if it may go and that is wanted. What is, or what went wrong, as a line.
-    async fn settle(&self, place: Place<'_>, leftover: &Leftover, fate: &Fate) -> Result<String, String> {
-        match fate {
-            Fate::Abandoned { age, .. } if !self.yes => {
+    async fn settle(&self, scope: Scope<'_>, leftover: &Leftover, status: &Status) -> Result<String, String> {
+        match status {
+            Status::Abandoned { age, .. } if !self.yes => {
                 Ok(format!("safe to delete: its run began {} ago and has ended", words(*age)))
             }
-            Fate::Abandoned { .. } => {
-                let removed = match (&leftover.backup, place.table) {
-                    (Some(backup), _) => tables::remove_backup(place.client, backup).await,
-                    (None, None) => tables::remove(place.client, &leftover.name).await,
+            Status::Abandoned { .. } => {
+                let removed = match (&leftover.backup, scope.table) {
+                    (Some(backup), _) => tables::remove_backup(scope.client, backup).await,
+                    (None, None) => tables::remove(scope.client, &leftover.name).await,
                     (None, Some(table)) => {
-                        tables::remove_items(place.client, table, leftover.items.clone()).await
+                        tables::remove_items(scope.client, table, leftover.items.clone()).await
                     }
                 };
                 removed.map(|()| "deleted".to_owned()).map_err(|e| format!("NOT deleted: {e}"))
             }
-            Fate::Young(age) => {
+            Status::Young(age) => {
                 Ok(format!("kept: it is {} old, and its run may still be active", words(*age)))
             }
-            Fate::Alive(since) => Ok(format!("kept: its run is alive, last heartbeat {} ago", words(*since))),
-            Fate::Stirring => Ok("kept: its run is alive, last heartbeat just now".to_owned()),
-            Fate::Foreign => Ok("kept: not a name that growler generates".to_owned()),
-            Fate::Unsure(why) => Ok(format!("kept: cannot determine whether its run is alive: {why}")),
+            Status::Alive(since) => {
+                Ok(format!("kept: its run is alive, last heartbeat {} ago", words(*since)))
+            }
+            Status::Beating => Ok("kept: its run is alive, last heartbeat just now".to_owned()),
+            Status::Foreign => Ok("kept: not a name that growler generates".to_owned()),
+            Status::Unsure(why) => Ok(format!("kept: cannot determine whether its run is alive: {why}")),
         }
     }
 
@@ -178,9 +180,9 @@ impl CleanCommand {
 }
 
 /// A leftover's name, with its kind and place where they are not obvious.
-fn label(place: Place<'_>, leftover: &Leftover) -> String {
+fn label(scope: Scope<'_>, leftover: &Leftover) -> String {
     let kind = if leftover.backup.is_some() { "backup " } else { "" };
-    let region = place.client.region().map(|region| format!(" in {region}")).unwrap_or_default();
+    let region = scope.client.region().map(|region| format!(" in {region}")).unwrap_or_default();
     let items = match leftover.items.len() {
         0 => String::new(),
         n => format!("  {}", counted(n, "item")),

@@ -39,8 +39,8 @@ use super::fail_fast::EventFeed;
 use super::load::arrivals::Arrivals;
 use super::load::outages::Outages;
 use super::load::process_ids::Processes;
-use super::load::rerouting::Detour;
-use super::load::scheduled_events::Later;
+use super::load::rerouting::Rerouting;
+use super::load::scheduled_events::ScheduledEvents;
 use super::recording::exchanges::ExchangeRecorder;
 use crate::clock::{RunClock, nanoseconds};
 
@@ -71,8 +71,8 @@ pub struct Counters {
 /// Where operations come from.
 struct Source {
     generator: Box<dyn Generator>,
-    later: Later,
-    detour: Detour,
+    scheduled: ScheduledEvents,
+    rerouting: Rerouting,
     outages: Outages,
     /// Only final reads come from now on.
     is_ending: bool,
@@ -112,8 +112,8 @@ impl Load {
         Self {
             source: Mutex::new(Source {
                 generator,
-                later: Later::default(),
-                detour: Detour::default(),
+                scheduled: ScheduledEvents::default(),
+                rerouting: Rerouting::default(),
                 outages: Outages::default(),
                 is_ending: false,
             }),
@@ -151,7 +151,7 @@ impl Load {
 
     /// Sends nothing more to the nodes with these indexes.
     pub(crate) fn avoid(&self, lost: &[usize]) {
-        self.source.lock().detour = Detour::around(lost, self.nodes.len());
+        self.source.lock().rerouting = Rerouting::around(lost, self.nodes.len());
     }
 
     /// From now on only final reads come, as fast as the workers can send them.
@@ -207,12 +207,12 @@ impl Load {
                 Arrival::ModeChanged => continue,
             };
             match self.begin(client, &mut processes, home, intended) {
-                Begun::Done => return,
+                NextRequest::Done => return,
                 // Arrivals pace an open loop. A pause here or below would queue the next ones, and count as their latency.
-                Begun::Wait(_) if intended.is_some() => {
+                NextRequest::Wait(_) if intended.is_some() => {
                     self.arrivals.iter().for_each(|all| all.lock().skipped += 1);
                 }
-                Begun::Wait(longest) => {
+                NextRequest::Wait(longest) => {
                     tokio::select! {
                         biased;
                         () = self.completed.notified() => (),
@@ -220,7 +220,7 @@ impl Load {
                         () = tokio::time::sleep(longest) => (),
                     }
                 }
-                Begun::Op(begun) => {
+                NextRequest::Op(begun) => {
                     self.sent.fetch_add(1, Ordering::Relaxed);
                     if !self.complete(*begun, client, &mut processes, &executor).await && intended.is_none() {
                         tokio::select! {
@@ -252,7 +252,7 @@ impl Load {
         processes: &mut Processes,
         executor: &dyn Executor,
     ) -> bool {
-        let completion = self.carry_out(&op, executor).await;
+        let completion = self.execute(&op, executor).await;
         let is_at_work = completion.is_at_work();
         self.end(invoked, completion, exchange::take(), processes);
         if executor.arrives_again(&op) {
@@ -261,7 +261,7 @@ impl Load {
         is_at_work
     }
 
-    async fn carry_out(&self, op: &Invocation, executor: &dyn Executor) -> Completion {
+    async fn execute(&self, op: &Invocation, executor: &dyn Executor) -> Completion {
         self.counters.open.fetch_add(1, Ordering::Relaxed);
         let completion = executor.invoke(op).await;
         self.counters.open.fetch_sub(1, Ordering::Relaxed);
@@ -272,7 +272,7 @@ impl Load {
     async fn repeat(&self, op: &Invocation, client: u64, processes: &mut Processes, executor: &dyn Executor) {
         let node = op.node.and_then(|node| self.nodes.get(node).cloned());
         let copy = self.record(&mut self.source.lock(), invoked(op, processes.take(), client, node));
-        let ended = self.carry_out(op, executor).await;
+        let ended = self.execute(op, executor).await;
         let (value, error) = (copy.value.clone(), Some("duplicate-delivery".into()));
         let unheard = Completion {
             kind: EventType::Info,
@@ -286,16 +286,22 @@ impl Load {
     }
 
     /// Takes the next operation from the generator and records its invocation, and those of all that go with it.
-    fn begin(&self, client: u64, processes: &mut Processes, home: usize, intended: Option<u64>) -> Begun {
+    fn begin(
+        &self,
+        client: u64,
+        processes: &mut Processes,
+        home: usize,
+        intended: Option<u64>,
+    ) -> NextRequest {
         let context = Context { time: self.clock.elapsed(), client, nodes: self.nodes.len() };
         let mut source = self.source.lock();
-        let Source { generator, detour, .. } = &mut *source;
-        match detour.next(&mut **generator, &context) {
-            Next::Done => Begun::Done,
-            Next::Wait(longest) => Begun::Wait(longest.max(Duration::from_millis(1))),
+        let Source { generator, rerouting, .. } = &mut *source;
+        match rerouting.next(&mut **generator, &context) {
+            Next::Done => NextRequest::Done,
+            Next::Wait(longest) => NextRequest::Wait(longest.max(Duration::from_millis(1))),
             Next::Op(mut op) => {
                 op.node = Some(source.outages.route(client as usize, op.node.unwrap_or(home), context.nodes));
-                Begun::Op(Box::new(self.invoke(&mut source, op, &context, processes, intended)))
+                NextRequest::Op(Box::new(self.invoke(&mut source, op, &context, processes, intended)))
             }
         }
     }
@@ -339,7 +345,7 @@ impl Load {
         let begun = std::iter::once(&op).chain(at_once).map(begin).collect();
         for (other, after) in op.with.iter().filter_map(|other| Some((other, other.after?))) {
             let event = invoked(other, processes.take(), context.client, node.cloned());
-            source.later.keep(context.time + after, event);
+            source.scheduled.keep(context.time + after, event);
         }
         (op, begun)
     }
@@ -377,14 +383,14 @@ impl Load {
 
     /// Writes an event down, after all that was due by now.
     fn record(&self, source: &mut Source, event: Event) -> Event {
-        while let Some(event) = source.later.take(|| self.clock.elapsed()) {
-            self.write_down(&mut *source.generator, event);
+        while let Some(event) = source.scheduled.take(|| self.clock.elapsed()) {
+            self.append(&mut *source.generator, event);
         }
-        self.write_down(&mut *source.generator, event)
+        self.append(&mut *source.generator, event)
     }
 
     /// Writes an event down, and tells of it as it was written.
-    fn write_down(&self, generator: &mut dyn Generator, event: Event) -> Event {
+    fn append(&self, generator: &mut dyn Generator, event: Event) -> Event {
         let recorded = self.recorder.record(event);
         generator.update(&recorded);
         if let Some(feed) = &self.feed {
@@ -462,7 +468,7 @@ fn ended(invoked: Event, completion: Completion) -> Event {
 /// An operation, and its line, followed by those of what goes with it.
 pub(crate) type Invoked = (Invocation, Vec<Event>);
 
-enum Begun {
+enum NextRequest {
     Op(Box<Invoked>),
     Wait(Duration),
     Done,

@@ -10,7 +10,7 @@ use growler_workloads::neighbours::is_noisy;
 use serde_json::Value;
 
 /// A run of endpoints in which more than one operation in so many was refused like this is told about.
-const TOLD_FROM_ONE_IN: u64 = 20;
+const NOTED_FROM_ONE_IN: u64 = 20;
 
 /// What refused requests ended with, by the name that the history gives it, and how often.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -100,7 +100,7 @@ impl Refusals {
         let mut met = self.clone();
         met.0.retain(|error, _| matches!(cause_of(error), Cause::Throttled | Cause::Overloaded));
         let refused: u64 = met.0.values().sum();
-        (refused * TOLD_FROM_ONE_IN > operations && refused > 0).then(|| {
+        (refused * NOTED_FROM_ONE_IN > operations && refused > 0).then(|| {
             format!(
                 "{}: {refused} of {operations} operations ended with {}; fewer clients (--concurrency), a \
                  lower --rate or a longer --timeout may help",

@@ -88,14 +88,14 @@ impl Progress {
         tokio::spawn(async move {
             let every = if display.bar.is_some() { REDRAW_EVERY } else { PLAIN_EVERY };
             let mut before = 0;
-            let mut news = News { client_links, ..News::default() };
+            let mut changes = FaultChanges { client_links, ..FaultChanges::default() };
             loop {
                 let line_due = tokio::time::sleep(every);
                 tokio::pin!(line_due);
                 loop {
                     tokio::select! {
                         () = &mut line_due => break,
-                        Ok(()) = faults.changed() => news.update(&faults.borrow_and_update()),
+                        Ok(()) = faults.changed() => changes.update(&faults.borrow_and_update()),
                     }
                 }
                 let [ok, fail, info] = [&load.counters.ok, &load.counters.fail, &load.counters.info]
@@ -107,8 +107,8 @@ impl Progress {
                 let left = left.map(|seconds| format!("{seconds:>3} s left  ")).unwrap_or_default();
                 let counts = format!("{left}{rate:>6.0} ops/s  ok {ok}  fail {fail}  info {info}");
                 match &display.bar {
-                    Some(bar) => bar.set_message(format!("{counts}  faults: {}", news.in_force())),
-                    None => display.say(&format!("  {counts}  faults: {}", news.take())),
+                    Some(bar) => bar.set_message(format!("{counts}  faults: {}", changes.in_force())),
+                    None => display.say(&format!("  {counts}  faults: {}", changes.take())),
                 }
             }
         })
@@ -124,14 +124,14 @@ impl Progress {
 
 /// Which faults are in force, and what began and was healed since somebody was told.
 #[derive(Debug, Default)]
-struct News {
+struct FaultChanges {
     client_links: bool,
     now: Vec<ActiveFault>,
     begun: Vec<String>,
     healed: Vec<String>,
 }
 
-impl News {
+impl FaultChanges {
     /// These are in force now.
     fn update(&mut self, now: &[ActiveFault]) {
         let is_in = |all: &[ActiveFault], one: &ActiveFault| all.iter().any(|fault| fault.index == one.index);
@@ -179,17 +179,17 @@ mod tests {
 
     #[test]
     fn a_line_tells_what_came_and_went_since_the_last_one_and_what_is_there() {
-        let mut news = News::default();
-        assert_eq!(news.take(), "none");
-        news.update(&[fault(0, "kill", &[])]);
-        news.update(&[fault(0, "kill", &["n1"])]);
-        news.update(&[]);
-        assert_eq!(news.take(), "none; begun: kill; healed: kill n1");
-        news.update(&[fault(1, "partition", &["n1", "n2"])]);
-        assert_eq!(news.take(), "partition n1+n2; begun: partition");
-        assert_eq!(news.take(), "partition n1+n2");
-        let mut news = News { client_links: true, ..News::default() };
-        news.update(&[fault(0, "partition", &["n1"]), fault(1, "kill", &["n2"])]);
-        assert_eq!(news.in_force(), "partition n1 (client links only), kill n2");
+        let mut changes = FaultChanges::default();
+        assert_eq!(changes.take(), "none");
+        changes.update(&[fault(0, "kill", &[])]);
+        changes.update(&[fault(0, "kill", &["n1"])]);
+        changes.update(&[]);
+        assert_eq!(changes.take(), "none; begun: kill; healed: kill n1");
+        changes.update(&[fault(1, "partition", &["n1", "n2"])]);
+        assert_eq!(changes.take(), "partition n1+n2; begun: partition");
+        assert_eq!(changes.take(), "partition n1+n2");
+        let mut changes = FaultChanges { client_links: true, ..FaultChanges::default() };
+        changes.update(&[fault(0, "partition", &["n1"]), fault(1, "kill", &["n2"])]);
+        assert_eq!(changes.in_force(), "partition n1 (client links only), kill n2");
     }
 }

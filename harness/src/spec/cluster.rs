@@ -4,7 +4,7 @@
 //! *by commands* has `start` and `kill`, which may reach anywhere: ssh, docker, kubectl. One that has neither is *attached*: it is there,
 //! and growler leaves it alone. What holds of all nodes stands under `[node]`, and what a node has of its own under `[nodes.NAME]`.
 //!
-//! Commands are templates ([`Place`] says what they know), and are run by `sh` in the folder of the file. Each is tried out with made-up
+//! Commands are templates ([`TemplateContext`] says what they know), and are run by `sh` in the folder of the file. Each is tried out with made-up
 //! addresses when the file is read, so that a mistake is told with its line, before anything has been started.
 
 mod condition;
@@ -24,10 +24,10 @@ use toml::Spanned;
 
 use super::{Endpoints, toml_file};
 use crate::mechanism::Mechanism;
-pub(crate) use condition::{Condition, Page};
+pub(crate) use condition::{Condition, HttpProbe};
 use membership::MembershipCommands;
 pub(crate) use support::needs;
-pub(crate) use template_context::{Addresses, Member, Place, Ports};
+pub(crate) use template_context::{Addresses, Member, Ports, TemplateContext};
 
 /// How long it takes until another node leads, where the file does not say.
 const FAILOVER: Duration = Duration::from_secs(3);
@@ -75,7 +75,7 @@ pub(crate) struct ClusterFile {
 #[derive(Debug, Clone)]
 pub(crate) struct Node {
     /// Who keeps it.
-    pub(crate) kept: Kept,
+    pub(crate) lifecycle: Lifecycle,
     /// Where clients reach it.
     pub(crate) endpoint: String,
     /// What it listens on: growler chooses each port that has no number.
@@ -100,7 +100,7 @@ pub(crate) struct Node {
 
 /// Who keeps a node.
 #[derive(Debug, Clone)]
-pub(crate) enum Kept {
+pub(crate) enum Lifecycle {
     /// Growler, which starts it with this command.
     Process(String),
     /// Growler, by these commands.
@@ -218,7 +218,7 @@ impl Text<'_> {
         &self,
         what: &str,
         text: Option<Spanned<String>>,
-        place: &Place,
+        place: &TemplateContext,
     ) -> anyhow::Result<Option<String>> {
         let Some(text) = text else { return Ok(None) };
         place.fill(text.get_ref()).with_context(|| format!("{}: {what}", self.at(&text)))?;
@@ -230,7 +230,7 @@ impl Text<'_> {
         &self,
         what: &str,
         condition: Option<Spanned<Condition>>,
-        place: &Place,
+        place: &TemplateContext,
         has_log: bool,
     ) -> anyhow::Result<Option<Condition>> {
         let Some(condition) = condition else { return Ok(None) };
@@ -274,7 +274,7 @@ impl ClusterFile {
             if matches!(node.ports, Some(WrittenPorts::Fixed(_))) && written.network == NetworkKind::Proxies {
                 bail!("{at}: fixed ports need `{}`", Mechanism::Namespaces.setting());
             }
-            let place = Place::example(&names, index, &node.ports());
+            let place = TemplateContext::example(&names, index, &node.ports());
             nodes.insert(name.into_inner(), node.checked(&text, &at, &place)?);
         }
         let opted = [
@@ -290,7 +290,7 @@ impl ClusterFile {
         if written.network == NetworkKind::Namespaces && nodes.len() > SwitchNetwork::MAX_NODES {
             bail!("{}: namespaces hold at most {} nodes", text.name, SwitchNetwork::MAX_NODES);
         }
-        let first = Place::example(&names, 0, &Ports::new());
+        let first = TemplateContext::example(&names, 0, &Ports::new());
         for (name, fault) in &written.faults {
             let OwnFault { begin, end, proof } = fault.get_ref();
             let at = || format!("{}: faults.{name}", text.at(fault));
@@ -305,7 +305,8 @@ impl ClusterFile {
             bail!("{}: every node is a spare", text.name);
         };
         if let Some(membership) = &written.membership {
-            let checked = membership.get_ref().check(&Place::example(&names, index, &founder.ports));
+            let checked =
+                membership.get_ref().check(&TemplateContext::example(&names, index, &founder.ports));
             checked.with_context(|| format!("{}: membership", text.at(membership)))?;
         }
         // Somebody else may depend on nodes that are not growler's own.
@@ -338,7 +339,7 @@ impl ClusterFile {
     pub(crate) fn urls(&self) -> Vec<String> {
         let names: Vec<String> = self.nodes.keys().cloned().collect();
         let of = |(index, node): (usize, &Node)| {
-            Place::example(&names, index, &node.ports).fill(&node.endpoint).ok()
+            TemplateContext::example(&names, index, &node.ports).fill(&node.endpoint).ok()
         };
         self.nodes.values().enumerate().filter_map(of).collect()
     }
@@ -361,7 +362,7 @@ impl ClusterFile {
 }
 
 fn are_ours(nodes: &BTreeMap<String, Node>) -> bool {
-    nodes.values().all(|node| matches!(node.kept, Kept::Process(_)))
+    nodes.values().all(|node| matches!(node.lifecycle, Lifecycle::Process(_)))
 }
 
 impl WrittenNode {
@@ -400,39 +401,39 @@ impl WrittenNode {
     }
 
     /// The node, if it makes sense. `at` is where it stands.
-    fn checked(self, text: &Text<'_>, at: &str, place: &Place) -> anyhow::Result<Node> {
+    fn checked(self, text: &Text<'_>, at: &str, place: &TemplateContext) -> anyhow::Result<Node> {
         let (node, ports) = (&place.node, self.ports());
         let of = |what: &str, command| text.template(what, command, place);
         let (run, start, kill) = (of("run", self.run)?, of("start", self.start)?, of("kill", self.kill)?);
         let (pause, resume) = (of("pause", self.pause)?, of("resume", self.resume)?);
         let status = of("status", self.status)?;
-        let kept = match (run, start, kill) {
-            (Some(run), None, None) => Kept::Process(run),
+        let lifecycle = match (run, start, kill) {
+            (Some(run), None, None) => Lifecycle::Process(run),
             (None, Some(start), Some(kill)) => {
-                Kept::Commands(Commands { start, kill, pause, resume, status })
+                Lifecycle::Commands(Commands { start, kill, pause, resume, status })
             }
-            (None, None, None) => Kept::Attached,
+            (None, None, None) => Lifecycle::Attached,
             (Some(_), ..) => bail!(
                 "{at}: the node {node} has `run` and `start` or `kill`: growler starts and kills what it runs"
             ),
             _ => bail!("{at}: the node {node} has one of `start` and `kill`, and needs both"),
         };
-        let endpoint = match (of("endpoint", self.endpoint)?, &kept) {
+        let endpoint = match (of("endpoint", self.endpoint)?, &lifecycle) {
             (Some(endpoint), _) => endpoint,
-            (None, Kept::Process(_)) if place.address.contains_key(CLIENT) => {
+            (None, Lifecycle::Process(_)) if place.address.contains_key(CLIENT) => {
                 format!("http://{{{{ address.{CLIENT} }}}}")
             }
             (None, _) => bail!("{at}: the node {node} has no `endpoint` for clients"),
         };
-        let has_log = matches!(kept, Kept::Process(_));
+        let has_log = matches!(lifecycle, Lifecycle::Process(_));
         let ready = text.condition("ready", self.ready, place, has_log)?;
         let leads = text.condition("leads", self.leads, place, has_log)?;
         let upgrade = of("upgrade", self.upgrade)?;
-        if upgrade.is_some() && matches!(kept, Kept::Attached) {
+        if upgrade.is_some() && matches!(lifecycle, Lifecycle::Attached) {
             bail!("{at}: the node {node} has `upgrade` but neither `run` nor `start`");
         }
         Ok(Node {
-            kept,
+            lifecycle,
             endpoint,
             ports,
             ready,

@@ -25,7 +25,7 @@ pub(crate) use endpoints::Endpoints;
 pub(crate) use topology::{NodeState, StoreNode, Topology};
 
 use self::endpoints::node_names;
-use super::{ClusterFile, Kept, TestOptions, What};
+use super::{ClusterFile, Lifecycle, TestOptions, What};
 use crate::terminal::counted;
 
 /// How long endpoints are taken to take until they notice that a node is gone.
@@ -70,7 +70,9 @@ impl Target {
     pub(crate) fn runs_nodes(&self) -> bool {
         match self {
             Self::Endpoints(_) => false,
-            Self::Cluster(file) => file.nodes.values().any(|node| matches!(node.kept, Kept::Process(_))),
+            Self::Cluster(file) => {
+                file.nodes.values().any(|node| matches!(node.lifecycle, Lifecycle::Process(_)))
+            }
             Self::Bundled(_) => true,
         }
     }

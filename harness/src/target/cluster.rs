@@ -4,10 +4,10 @@
 //! link, or has a network namespace ([`sandbox`]). A node that is kept by commands is where it is, and only what its clients send goes through a proxy. [`orders`] runs commands, and
 //! believes none of them; [`journal`] remembers what they broke, in case that growler is killed before it is mended.
 
+mod command_runner;
 mod journal;
 mod layout;
 mod membership;
-mod orders;
 mod paths;
 mod sandbox;
 mod trial;
@@ -31,10 +31,10 @@ use super::Excuses;
 use super::leader_probe::LeaderProbe;
 use super::ports::Ports;
 use super::scratch::{Scratch, remove_abandoned_links};
-use crate::spec::{ClusterFile, Condition, Kept, Place};
+use crate::spec::{ClusterFile, Condition, Lifecycle, TemplateContext};
+use command_runner::CommandRunner;
 use journal::Journal;
 use layout::{choose_ports, commands, links, own_endpoints, places};
-use orders::Orders;
 use paths::PlainPaths;
 use sandbox::Sandbox;
 pub(crate) use sandbox::enter_namespaces;
@@ -67,14 +67,14 @@ pub(crate) struct OwnCluster {
 struct Nodes {
     file: Arc<ClusterFile>,
     /// Each node's template variables, with the founders as its peers.
-    places: BTreeMap<NodeName, Place>,
+    places: BTreeMap<NodeName, TemplateContext>,
     /// The same with the spares too.
-    layouts: BTreeMap<NodeName, Place>,
+    layouts: BTreeMap<NodeName, TemplateContext>,
     changes: parking_lot::Mutex<membership::Changes>,
     /// Those that growler starts.
     processes: Arc<LocalProcesses>,
     /// Those that are kept by commands, and whatever else commands do.
-    orders: Orders,
+    runner: CommandRunner,
     network: Option<Arc<ProxyNetwork>>,
     excuses: Arc<Excuses>,
     /// Last, so that the processes end before their disks and links do.
@@ -84,7 +84,7 @@ struct Nodes {
 impl OwnCluster {
     /// The shortage that kept a node from starting, if any.
     pub(super) fn start_shortage(&self) -> Option<String> {
-        self.nodes.orders.shortage.sentence()
+        self.nodes.runner.shortage.sentence()
     }
 
     /// Starts all nodes, and waits until each is ready. It can then take these kinds of fault, for which this process must
@@ -116,13 +116,13 @@ impl OwnCluster {
         let processes = sandbox.processes(commands, network.clone())?;
         let outlives = !file.is_ours() || !file.faults.is_empty();
         let journal = outlives.then(|| Journal::open(&file.path)).transpose()?;
-        let orders = Orders::new(file, &data, journal, sandbox.switch.clone());
-        orders.mend().await?;
+        let runner = CommandRunner::new(file, &data, journal, sandbox.switch.clone());
+        runner.mend().await?;
         remove_abandoned_links();
         let excuses = Arc::new(Excuses::new(logs));
         let (file, changes) = (Arc::clone(file), parking_lot::Mutex::default());
         let nodes =
-            Arc::new(Nodes { file, places, layouts, changes, processes, orders, network, excuses, sandbox });
+            Arc::new(Nodes { file, places, layouts, changes, processes, runner, network, excuses, sandbox });
         let connect_to = |node: &NodeName| nodes.network.as_ref()?.address(CLIENTS, node);
         let endpoints = endpoints
             .into_iter()
@@ -139,8 +139,8 @@ impl OwnCluster {
     /// Mends what a run broke by commands that was killed before it could: what was done, a line each.
     pub(crate) async fn mend(file: &Arc<ClusterFile>) -> anyhow::Result<Vec<String>> {
         let scratch = Scratch::create().context("cannot create a scratch directory for command output")?;
-        let orders = Orders::new(file, scratch.path(), Some(Journal::open(&file.path)?), None);
-        orders.mend().await.inspect(|_| remove_abandoned_links())
+        let runner = CommandRunner::new(file, scratch.path(), Some(Journal::open(&file.path)?), None);
+        runner.mend().await.inspect(|_| remove_abandoned_links())
     }
 
     /// What the nemesis may do.
@@ -162,7 +162,7 @@ impl OwnCluster {
                     Box::pin(async move {
                         // Before the file's own deadline, whose timeout would read as "does not lead".
                         let within = SAMPLED_WITHIN.min(nodes.file.deadline / 2);
-                        let asked = tokio::time::timeout(within, nodes.orders.holds("leads", &place, &leads));
+                        let asked = tokio::time::timeout(within, nodes.runner.holds("leads", &place, &leads));
                         Some(if asked.await.ok()?.is_ok() { vec![String::new()] } else { Vec::new() })
                     })
                 }),
@@ -206,7 +206,7 @@ impl OwnCluster {
         let place = nodes.places.values().next()?.clone();
         Some(async move {
             loop {
-                if let Ok(said) = nodes.orders.holds("halt-when", &place, &when).await {
+                if let Ok(said) = nodes.runner.holds("halt-when", &place, &when).await {
                     return format!("{when} (halt-when) succeeded: {said}");
                 }
                 tokio::time::sleep(HALTS_WITHIN).await;
@@ -220,11 +220,11 @@ impl OwnCluster {
 
     /// Stops what growler started: what could not be stopped, as sentences.
     pub(crate) async fn shut_down(&self) -> Vec<String> {
-        let Nodes { file, processes, orders, places, .. } = &*self.nodes;
-        let mut troubles: Vec<String> = orders.stop_all(places).await;
+        let Nodes { file, processes, runner, places, .. } = &*self.nodes;
+        let mut troubles: Vec<String> = runner.stop_all(places).await;
         troubles.extend(processes.shutdown().await.err().map(|e| e.to_string()));
         if let (Some(command), Some(place)) = (&file.tear_down, places.values().next()) {
-            troubles.extend(orders.run("tear-down", place, command).await.err());
+            troubles.extend(runner.run("tear-down", place, command).await.err());
         }
         troubles
     }
@@ -233,7 +233,7 @@ impl OwnCluster {
 impl Nodes {
     async fn begin(&self) -> anyhow::Result<()> {
         if let (Some(command), Some(place)) = (&self.file.set_up, self.places.values().next()) {
-            self.orders.run("set-up", place, command).await.map_err(anyhow::Error::msg)?;
+            self.runner.run("set-up", place, command).await.map_err(anyhow::Error::msg)?;
         }
         let founders = self.file.nodes.iter().filter(|(_, node)| !node.is_spare);
         for started in join_all(founders.map(|(node, _)| self.start_first(node))).await {
@@ -244,19 +244,19 @@ impl Nodes {
 
     /// Starts a node for the first time. Others may have to be there before it is ready.
     async fn start_first(&self, node: &str) -> Result<(), ClusterError> {
-        match self.kept(node) {
-            Some(Kept::Attached) | None => {
+        match self.lifecycle(node) {
+            Some(Lifecycle::Attached) | None => {
                 self.network.as_ref().map_or(Ok(()), |network| network.node_up(node))
             }
             Some(_) => self.start(node).await,
         }
     }
 
-    fn kept(&self, node: &str) -> Option<&Kept> {
-        Some(&self.file.nodes.get(node)?.kept)
+    fn lifecycle(&self, node: &str) -> Option<&Lifecycle> {
+        Some(&self.file.nodes.get(node)?.lifecycle)
     }
 
-    fn place(&self, node: &str) -> Result<&Place, ClusterError> {
+    fn place(&self, node: &str) -> Result<&TemplateContext, ClusterError> {
         self.places.get(node).ok_or_else(|| error("find", node, "there is no such node"))
     }
 
@@ -272,7 +272,7 @@ impl Nodes {
             }
         };
         let outcome = tokio::select! {
-            outcome = self.orders.until_ready(place, ready) => outcome,
+            outcome = self.runner.until_ready(place, ready) => outcome,
             () = exits => Err(format!("it exited before it was ready; see {}", place.log)),
         };
         outcome.map_err(|why| error("start", node, &why))
@@ -282,8 +282,8 @@ impl Nodes {
 /// How often `leads` is sampled. Nodes that growler does not run may be remote or shared, so they are asked less often.
 fn sampling_interval(leads: &Condition, is_ours: bool) -> Option<Duration> {
     let ms = match (leads, is_ours) {
-        (Condition::Page(_), true) => 250,
-        (Condition::Page(_), false) | (Condition::Command(_), true) => 1_000,
+        (Condition::Http(_), true) => 250,
+        (Condition::Http(_), false) | (Condition::Command(_), true) => 1_000,
         (Condition::Command(_), false) => 5_000,
         // A log never retracts a line, so every former leader would seem to lead still.
         (Condition::Log(_), _) => return None,
@@ -325,7 +325,7 @@ impl Cluster for Nodes {
     }
 
     fn processes(&self) -> Option<&dyn Processes> {
-        let is_kept = self.file.nodes.values().any(|node| !matches!(node.kept, Kept::Attached));
+        let is_kept = self.file.nodes.values().any(|node| !matches!(node.lifecycle, Lifecycle::Attached));
         is_kept.then_some(self)
     }
 
@@ -354,21 +354,21 @@ impl Cluster for Nodes {
 #[async_trait]
 impl Processes for Nodes {
     async fn kill(&self, node: &str) -> Result<(), ClusterError> {
-        match self.kept(node) {
-            Some(Kept::Process(_)) => self.processes.kill(node).await,
-            _ => self.orders.bring(self.place(node)?, "kill", ProcessState::Dead).await,
+        match self.lifecycle(node) {
+            Some(Lifecycle::Process(_)) => self.processes.kill(node).await,
+            _ => self.runner.bring(self.place(node)?, "kill", ProcessState::Dead).await,
         }
     }
 
     async fn start(&self, node: &str) -> Result<(), ClusterError> {
-        match self.kept(node) {
-            Some(Kept::Process(_)) => {
-                self.orders.starts(self.place(node)?);
-                self.processes.try_start(node).await.map_err(|e| self.orders.shortage.note_local(e))?;
+        match self.lifecycle(node) {
+            Some(Lifecycle::Process(_)) => {
+                self.runner.starts(self.place(node)?);
+                self.processes.try_start(node).await.map_err(|e| self.runner.shortage.note_local(e))?;
             }
             _ => {
                 let joined = self.changes.lock().joined.get(node).cloned();
-                self.orders
+                self.runner
                     .bring(joined.as_ref().unwrap_or(self.place(node)?), "start", ProcessState::Running)
                     .await?;
                 if let Some(network) = &self.network {
@@ -380,21 +380,21 @@ impl Processes for Nodes {
     }
 
     async fn pause(&self, node: &str) -> Result<(), ClusterError> {
-        match self.kept(node) {
-            Some(Kept::Process(_)) => self.processes.pause(node).await,
-            _ => self.orders.bring(self.place(node)?, "pause", ProcessState::Stopped).await,
+        match self.lifecycle(node) {
+            Some(Lifecycle::Process(_)) => self.processes.pause(node).await,
+            _ => self.runner.bring(self.place(node)?, "pause", ProcessState::Stopped).await,
         }
     }
 
     async fn resume(&self, node: &str) -> Result<(), ClusterError> {
-        match self.kept(node) {
-            Some(Kept::Process(_)) => self.processes.resume(node).await,
-            _ => self.orders.bring(self.place(node)?, "resume", ProcessState::Running).await,
+        match self.lifecycle(node) {
+            Some(Lifecycle::Process(_)) => self.processes.resume(node).await,
+            _ => self.runner.bring(self.place(node)?, "resume", ProcessState::Running).await,
         }
     }
 
     fn state(&self, node: &str) -> ProcessState {
-        if self.is_ours(node) { self.processes.state(node) } else { self.orders.state(node) }
+        if self.is_ours(node) { self.processes.state(node) } else { self.runner.state(node) }
     }
 
     fn pid(&self, node: &str) -> Option<u32> {
@@ -421,7 +421,7 @@ impl Processes for Nodes {
     }
 
     fn is_ours(&self, node: &str) -> bool {
-        matches!(self.kept(node), Some(Kept::Process(_)))
+        matches!(self.lifecycle(node), Some(Lifecycle::Process(_)))
     }
 }
 
@@ -432,7 +432,7 @@ impl Roles for Nodes {
         let asked = self.file.nodes.iter().filter_map(|(node, is)| Some((node, is.leads.as_ref()?)));
         let asked = asked.map(|(node, leads)| async move {
             let place = self.places.get(node)?;
-            let answer = tokio::time::timeout(LEADS_WITHIN, self.orders.holds("leads", place, leads)).await;
+            let answer = tokio::time::timeout(LEADS_WITHIN, self.runner.holds("leads", place, leads)).await;
             answer.is_ok_and(|leads| leads.is_ok()).then(|| (node.clone(), Some(node.clone())))
         });
         join_all(asked).await.into_iter().flatten().collect()
@@ -442,17 +442,17 @@ impl Roles for Nodes {
 #[async_trait]
 impl CustomFaults for Nodes {
     async fn begin(&self, name: &str) -> Result<(), ClusterError> {
-        self.orders.fault(&self.places, name, "begin").await
+        self.runner.fault(&self.places, name, "begin").await
     }
 
     async fn end(&self, name: &str) -> Result<(), ClusterError> {
-        self.orders.fault(&self.places, name, "end").await
+        self.runner.fault(&self.places, name, "end").await
     }
 
     async fn shows(&self, name: &str) -> bool {
         let proof = self.file.faults.get(name).map(|fault| &fault.proof);
         match (proof, self.places.values().next()) {
-            (Some(proof), Some(place)) => self.orders.holds("proof", place, proof).await.is_ok(),
+            (Some(proof), Some(place)) => self.runner.holds("proof", place, proof).await.is_ok(),
             _ => false,
         }
     }

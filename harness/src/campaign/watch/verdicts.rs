@@ -16,7 +16,7 @@ use crate::run::Unchecked;
 use crate::terminal::{print, print_json_line, say, warn};
 
 /// The watch's verdict is the first of these that a window had, else a pass. A signal is its normal end.
-const GRAVEST_FIRST: [Verdict; 6] = [
+const MOST_SEVERE_FIRST: [Verdict; 6] = [
     Verdict::Violation,
     Verdict::Internal,
     Verdict::Usage,
@@ -91,9 +91,9 @@ impl Verdicts {
             seen.clone().map(|(verdict, count)| format!("{count} {}", verdict.name())).collect();
         say(&format!("windows: {}", if counts.is_empty() { "none".to_owned() } else { counts.join(", ") }));
         self.retention.summary().iter().for_each(|line| warn(line));
-        let gravest =
-            GRAVEST_FIRST.into_iter().find(|grave| seen.clone().any(|(verdict, _)| verdict == grave));
-        gravest.unwrap_or(Verdict::Pass)
+        let worst =
+            MOST_SEVERE_FIRST.into_iter().find(|severe| seen.clone().any(|(verdict, _)| verdict == severe));
+        worst.unwrap_or(Verdict::Pass)
     }
 
     fn print(&self, number: u64, folder: &Path, results: &Results) {

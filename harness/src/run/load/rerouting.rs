@@ -4,11 +4,11 @@ use growler_workloads::workload::{Context, Generator, Next};
 
 /// Shows a generator a cluster that consists of the remaining nodes. The default hides none.
 #[derive(Debug, Default)]
-pub(crate) struct Detour {
+pub(crate) struct Rerouting {
     remaining: Option<Vec<usize>>,
 }
 
-impl Detour {
+impl Rerouting {
     /// Hides the nodes with these indexes, out of so many. An index beyond them hides none, but spreads clients over all.
     pub(crate) fn around(lost: &[usize], nodes: usize) -> Self {
         let remaining: Vec<_> = (0..nodes).filter(|node| !lost.contains(node)).collect();

@@ -9,12 +9,12 @@ use growler_checker::history::Event;
 
 /// Invocations that are not due yet, by the time at which they are.
 #[derive(Debug, Default)]
-pub(crate) struct Later {
+pub(crate) struct ScheduledEvents {
     waiting: BTreeMap<(Duration, u64), Event>,
     count: u64,
 }
 
-impl Later {
+impl ScheduledEvents {
     /// Keeps an invocation until then.
     pub(crate) fn keep(&mut self, due: Duration, event: Event) {
         self.count += 1;
@@ -37,13 +37,13 @@ mod tests {
 
     #[test]
     fn what_is_due_comes_in_its_order_and_nothing_before() {
-        let mut later = Later::default();
+        let mut scheduled = ScheduledEvents::default();
         for (due, value) in [(5, 1), (3, 2), (5, 3)] {
             let event = Event::new(Process::Client(1), EventType::Invoke, "cas", value.into());
-            later.keep(Duration::from_secs(due), event);
+            scheduled.keep(Duration::from_secs(due), event);
         }
         let mut due =
-            |now| later.take(|| Duration::from_secs(now)).and_then(|event: Event| event.value.as_i64());
+            |now| scheduled.take(|| Duration::from_secs(now)).and_then(|event: Event| event.value.as_i64());
         assert_eq!([due(2), due(3), due(3)], [None, Some(2), None]);
         assert_eq!([due(9), due(9), due(9)], [Some(1), Some(3), None]);
     }

@@ -29,7 +29,7 @@ const SOCKET: &str = "marks.sock";
 const END_TOLD: &str = "end-told";
 
 /// How long either side may take to say its line.
-const SAID_WITHIN: Duration = Duration::from_secs(5);
+const LINE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Bytes of such a line.
 const LONGEST: u64 = 4096;
@@ -57,12 +57,12 @@ pub(crate) enum Part {
 
 /// Listens while a run goes on.
 pub(crate) struct Marks {
-    heard: Arc<Heard>,
+    heard: Arc<Annotations>,
     listening: JoinHandle<()>,
     socket: PathBuf,
 }
 
-struct Heard {
+struct Annotations {
     recorder: Recorder,
     clock: RunClock,
     /// The place in the plan of what is told first.
@@ -88,11 +88,11 @@ impl Marks {
     ) -> std::io::Result<Self> {
         let open = File::open(folder)?;
         let listener = UnixListener::bind(short_path(&open, folder))?;
-        let heard = Arc::new(Heard { recorder, clock, first, told: Mutex::default() });
+        let heard = Arc::new(Annotations { recorder, clock, first, told: Mutex::default() });
         let hears = Arc::clone(&heard);
         let listening = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let _ = tokio::time::timeout(SAID_WITHIN, hears.answer(stream)).await;
+                let _ = tokio::time::timeout(LINE_TIMEOUT, hears.answer(stream)).await;
             }
         });
         Ok(Self { heard, listening, socket: folder.join(SOCKET) })
@@ -103,7 +103,7 @@ impl Marks {
         let open: Vec<_> =
             self.heard.told.lock().iter().filter(|fault| fault.actual.is_none()).map(text_of).collect();
         for text in open {
-            let _ = self.heard.hear(&Mark { text, part: Part::End });
+            let _ = self.heard.record(&Mark { text, part: Part::End });
         }
         std::mem::take(&mut *self.heard.told.lock())
     }
@@ -120,18 +120,19 @@ fn text_of(fault: &PlannedFault) -> String {
     fault.detail["text"].as_str().unwrap_or_default().to_owned()
 }
 
-impl Heard {
+impl Annotations {
     async fn answer(&self, stream: tokio::net::UnixStream) -> std::io::Result<()> {
         let (read, mut write) = stream.into_split();
         let mut line = String::new();
         tokio::io::BufReader::new(read.take(LONGEST)).read_line(&mut line).await?;
-        let heard = serde_json::from_str(&line).context("not a valid mark").and_then(|mark| self.hear(&mark));
+        let heard =
+            serde_json::from_str(&line).context("not a valid mark").and_then(|mark| self.record(&mark));
         let answer = heard.err().map_or_else(String::new, |why| format!("{why:#}"));
         write.write_all(format!("{answer}\n").as_bytes()).await
     }
 
     /// Writes down what was told.
-    fn hear(&self, Mark { text, part }: &Mark) -> anyhow::Result<()> {
+    fn record(&self, Mark { text, part }: &Mark) -> anyhow::Result<()> {
         let (now, mut told) = (self.clock.now_ns(), self.told.lock());
         let is_open = |fault: &PlannedFault| fault.actual.is_none() && text_of(fault) == *text;
         let open = told.iter().position(is_open);
@@ -178,7 +179,7 @@ pub(crate) fn tell(folder: &Path, mark: &Mark) -> anyhow::Result<()> {
     let open = File::open(folder).with_context(|| format!("cannot open {}", folder.display()))?;
     let stream = UnixStream::connect(short_path(&open, folder));
     let stream = stream.map_err(|e| anyhow!("no run is active in {} ({e})", folder.display()))?;
-    stream.set_read_timeout(Some(SAID_WITHIN))?;
+    stream.set_read_timeout(Some(LINE_TIMEOUT))?;
     let line = serde_json::to_string(mark)?;
     if line.len() as u64 >= LONGEST {
         bail!("the mark is too long: {} bytes", line.len());

@@ -8,7 +8,7 @@ use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-use super::Place;
+use super::TemplateContext;
 
 /// Something that is so, or not yet, or no more.
 #[derive(Debug, Clone, PartialEq)]
@@ -16,21 +16,21 @@ pub(crate) enum Condition {
     /// This command succeeds.
     Command(String),
     /// A page says it.
-    Page(Page),
+    HttpProbe(HttpProbe),
     /// The log of a node that growler starts has this text, since its last start.
     Log(String),
 }
 
 /// A page, and what it has to say.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Page {
+pub(crate) struct HttpProbe {
     /// Its address, as a template.
     pub(crate) url: String,
-    says: Says,
+    expected: Expected,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-enum Says {
+enum Expected {
     /// One of its lines has all these texts. Where there are none, it is enough that the page is there.
     Line(Vec<String>),
     /// What stands at this place of its JSON (RFC 6901) is this, as a template.
@@ -50,13 +50,13 @@ struct Table {
 
 impl Condition {
     /// That it can be asked about in the place of a node; `has_log` where growler keeps that node's log.
-    pub(super) fn check(&self, place: &Place, has_log: bool) -> anyhow::Result<()> {
+    pub(super) fn check(&self, place: &TemplateContext, has_log: bool) -> anyhow::Result<()> {
         match self {
             Self::Log(_) if !has_log => {
                 Err(anyhow!("a log probe needs a node that growler starts with `run`"))
             }
             Self::Command(command) => place.fill(command).map(drop),
-            Self::Page(page) => page.answers(place, "").and(place.fill(&page.url)).map(drop),
+            Self::Http(page) => page.matches(place, "").and(place.fill(&page.url)).map(drop),
             Self::Log(_) => Ok(()),
         }
     }
@@ -65,22 +65,22 @@ impl Condition {
 impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Command(said) | Self::Log(said) | Self::Page(Page { url: said, .. }) => {
+            Self::Command(said) | Self::Log(said) | Self::Http(HttpProbe { url: said, .. }) => {
                 write!(f, "`{said}`")
             }
         }
     }
 }
 
-impl Page {
+impl HttpProbe {
     /// Whether this text of the page says it, in the place of a node.
-    pub(crate) fn answers(&self, place: &Place, text: &str) -> anyhow::Result<bool> {
-        let (at, is) = match &self.says {
-            Says::Line(texts) => {
+    pub(crate) fn matches(&self, place: &TemplateContext, text: &str) -> anyhow::Result<bool> {
+        let (at, is) = match &self.expected {
+            Expected::Line(texts) => {
                 let has_all = |line: &str| texts.iter().all(|text| line.contains(text));
                 return Ok(texts.is_empty() || text.lines().any(has_all));
             }
-            Says::Json(at, is) => (at, place.fill(is)?),
+            Expected::Json(at, is) => (at, place.fill(is)?),
         };
         let page: Value = serde_json::from_str(text).unwrap_or_default();
         Ok(page.pointer(at).is_some_and(|there| match there {
@@ -99,11 +99,11 @@ impl TryFrom<Table> for Condition {
                 Ok(Self::Log(text))
             }
             Table { url: Some(url), log: None, json: None, is: None, line } => {
-                Ok(Self::Page(Page { url, says: Says::Line(line) }))
+                Ok(Self::Http(HttpProbe { url, expected: Expected::Line(line) }))
             }
             Table { url: Some(url), log: None, json: Some(at), is, line } if line.is_empty() => {
                 let is = is.unwrap_or_else(|| "true".to_owned());
-                Ok(Self::Page(Page { url, says: Says::Json(at, is) }))
+                Ok(Self::Http(HttpProbe { url, expected: Expected::Json(at, is) }))
             }
             _ => Err(anyhow!(
                 "a probe is a command, {{ log = TEXT }}, {{ url = …, line = [TEXT, …] }}, or {{ url = …, \
@@ -149,10 +149,13 @@ mod tests {
         Ok(table.remove("it").expect("it is there"))
     }
 
-    fn says(text: &str, page: &str) -> bool {
-        let Condition::Page(asked) = condition(text).unwrap() else { panic!("{text} is no page") };
+    fn expected(text: &str, page: &str) -> bool {
+        let Condition::Http(asked) = condition(text).unwrap() else { panic!("{text} is no page") };
         asked
-            .answers(&Place::example(&["n1".to_owned(), "n2".to_owned()], 1, &Default::default()), page)
+            .matches(
+                &TemplateContext::example(&["n1".to_owned(), "n2".to_owned()], 1, &Default::default()),
+                page,
+            )
             .unwrap()
     }
 
@@ -161,18 +164,19 @@ mod tests {
         let metrics =
             "raft_state{group=\"1\",state=\"leader\"} 0\nraft_state{group=\"1\",state=\"follower\"} 1\n";
         let leads = r#"{ url = "http://x", line = ['state="leader"', "} 1"] }"#;
-        assert!(!says(leads, metrics), "no line has both");
-        assert!(says(leads, &metrics.replace("} 0", "} 1")));
-        assert!(says(r#"{ url = "http://x" }"#, ""));
+        assert!(!expected(leads, metrics), "no line has both");
+        assert!(expected(leads, &metrics.replace("} 0", "} 1")));
+        assert!(expected(r#"{ url = "http://x" }"#, ""));
         let named = r#"{ url = "http://x", json = "/raft/leader", is = "{{ node }}" }"#;
         assert!(
-            says(named, r#"{"raft": {"leader": "n2"}}"#) && !says(named, r#"{"raft": {"leader": "n1"}}"#)
+            expected(named, r#"{"raft": {"leader": "n2"}}"#)
+                && !expected(named, r#"{"raft": {"leader": "n1"}}"#)
         );
         let flag = r#"{ url = "http://x", json = "/0/leads" }"#;
         assert!(
-            says(flag, r#"[{"leads": true}]"#)
-                && !says(flag, r#"[{"leads": null}]"#)
-                && !says(flag, "<html>")
+            expected(flag, r#"[{"leads": true}]"#)
+                && !expected(flag, r#"[{"leads": null}]"#)
+                && !expected(flag, "<html>")
         );
     }
 

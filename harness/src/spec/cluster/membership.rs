@@ -6,7 +6,7 @@ use anyhow::Context;
 use growler_nemesis::stage::Capability;
 use serde::Deserialize;
 
-use super::{ClusterFile, Node, Place};
+use super::{ClusterFile, Node, TemplateContext};
 
 /// The commands, all templates.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -30,11 +30,11 @@ pub(crate) struct MembershipCommands {
 
 impl MembershipCommands {
     /// Tries the templates out.
-    pub(super) fn check(&self, place: &Place) -> anyhow::Result<()> {
+    pub(super) fn check(&self, place: &TemplateContext) -> anyhow::Result<()> {
         let changes = [("join", &self.join), ("leave", &self.leave), ("replace", &self.replace)];
         let others = [("split", &self.split), ("members", &self.members), ("placement", &self.placement)];
         for (commands, via) in [(changes, Some(place.members[0].clone())), (others, None)] {
-            let place = Place { via, ..place.clone() };
+            let place = TemplateContext { via, ..place.clone() };
             for (name, command) in commands {
                 command.iter().try_for_each(|command| place.fill(command).map(drop)).context(name)?;
             }

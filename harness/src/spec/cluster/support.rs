@@ -4,7 +4,7 @@ use growler_nemesis::cluster::Unavailable;
 use growler_nemesis::internal::Property;
 use growler_nemesis::stage::Capability;
 
-use super::{ClusterFile, Kept};
+use super::{ClusterFile, Lifecycle};
 use crate::mechanism::Mechanism;
 
 /// What a cluster must be capable of to take this kind of fault.
@@ -57,12 +57,12 @@ impl ClusterFile {
     }
 
     fn lacks_process_control(&self, pauses: bool) -> Option<String> {
-        let is_able = |kept: &Kept| match kept {
-            Kept::Process(_) => true,
-            Kept::Commands(commands) => !pauses || commands.pause.is_some() && commands.resume.is_some(),
-            Kept::Attached => false,
+        let is_able = |lifecycle: &Lifecycle| match lifecycle {
+            Lifecycle::Process(_) => true,
+            Lifecycle::Commands(commands) => !pauses || commands.pause.is_some() && commands.resume.is_some(),
+            Lifecycle::Attached => false,
         };
-        if let Some((name, _)) = self.nodes.iter().find(|(_, node)| !is_able(&node.kept)) {
+        if let Some((name, _)) = self.nodes.iter().find(|(_, node)| !is_able(&node.lifecycle)) {
             let needed = if pauses { "`pause` and `resume`" } else { "`run`, or `start` and `kill`" };
             return Some(format!("the node {name} has no {needed}"));
         }

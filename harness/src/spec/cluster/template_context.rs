@@ -36,7 +36,7 @@ pub(crate) struct Member {
 
 /// What a template is filled in with.
 #[derive(Debug, Clone, Serialize)]
-pub(crate) struct Place {
+pub(crate) struct TemplateContext {
     /// The node.
     pub(crate) node: String,
     /// Which it is, from 1.
@@ -74,7 +74,7 @@ impl Member {
     }
 }
 
-impl Place {
+impl TemplateContext {
     /// That of the member with this index, from 0, among all members as it sees them.
     pub(crate) fn of(members: Vec<Member>, index: usize, [data, log, shared, growler]: [String; 4]) -> Self {
         let own = members[index].clone();

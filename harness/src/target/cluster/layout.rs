@@ -12,7 +12,7 @@ use growler_nemesis::{Link, NodeCommand, ProxyNetwork};
 
 use super::paths::PlainPaths;
 use crate::mechanism::Mechanism;
-use crate::spec::{Addresses, ClusterFile, Kept, Member, Node, Place};
+use crate::spec::{Addresses, ClusterFile, Lifecycle, Member, Node, TemplateContext};
 use crate::target::endpoints::resolve;
 use crate::target::ports::Ports;
 
@@ -51,7 +51,7 @@ pub(super) fn places(
     logs: &BTreeMap<NodeName, PathBuf>,
     data: &Path,
     paths: &mut PlainPaths,
-) -> anyhow::Result<BTreeMap<NodeName, Place>> {
+) -> anyhow::Result<BTreeMap<NodeName, TemplateContext>> {
     let program = std::env::current_exe().context("growler cannot find its own executable")?;
     let mut places = BTreeMap::new();
     for (index, own) in file.nodes.keys().enumerate() {
@@ -66,7 +66,7 @@ pub(super) fn places(
         std::fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
         let folders = [paths.of(&folder)?, paths.of(&logs[own])?, paths.of(data)?, paths.of(&program)?];
         let members = file.nodes.keys().zip(1..).map(seen).collect();
-        places.insert(own.clone(), Place::of(members, index, folders));
+        places.insert(own.clone(), TemplateContext::of(members, index, folders));
     }
     Ok(places)
 }
@@ -74,7 +74,7 @@ pub(super) fn places(
 /// Where clients reach the nodes, past every proxy.
 pub(super) fn own_endpoints(
     file: &ClusterFile,
-    places: &BTreeMap<NodeName, Place>,
+    places: &BTreeMap<NodeName, TemplateContext>,
 ) -> anyhow::Result<Vec<(NodeName, String)>> {
     let url = |(name, node): (&NodeName, &Node)| Ok((name.clone(), places[name].fill(&node.endpoint)?));
     file.nodes.iter().map(url).collect()
@@ -99,13 +99,13 @@ pub(super) async fn links(
 /// How the nodes are started that growler starts.
 pub(super) async fn commands(
     file: &ClusterFile,
-    places: &BTreeMap<NodeName, Place>,
+    places: &BTreeMap<NodeName, TemplateContext>,
     logs: &BTreeMap<NodeName, PathBuf>,
     endpoints: &[(NodeName, String)],
 ) -> anyhow::Result<Vec<NodeCommand>> {
     let mut commands = Vec::new();
     for ((name, node), (_, url)) in file.nodes.iter().zip(endpoints) {
-        let Kept::Process(run) = &node.kept else { continue };
+        let Lifecycle::Process(run) = &node.lifecycle else { continue };
         let (place, log) = (&places[name], logs[name].clone());
         if let Some(folder) = log.parent() {
             std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
@@ -134,18 +134,18 @@ pub(super) async fn commands(
 }
 
 /// The shell commands that run a node.
-fn script(node: &Node, run: &str, place: &Place) -> anyhow::Result<String> {
+fn script(node: &Node, run: &str, place: &TemplateContext) -> anyhow::Result<String> {
     let run = place.fill(run)?;
     let Some(other) = &node.upgrade else { return Ok(run) };
     Ok(format!("if [ -e '{}' ]; then\n{}\nelse\n{run}\nfi", place.upgraded().display(), place.fill(other)?))
 }
 
 /// The script that runs a node once it has joined. Only then are its peers known.
-fn joined_script(place: &Place) -> PathBuf {
+fn joined_script(place: &TemplateContext) -> PathBuf {
     Path::new(&place.shared).join(format!("{}.joined", place.node))
 }
 
-pub(super) fn write_joined_script(node: &Node, place: &Place) -> anyhow::Result<()> {
-    let Kept::Process(run) = &node.kept else { return Ok(()) };
+pub(super) fn write_joined_script(node: &Node, place: &TemplateContext) -> anyhow::Result<()> {
+    let Lifecycle::Process(run) = &node.lifecycle else { return Ok(()) };
     Ok(std::fs::write(joined_script(place), script(node, run, place)?)?)
 }

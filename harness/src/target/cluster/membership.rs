@@ -11,7 +11,7 @@ use growler_nemesis::cluster::{
 };
 
 use super::{Nodes, error, layout};
-use crate::spec::Place;
+use crate::spec::TemplateContext;
 
 /// What membership changes have done so far.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ pub(super) struct Changes {
     /// Counts commands, so that a repetition goes through another member.
     turn: usize,
     /// The template variables with which a node joined. Its later starts keep them.
-    pub(super) joined: BTreeMap<NodeName, Place>,
+    pub(super) joined: BTreeMap<NodeName, TemplateContext>,
     /// The joining node that has not been ready yet.
     starting: Option<NodeName>,
     /// From when until when a node may exit by itself: while it joins, and once it is asked to leave.
@@ -48,7 +48,7 @@ impl Changes {
 
 impl Nodes {
     /// A running member that takes no part in the latest change; another one each time.
-    fn bystander(&self, action: &'static str) -> Result<&Place, ClusterError> {
+    fn bystander(&self, action: &'static str) -> Result<&TemplateContext, ClusterError> {
         let mut changes = self.changes.lock();
         changes.turn += 1;
         let is_eligible = |node: &&NodeName| match &changes.bystanders {
@@ -68,7 +68,7 @@ impl Nodes {
         command: Option<&String>,
         node: &str,
         others: &[NodeName],
-    ) -> Result<Place, ClusterError> {
+    ) -> Result<TemplateContext, ClusterError> {
         let command = command.ok_or_else(|| error(action, node, "the cluster file has no command for it"))?;
         {
             let mut changes = self.changes.lock();
@@ -81,13 +81,13 @@ impl Nodes {
         place.retain(|other| others.iter().any(|member| member == other));
         // With its own addresses: the command does not run on a node.
         place.via = via.members.iter().find(|member| member.node == via.node).cloned();
-        self.orders.run(action, &place, command).await.map_err(|why| error(action, node, &why))?;
+        self.runner.run(action, &place, command).await.map_err(|why| error(action, node, &why))?;
         Ok(place)
     }
 
     /// Makes the node's next starts use the members of this moment.
-    fn prepare_start(&self, place: Place) -> Result<(), ClusterError> {
-        let place = Place { joining: true, ..place };
+    fn prepare_start(&self, place: TemplateContext) -> Result<(), ClusterError> {
+        let place = TemplateContext { joining: true, ..place };
         let written = layout::write_joined_script(&self.file.nodes[&place.node], &place);
         written.map_err(|e| error("join", &place.node, &format!("{e:#}")))?;
         let mut changes = self.changes.lock();
@@ -101,7 +101,7 @@ impl Nodes {
         let command =
             command.ok_or_else(|| error(action, "cluster", "the cluster file has no command for it"))?;
         let place = self.bystander(action)?;
-        self.orders.run(action, place, command).await.map_err(|why| error("ask", &place.node, &why))
+        self.runner.run(action, place, command).await.map_err(|why| error("ask", &place.node, &why))
     }
 }
 
@@ -157,7 +157,7 @@ impl Membership for Nodes {
     }
 
     fn departed(&self, node: &str) {
-        self.orders.forget(node);
+        self.runner.forget(node);
     }
 }
 

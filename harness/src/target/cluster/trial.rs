@@ -87,7 +87,7 @@ impl OwnCluster {
         let client = crate::target::probe_client::direct();
         loop {
             if let (true, Ok(place)) = (Property::FailsDiskCalls.holds_for(kind), self.nodes.place(node)) {
-                let _ = self.nodes.orders.run(kind, place, WRITE).await;
+                let _ = self.nodes.runner.run(kind, place, WRITE).await;
             }
             for endpoint in &self.endpoints {
                 if let Some(proxy) = endpoint.connect_to {

@@ -23,7 +23,7 @@ use tokio::process::Command;
 
 use super::error;
 use super::journal::Journal;
-use crate::spec::{ClusterFile, Commands, Condition, Kept, Page, Place};
+use crate::spec::{ClusterFile, Commands, Condition, HttpProbe, Lifecycle, TemplateContext};
 use crate::target::probe_client::ProbeClient;
 use crate::target::shortage::{self, StartShortage};
 
@@ -40,7 +40,7 @@ const LONGEST: u64 = 64 * 1024;
 const LONGEST_PAGE: usize = 16 * 1024 * 1024;
 
 /// Letters of that which are told.
-const SAID: usize = 300;
+const QUOTED_MAX: usize = 300;
 
 /// Why a command failed, or a condition does not hold.
 #[derive(Debug)]
@@ -68,7 +68,7 @@ impl Drop for Group {
 
 /// What is done by commands.
 #[derive(Debug)]
-pub(super) struct Orders {
+pub(super) struct CommandRunner {
     file: Arc<ClusterFile>,
     /// Holds the output of running commands.
     scratch: PathBuf,
@@ -88,7 +88,7 @@ pub(super) struct Orders {
     pub(super) shortage: StartShortage,
 }
 
-impl Orders {
+impl CommandRunner {
     pub(super) fn new(
         file: &Arc<ClusterFile>,
         scratch: &Path,
@@ -116,7 +116,7 @@ impl Orders {
             reason: format!("`{command}` cannot be run: {e}"),
             shortage: shortage::of_os_error(e.raw_os_error()),
         };
-        let mut said = self.paper().map_err(not_run)?;
+        let mut said = self.output_file().map_err(not_run)?;
         let (out, error) = (said.try_clone(), said.try_clone());
         shell.args(["-c", command]).current_dir(self.file.folder()).process_group(0).kill_on_drop(true);
         shell.stdin(Stdio::null());
@@ -138,7 +138,7 @@ impl Orders {
         if status.success() {
             return Ok(said);
         }
-        let said: String = said.chars().take(SAID).collect();
+        let said: String = said.chars().take(QUOTED_MAX).collect();
         Err(Failure {
             reason: format!("`{command}` failed ({status}): {said}"),
             shortage: shortage::in_output(&said),
@@ -146,7 +146,7 @@ impl Orders {
     }
 
     /// Where a command writes what it says. It is no pipe, since whatever the command leaves running may hold that for ever.
-    fn paper(&self) -> std::io::Result<File> {
+    fn output_file(&self) -> std::io::Result<File> {
         let path = self.scratch.join(format!("said-{}", self.executed.fetch_add(1, Ordering::Relaxed)));
         let file = OpenOptions::new().read(true).append(true).create_new(true).open(&path)?;
         std::fs::remove_file(path)?;
@@ -182,7 +182,12 @@ impl Orders {
     }
 
     /// Runs a template's command in the place of a node.
-    pub(super) async fn run(&self, what: &str, place: &Place, template: &str) -> Result<String, String> {
+    pub(super) async fn run(
+        &self,
+        what: &str,
+        place: &TemplateContext,
+        template: &str,
+    ) -> Result<String, String> {
         let command = place.fill(template).map_err(|e| format!("{what}: {e:#}"))?;
         self.execute(&command, Command::new("sh")).await.map_err(|failure| {
             let reason = format!("{what}: {}", failure.reason);
@@ -192,7 +197,12 @@ impl Orders {
     }
 
     /// Whether something is so now: what was said, or why it is not.
-    pub(super) async fn holds(&self, what: &str, place: &Place, is: &Condition) -> Result<String, Failure> {
+    pub(super) async fn holds(
+        &self,
+        what: &str,
+        place: &TemplateContext,
+        is: &Condition,
+    ) -> Result<String, Failure> {
         match is {
             Condition::Command(command) => {
                 let command = place.fill(command).map_err(|e| format!("{what}: {e:#}"))?;
@@ -205,8 +215,8 @@ impl Orders {
                     .await
                     .map_err(|e| Failure { reason: format!("{what}: {}", e.reason), ..e })
             }
-            Condition::Page(page) => {
-                self.page_says(place, page).await.map_err(|e| format!("{what}: {e}").into())
+            Condition::Http(page) => {
+                self.probe_http(place, page).await.map_err(|e| format!("{what}: {e}").into())
             }
             Condition::Log(text) => {
                 let from = self.logged.lock().get(&place.node).copied().unwrap_or(0);
@@ -218,7 +228,7 @@ impl Orders {
         }
     }
 
-    async fn page_says(&self, place: &Place, page: &Page) -> Result<String, String> {
+    async fn probe_http(&self, place: &TemplateContext, page: &HttpProbe) -> Result<String, String> {
         let url = place.fill(&page.url).map_err(|e| format!("{e:#}"))?;
         let told = |e: reqwest::Error| format!("{url}: {}", e.without_url());
         let answer = self.http.get(&url).timeout(self.file.deadline).send().await;
@@ -227,7 +237,7 @@ impl Orders {
         while let Some(part) = answer.chunk().await.map_err(told)?.filter(|_| text.len() < LONGEST_PAGE) {
             text.extend_from_slice(&part);
         }
-        match page.answers(place, &String::from_utf8_lossy(&text)) {
+        match page.matches(place, &String::from_utf8_lossy(&text)) {
             Ok(true) => Ok(url),
             Ok(false) => Err(format!("the response from {url} does not match")),
             Err(e) => Err(format!("{url}: {e:#}")),
@@ -235,13 +245,13 @@ impl Orders {
     }
 
     /// The node is about to be started: what its log says from now on is of its new life.
-    pub(super) fn starts(&self, place: &Place) {
+    pub(super) fn starts(&self, place: &TemplateContext) {
         let length = std::fs::metadata(&place.log).map_or(0, |log| log.len());
         self.logged.lock().insert(place.node.clone(), length);
     }
 
     /// Waits until a node says that it is ready.
-    pub(super) async fn until_ready(&self, place: &Place, ready: &Condition) -> Result<(), String> {
+    pub(super) async fn until_ready(&self, place: &TemplateContext, ready: &Condition) -> Result<(), String> {
         let deadline = Instant::now() + self.file.deadline;
         loop {
             match self.holds("ready", place, ready).await {
@@ -261,14 +271,14 @@ impl Orders {
     }
 
     fn commands(&self, node: &str) -> Option<&Commands> {
-        match &self.file.nodes.get(node)?.kept {
-            Kept::Commands(commands) => Some(commands),
+        match &self.file.nodes.get(node)?.lifecycle {
+            Lifecycle::Commands(commands) => Some(commands),
             _ => None,
         }
     }
 
     /// What starts a node now.
-    fn start_of<'a>(&'a self, place: &Place, commands: &'a Commands) -> &'a String {
+    fn start_of<'a>(&'a self, place: &TemplateContext, commands: &'a Commands) -> &'a String {
         let upgrade = self.file.nodes.get(&place.node).and_then(|node| node.upgrade.as_ref());
         upgrade.filter(|_| place.upgraded().exists()).unwrap_or(&commands.start)
     }
@@ -276,7 +286,7 @@ impl Orders {
     /// Brings a node to a state by one of its commands, and sees that it is there.
     pub(super) async fn bring(
         &self,
-        place: &Place,
+        place: &TemplateContext,
         action: &'static str,
         wanted: ProcessState,
     ) -> Result<(), ClusterError> {
@@ -293,7 +303,7 @@ impl Orders {
         if wanted == ProcessState::Running {
             return self.bring_back(place, action, order).await;
         }
-        if !self.may_go(node) {
+        if !self.reserve_outage(node) {
             let most = self.file.max_unavailable;
             return Err(wrong(&format!("max-unavailable = {most}, and that many nodes are already down")));
         }
@@ -308,7 +318,7 @@ impl Orders {
     /// Runs the command that brings a node to a state, and sees that it is there.
     async fn carry_out(
         &self,
-        place: &Place,
+        place: &TemplateContext,
         action: &'static str,
         order: &str,
         wanted: ProcessState,
@@ -316,14 +326,19 @@ impl Orders {
         let wrong = |why: &str| error(action, &place.node, why);
         self.run(action, place, order).await.map_err(|why| wrong(&why))?;
         let order = place.fill(order).unwrap_or_default();
-        self.sees(place, wanted).await.map_err(|how| wrong(&format!("`{order}` succeeded, but {how}")))
+        self.await_state(place, wanted).await.map_err(|how| wrong(&format!("`{order}` succeeded, but {how}")))
     }
 
     /// Starts or resumes a node. One that runs is not started; but of a stopped one many a status says that it runs.
-    async fn bring_back(&self, place: &Place, action: &'static str, order: &str) -> Result<(), ClusterError> {
+    async fn bring_back(
+        &self,
+        place: &TemplateContext,
+        action: &'static str,
+        order: &str,
+    ) -> Result<(), ClusterError> {
         let node = place.node.as_str();
         let wrong = |why: &str| error(action, node, why);
-        let before = self.look(place).await;
+        let before = self.probe_state(place).await;
         if before != ProcessState::Running {
             if !self.away.lock().contains(node) {
                 self.started.lock().insert(node.to_owned());
@@ -353,7 +368,7 @@ impl Orders {
     }
 
     /// Takes one of the places of nodes that may be away, if there is one.
-    fn may_go(&self, node: &str) -> bool {
+    fn reserve_outage(&self, node: &str) -> bool {
         let mut away = self.away.lock();
         let may = away.contains(node) || away.len() < self.file.max_unavailable;
         if may {
@@ -363,10 +378,10 @@ impl Orders {
     }
 
     /// Looks until a node is as it should be; else how it is.
-    async fn sees(&self, place: &Place, wanted: ProcessState) -> Result<(), String> {
+    async fn await_state(&self, place: &TemplateContext, wanted: ProcessState) -> Result<(), String> {
         let deadline = Instant::now() + self.file.deadline;
         loop {
-            let state = self.look(place).await;
+            let state = self.probe_state(place).await;
             if state == wanted {
                 self.states.lock().insert(place.node.clone(), state);
                 return Ok(());
@@ -384,13 +399,13 @@ impl Orders {
     }
 
     /// How a node is now, as its own command says, or its endpoint.
-    async fn look(&self, place: &Place) -> ProcessState {
+    async fn probe_state(&self, place: &TemplateContext) -> ProcessState {
         let status = self.commands(&place.node).and_then(|commands| commands.status.as_ref());
         if let Some(status) = status {
             return self
                 .run("status", place, status)
                 .await
-                .map_or(ProcessState::Dead, |said| said_state(&said));
+                .map_or(ProcessState::Dead, |said| parse_state(&said));
         }
         let endpoint = self.file.nodes.get(&place.node).and_then(|node| place.fill(&node.endpoint).ok());
         let asked = self.http.get(endpoint.unwrap_or_default()).timeout(ANSWERS_WITHIN).send().await;
@@ -404,7 +419,7 @@ impl Orders {
     /// Begins or ends one of the cluster's own faults.
     pub(super) async fn fault(
         &self,
-        places: &BTreeMap<NodeName, Place>,
+        places: &BTreeMap<NodeName, TemplateContext>,
         name: &str,
         what: &'static str,
     ) -> Result<(), ClusterError> {
@@ -423,7 +438,7 @@ impl Orders {
     }
 
     /// Brings down the nodes that were down at first: what did not work, as sentences.
-    pub(super) async fn stop_all(&self, places: &BTreeMap<NodeName, Place>) -> Vec<String> {
+    pub(super) async fn stop_all(&self, places: &BTreeMap<NodeName, TemplateContext>) -> Vec<String> {
         let started = std::mem::take(&mut *self.started.lock());
         let mut troubles = Vec::new();
         // The cluster ran before, and now depends on the spares that joined it.
@@ -433,7 +448,7 @@ impl Orders {
         for node in started {
             let (Some(place), Some(commands)) = (places.get(&node), self.commands(&node)) else { continue };
             troubles.extend(self.run("kill", place, &commands.kill).await.err());
-            match self.sees(place, ProcessState::Dead).await {
+            match self.await_state(place, ProcessState::Dead).await {
                 Ok(()) => troubles.extend(self.has_nothing_broken(&node).err().map(|e| e.to_string())),
                 Err(how) => troubles.push(format!("`{}` succeeded, but {how}", commands.kill)),
             }
@@ -451,7 +466,7 @@ fn since(path: &str, from: u64) -> std::io::Result<String> {
 }
 
 /// What a status command's words mean, as docker, systemd and kubectl use them. Others mean that the node runs, since the command succeeded.
-fn said_state(said: &str) -> ProcessState {
+fn parse_state(said: &str) -> ProcessState {
     match said.to_lowercase().as_str() {
         "paused" | "stopped" => ProcessState::Stopped,
         "dead" | "down" | "exited" | "inactive" | "failed" | "created" => ProcessState::Dead,
