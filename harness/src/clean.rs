@@ -1,21 +1,17 @@
-//! What runs have left on an endpoint, and which of it may go.
+//! Finds what runs left on an endpoint, and decides what is safe to delete.
 //!
-//! A run that is killed, or that may not delete, leaves its tables, or its items in a table that was there before. Their
-//! names, or partition keys, tell whose they are: `growler-`, the run's start (`20261130T235624123Z`) with something of its own behind it, and what for. While it goes on, a run marks itself as alive in its
-//! canary's table ([`keep_marking`]), so that a look from any machine can tell. These marks are written whatever
-//! `--max-requests` says: without them a run that has used up its cap would be taken for dead.
+//! A run that is killed, or may not delete, leaves its tables, or its items in an existing table. Their names or partition
+//! keys identify the run: `growler-`, its start (`20261130T235624123Z`), a hash, and the table's purpose. A live run writes
+//! a heartbeat (a *mark*) to its canary table ([`keep_marking`]), even past `--max-requests`: otherwise a run that has used
+//! up its cap would look dead.
 //!
-//! A table may go if its run began over an hour ago, if it was not made within the hour, where the server says when, and
-//! if its run has not marked itself for a quarter of an hour ([`survey`]). That holds by the clocks of three machines,
-//! and these need not agree. So before a run's tables are deleted its mark is looked for a second time, and that mark
-//! has to be the first one still, although more time has passed than a live run leaves between two ([`SecondLook`]). Growlers
-//! before there were marks made none: what protects the tables of their runs is their age alone. Whatever cannot be
-//! told is kept, with the reason.
+//! A table may be deleted if its run began over an hour ago, it was not created within the hour, and the last heartbeat is
+//! 15 minutes old ([`survey`]). That relies on the clocks of three machines. So before deleting, the heartbeat is read again
+//! after more than two intervals, and must be unchanged ([`SecondLook`]). Earlier releases wrote no heartbeats: only age
+//! protects their tables. Anything uncertain is kept, with the reason. A user who names the run ([`survey_run`]) vouches for
+//! its age, so only the second look applies.
 //!
-//! A user who names the run ([`survey_run`]) vouches for its age, so only the watch applies.
-//!
-//! Nothing here may touch a table whose name is not of that form, nor delete one without having asked for the
-//! mark just before.
+//! Nothing here may touch a table with another form of name, or delete one without having just read the heartbeat.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -30,31 +26,27 @@ use growler_workloads::tables::{self, Backup, Left, Tables};
 use growler_workloads::workload::SetUpError;
 use jiff::{SignedDuration, Timestamp};
 
-/// What the name of every table of a run begins with.
 const PREFIX: &str = "growler-";
 
-/// A run's moment of start in a table's name: `%Y%m%dT%H%M%S`, and behind it milliseconds and `Z`.
+/// The format of a run's start in a table's name. Milliseconds and `Z` follow.
 const START: &str = "%Y%m%dT%H%M%S";
 const START_LENGTH: usize = "20261130T235624".len();
 
-/// Younger runs are left alone, whatever they say.
+/// Younger runs are kept, whatever their heartbeat.
 const YOUNG: SignedDuration = SignedDuration::from_hours(1);
 
-/// A run that has marked itself within this time is alive. Links to all nodes may be cut for a while, and the
-/// clocks of two machines may differ.
+/// A run with a heartbeat this recent is alive. Links may be cut for a while, and clocks may differ.
 const ALIVE: SignedDuration = SignedDuration::from_mins(15);
 
 /// Options with a value that `clean` shares with the commands that create tables.
 const ACCESS_OPTIONS: [&str; 3] = ["--cacert", "--region", "--profile"];
 
-/// Between two marks.
 const MARKS_EVERY: Duration = Duration::from_secs(30);
 
-/// So long a run's mark has to stay as it is until the run is taken for dead: two marks, and time for their answers.
+/// How long a heartbeat must stay unchanged: two intervals, and time for the responses.
 pub(crate) const WATCHED_FOR: &str = "75s";
 
-/// What the names of a run's tables begin with, by its folder. Runs that begin in the same millisecond, here or on another machine,
-/// are told apart by what follows the moment.
+/// The prefix of the tables of the run in this directory. The hash separates runs that begin in the same millisecond.
 pub(crate) fn table_prefix(folder: &Path) -> String {
     let name = folder.file_name().unwrap_or_default().to_string_lossy();
     let id: String = name.chars().filter(char::is_ascii_alphanumeric).collect();
@@ -63,7 +55,7 @@ pub(crate) fn table_prefix(folder: &Path) -> String {
     format!("{PREFIX}{id}{:06x}-", hasher.finish() & 0xff_ffff)
 }
 
-/// Marks the run as alive now and then, until it is dropped. A mark that fails is tried again in time.
+/// Writes heartbeats until it is dropped. Failures are ignored: the next one goes to another node.
 pub(crate) async fn keep_marking(canary: Arc<Canary>, client: Arc<Client>) {
     for node in 0.. {
         let _ = canary.mark(&client, node % client.nodes(), Timestamp::now().as_second()).await;
@@ -71,65 +63,59 @@ pub(crate) async fn keep_marking(canary: Arc<Canary>, client: Arc<Client>) {
     }
 }
 
-/// What a run left.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Leftover {
-    /// The name of a table or backup, or what the partition keys of items begin with.
+    /// The name of a table or backup, or the prefix of the items' partition keys.
     pub(crate) name: String,
-    /// The items, where they stand in a table that was there before.
+    /// The items, if they are in a table of the user's.
     pub(crate) items: Vec<Left>,
-    /// The backup, if it is one.
     pub(crate) backup: Option<Backup>,
     pub(crate) status: Status,
 }
 
-/// Where leftovers are looked for.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Scope<'a> {
     pub(crate) client: &'a Client,
-    /// The table that runs were lent. None: among all tables.
+    /// The user's table (`--table`). None: search all tables.
     pub(crate) table: Option<&'a str>,
 }
 
 impl Scope<'_> {
-    /// When this run marked itself last.
+    /// The time of this run's last heartbeat.
     async fn last_mark(&self, prefix: &str) -> Result<Option<i64>, String> {
         let existing = self.table.map(str::to_owned);
         let canary = Canary::new(&Tables { prefix: prefix.to_owned(), existing });
         if self.table.is_some() {
-            // Nothing is made there: this finds out what keys the table has.
+            // This creates nothing: it finds the table's key schema.
             canary.set_up(self.client).await.map_err(|e| e.to_string())?;
         }
         canary.last_mark(self.client).await.map_err(|failure| failure.to_string())
     }
 }
 
-/// What may become of it.
+/// Whether a leftover may be deleted, and why not.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Status {
-    /// Its run is over: it may go.
+    /// Its run has ended, so it may be deleted.
     Abandoned {
-        /// For how long since the run began, or the table was made.
+        /// The time since the run began or the table was created, whichever is less.
         age: SignedDuration,
-        /// The run's last mark, in seconds since 1970.
+        /// The last heartbeat, in seconds since 1970.
         mark: Option<i64>,
     },
-    /// It is this old only.
+    /// It is only this old.
     Young(SignedDuration),
-    /// Its run marked itself this short a time ago.
+    /// Its run's last heartbeat is this old.
     Alive(SignedDuration),
-    /// Its run marked itself while it was watched.
+    /// Its run's heartbeat changed while it was watched.
     Beating,
-    /// The name is none that a run gives.
+    /// Growler does not generate such a name.
     Foreign,
-    /// It could not be told whether its run is alive.
+    /// This error hides whether its run is alive.
     Unsure(String),
 }
 
-/// What stands there under growler's prefix, and what may become of each at this moment.
-///
-/// # Errors
-/// When the endpoint cannot be asked for it.
+/// All leftovers with growler's prefix, classified as of `now`.
 pub(crate) async fn survey(scope: Scope<'_>, now: Timestamp) -> Result<Vec<Leftover>, SetUpError> {
     let mut runs: BTreeMap<String, Status> = BTreeMap::new();
     let mut found = leftovers(scope, PREFIX).await?;
@@ -152,10 +138,7 @@ pub(crate) async fn survey(scope: Scope<'_>, now: Timestamp) -> Result<Vec<Lefto
     Ok(found)
 }
 
-/// What the run with this prefix left, however young it is.
-///
-/// # Errors
-/// When the endpoint cannot be asked for it.
+/// The leftovers of the run with this prefix, however young it is.
 pub(crate) async fn survey_run(
     scope: Scope<'_>,
     prefix: &str,
@@ -222,7 +205,7 @@ async fn leftovers(scope: Scope<'_>, prefix: &str) -> Result<Vec<Leftover>, SetU
     Ok(runs.into_iter().map(|(name, items)| leftover(name, items, None)).collect())
 }
 
-/// What may become of what the run has left that began then.
+/// Classifies the run that began at `started`.
 async fn status_of(scope: Scope<'_>, prefix: &str, started: Timestamp, now: Timestamp) -> Status {
     let age = now.duration_since(started);
     if age < YOUNG {
@@ -231,7 +214,7 @@ async fn status_of(scope: Scope<'_>, prefix: &str, started: Timestamp, now: Time
     scope.last_mark(prefix).await.map_or_else(Status::Unsure, |mark| judge(age, mark, now))
 }
 
-/// Of a run that is old enough: alive or over. A mark from the future is one of a clock that goes ahead.
+/// Classifies a run that is old enough. A heartbeat in the future comes from a fast clock, and counts as recent.
 fn judge(age: SignedDuration, mark: Option<i64>, now: Timestamp) -> Status {
     match mark.map(|at| now.duration_since(Timestamp::from_second(at).unwrap_or(now))) {
         Some(since) if since < ALIVE => Status::Alive(since),
@@ -239,7 +222,6 @@ fn judge(age: SignedDuration, mark: Option<i64>, now: Timestamp) -> Status {
     }
 }
 
-/// The younger of two ages counts.
 fn younger(age: SignedDuration, mark: Option<i64>, made: Option<i64>, now: Timestamp) -> Status {
     let since = made.map(|at| now.duration_since(Timestamp::from_second(at).unwrap_or(now)));
     match age.min(since.unwrap_or(age)) {
@@ -248,16 +230,16 @@ fn younger(age: SignedDuration, mark: Option<i64>, made: Option<i64>, now: Times
     }
 }
 
-/// The second look at the runs whose tables are to be deleted.
+/// Reads the heartbeats again before leftovers are deleted.
 #[derive(Default)]
 pub(crate) struct SecondLook {
-    /// Whether a run's mark is what it was, or what was found instead. Asked once for each run: with the first of its
-    /// tables the mark may go.
+    /// Each run's new status, if its heartbeat changed. Read once per run: deleting its first table may delete the
+    /// heartbeat.
     runs: BTreeMap<String, Option<Status>>,
 }
 
 impl SecondLook {
-    /// What may become of a leftover, now that its run was watched for a while.
+    /// Classifies a leftover again, after its run was watched.
     pub(crate) async fn look_again(&mut self, scope: Scope<'_>, leftover: &Leftover) -> Status {
         let (Status::Abandoned { mark, .. }, Some((prefix, _))) = (&leftover.status, run_of(&leftover.name))
         else {
@@ -271,7 +253,7 @@ impl SecondLook {
     }
 }
 
-/// What a second look makes of a run that seemed to be over. None: it is.
+/// The new status of a run that seemed to have ended. None if it has.
 fn changed(first: Option<i64>, second: Result<Option<i64>, String>) -> Option<Status> {
     match second {
         Ok(mark) if mark == first => None,
@@ -280,7 +262,7 @@ fn changed(first: Option<i64>, second: Result<Option<i64>, String>) -> Option<St
     }
 }
 
-/// The prefix of the run that a table is of, and when that run began.
+/// The prefix and the start of a table's run.
 fn run_of(table: &str) -> Option<(&str, Timestamp)> {
     let id = table.strip_prefix(PREFIX)?.split_once('-')?.0;
     let (start, rest) = (id.get(..START_LENGTH)?, id.get(START_LENGTH..)?);

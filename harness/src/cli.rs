@@ -99,7 +99,6 @@ enum Command {
     AlarmRunner,
 }
 
-/// Runs the command that was given.
 pub(crate) fn run(cli: Cli) -> Result<Verdict, CommandError> {
     match cli.command {
         Command::Test(c) => c.run(),
@@ -128,11 +127,11 @@ pub(crate) fn run(cli: Cli) -> Result<Verdict, CommandError> {
     }
 }
 
-/// Tells what clap has to say: help and version on standard output, mistakes on standard error. A mistake is told with
-/// what was written, which must not tell a password.
+/// Prints clap's message: help and version on standard output, errors on standard error. An error quotes the command line,
+/// so passwords are removed.
 pub(crate) fn tell(said: &clap::Error) {
     if !said.use_stderr() {
-        // Nobody there to read it is no failure.
+        // A closed pipe is not an error.
         let _ = said.print();
         return;
     }
@@ -141,7 +140,6 @@ pub(crate) fn tell(said: &clap::Error) {
     complain(without_secrets(&text).trim_end());
 }
 
-/// Reads a format's name.
 fn format(name: &str) -> Result<Format, String> {
     What::Formats.check(name).map_err(|e| e.to_string())?;
     Format::find(name).ok_or_else(|| format!("unknown format `{name}`"))

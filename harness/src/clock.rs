@@ -1,4 +1,4 @@
-//! The run's one monotonic clock: every time in the history, the plan and the report is nanoseconds of it.
+//! The run's monotonic clock. Every time in the history, the plan and the report is in its nanoseconds.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,18 +10,17 @@ pub struct RunClock {
 }
 
 impl RunClock {
-    /// Begins now.
+    /// Starts a clock at zero.
     pub fn start() -> Self {
         Self { began: Instant::now() }
     }
 
-    /// One that began this long ago.
+    /// A clock that started this long ago.
     pub(crate) fn started(ago: Duration) -> Self {
         let now = Instant::now();
         Self { began: now.checked_sub(ago).unwrap_or(now) }
     }
 
-    /// When the run began.
     pub(crate) fn began(&self) -> Instant {
         self.began
     }
@@ -31,7 +30,7 @@ impl RunClock {
         self.began.elapsed()
     }
 
-    /// The same in nanoseconds.
+    /// Nanoseconds since the run began.
     pub fn now_ns(&self) -> u64 {
         nanoseconds(self.elapsed())
     }

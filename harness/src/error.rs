@@ -1,24 +1,19 @@
-//! What can go wrong with a command, sorted by the exit code that it earns.
-//!
-//! An error is the user's (*usage*), the surroundings' (*environment*) or ours (*internal*). Findings about
-//! the system under test are never errors: they are verdicts.
+//! The errors of commands, by exit code. A finding about the system under test is a verdict, never an error.
 
 use growler_results::verdict::Verdict;
 use growler_results::visible::without_secrets;
 
-/// Why a command could not do its work.
 #[derive(Debug)]
 pub(crate) enum CommandError {
     /// The command line, or a file named on it, is wrong.
     Usage(anyhow::Error),
-    /// The system under test, the machine or the disk did not play along.
+    /// The system under test, the machine or the disk failed.
     Environment(anyhow::Error),
     /// A defect of growler.
     Internal(anyhow::Error),
 }
 
 impl CommandError {
-    /// The exit code's name.
     pub(crate) fn verdict(&self) -> Verdict {
         match self {
             Self::Usage(_) => Verdict::Usage,
@@ -27,21 +22,17 @@ impl CommandError {
         }
     }
 
-    /// The message for people: the whole chain of causes on one line. It may speak of what was on the command line or
-    /// in a file, and must not tell a password that was there.
+    /// The chain of causes on one line. It may quote the command line or a file, so passwords are removed.
     pub(crate) fn describe(&self) -> String {
         let (Self::Usage(e) | Self::Environment(e) | Self::Internal(e)) = self;
         without_secrets(&format!("{e:#}"))
     }
 }
 
-/// Sorts a result's error into one of the kinds, at the place where it is known.
+/// Classifies a result's error as a [`CommandError`], where its cause is known.
 pub(crate) trait Blame<T> {
-    /// It is the user's mistake.
     fn usage(self) -> Result<T, CommandError>;
-    /// It is the surroundings' fault.
     fn environment(self) -> Result<T, CommandError>;
-    /// It is ours.
     fn internal(self) -> Result<T, CommandError>;
 }
 

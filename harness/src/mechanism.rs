@@ -28,7 +28,7 @@ pub(crate) struct ProbeResult {
 }
 
 impl Mechanism {
-    /// The one that gives a cluster file's nodes this capability.
+    /// The mechanism that gives a cluster file's nodes this capability.
     pub(crate) fn of(capability: Capability) -> Option<Self> {
         match capability {
             Capability::Packets => Some(Self::Namespaces),
@@ -47,7 +47,7 @@ impl Mechanism {
         }
     }
 
-    /// What its probe saw. It is probed once per process.
+    /// The result of its probe, which runs once per process.
     pub(crate) fn probe(self) -> Result<String, Unavailable> {
         static RESULTS: [OnceLock<Result<String, Unavailable>>; 3] = [const { OnceLock::new() }; 3];
         RESULTS[self as usize].get_or_init(|| self.probe_in_child()).clone()

@@ -16,18 +16,16 @@ pub use allocator::Allocator;
 pub(crate) use available::bytes as available;
 use parking_lot::Mutex;
 
-/// Between two looks at the resident size. A process grows by some tens of megabytes in that time.
+/// The interval between checks of the resident size. A process grows by tens of megabytes in that time.
 const POLL: Duration = Duration::from_millis(10);
 
 /// Address space that is set aside for reporting the verdict.
 const RESERVE: usize = 4 << 20;
 
-/// A limit on this process's memory.
 pub(crate) struct MemoryLimit {
     bytes: u64,
-    /// Whether the user chose it.
     is_given: bool,
-    /// Stays open, so that a look needs no memory.
+    /// Stays open, so that a check needs no memory.
     status: Option<File>,
     reserve: Mutex<Vec<u8>>,
     reason: OnceLock<String>,
@@ -67,7 +65,7 @@ impl MemoryLimit {
         self.reason.get().map(String::as_str)
     }
 
-    /// Looks whether memory has run out, now or before.
+    /// The reason, if memory has run out now or earlier.
     fn poll(&self) -> Option<&str> {
         let was_refused = allocator::was_refused();
         if was_refused || self.left() == 0 {

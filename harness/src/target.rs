@@ -1,9 +1,8 @@
-//! The system under test while it is up: a bundled cluster that growler starts itself, a cluster of the user's own, or endpoints that it
-//! is given.
+//! The running system under test: the bundled store, a cluster of the user's, or given endpoints.
 //!
-//! Either way a run sees a [`System`]: node names, the addresses at which the clients reach them (through proxies where
-//! faults need them), the nemesis's view of it, and how to take it down. Whatever was started here is stopped on every
-//! path, also when this process is killed: see [`growler_nemesis::process`].
+//! A run sees each as a [`System`]: node names, client addresses (through proxies where faults need them), the nemesis'
+//! view, and a way to stop it. Whatever starts here is stopped on every path, even if this process is killed: see
+//! [`growler_nemesis::process`].
 
 mod bundled;
 mod cluster;
@@ -38,18 +37,14 @@ use crate::clock::RunClock;
 use crate::spec::{Target, TestSpec};
 use crate::terminal::counted;
 
-/// A system under test that is up.
 pub(crate) enum System {
-    /// Started by growler.
     Bundled(Bundled),
-    /// A cluster of the user's own.
     Cluster(OwnCluster),
-    /// Given by the user.
     Endpoints(Arc<Endpoints>),
 }
 
 impl System {
-    /// Starts the bundled store, whose logs go below `logs`, or puts proxies before the endpoints.
+    /// Starts the nodes, whose logs go below `logs`, or connects to the endpoints.
     pub(crate) async fn start(spec: &TestSpec, logs: PathBuf) -> anyhow::Result<Self> {
         match &spec.target {
             Target::Bundled(store) => {
@@ -76,12 +71,10 @@ impl System {
         }
     }
 
-    /// Names of the nodes, in order.
     pub(crate) fn nodes(&self) -> Vec<String> {
         self.endpoints().into_iter().map(|e| e.name).collect()
     }
 
-    /// How the clients reach the nodes.
     pub(crate) fn endpoints(&self) -> Vec<Endpoint> {
         match self {
             Self::Bundled(b) => b.endpoints(),
@@ -90,7 +83,6 @@ impl System {
         }
     }
 
-    /// What the nemesis may do to it.
     pub(crate) fn cluster(&self) -> Arc<dyn Cluster> {
         match self {
             Self::Bundled(b) => b.cluster.clone(),
@@ -99,7 +91,7 @@ impl System {
         }
     }
 
-    /// A probe for each node that can say what it leads.
+    /// A probe for each node that can report what it leads.
     pub(crate) fn leader_probes(&self) -> Vec<LeaderProbe> {
         match self {
             Self::Bundled(bundled) => bundled.leader_probes(),
@@ -108,7 +100,7 @@ impl System {
         }
     }
 
-    /// Nodes that died unasked so far.
+    /// The nodes that have crashed so far.
     pub(crate) fn crashes(&self, clock: &RunClock) -> Vec<Crash> {
         let (exits, alarms) = match self {
             Self::Bundled(bundled) => (bundled.cluster.processes.unexpected_exits(), Vec::new()),
@@ -128,7 +120,6 @@ impl System {
         exits.into_iter().map(crash).chain(alarms.into_iter().map(alarm)).collect()
     }
 
-    /// What disk faults excuse.
     pub(crate) fn excuses(&self) -> Arc<Excuses> {
         match self {
             Self::Cluster(cluster) => cluster.excuses(),
@@ -144,7 +135,7 @@ impl System {
         }
     }
 
-    /// Waits until the run must not go on: why. None where nothing says so.
+    /// A future that ends, with the reason, when `halt-when` succeeds. None without that probe.
     pub(crate) fn halting(&self) -> Option<impl Future<Output = String> + Send + use<>> {
         match self {
             Self::Cluster(cluster) => cluster.halting(),
@@ -152,7 +143,7 @@ impl System {
         }
     }
 
-    /// What the machine is short of right now, as a sentence: nothing that is seen from then on is the system's doing.
+    /// The resource that the machine lacks now, as a sentence. From then on, failures are not the system's fault.
     pub(crate) fn shortage(&self) -> Option<String> {
         shortage::of_descriptors().or_else(|| match self {
             Self::Bundled(b) => shortage::of_room(&b.data),
@@ -161,7 +152,7 @@ impl System {
         })
     }
 
-    /// What the machine was short of, also as failed starts and the nodes' logs show.
+    /// As [`System::shortage`], including shortages that failed starts and the nodes' logs show.
     pub(crate) fn shortage_told(&self) -> Option<String> {
         let told = |b: &Bundled| b.logs().into_iter().find_map(|(node, log)| shortage::told_in(&log, &node));
         self.shortage().or_else(|| match self {
@@ -171,7 +162,7 @@ impl System {
         })
     }
 
-    /// True where growler has not started the nodes: what becomes of them may be somebody else's doing.
+    /// True if growler did not start the nodes, so somebody else may stop them.
     pub(crate) fn is_foreign(&self) -> bool {
         match self {
             Self::Bundled(_) => false,
@@ -188,7 +179,6 @@ impl System {
         }
     }
 
-    /// What `test.json` says of it.
     pub(crate) fn describe(&self) -> SystemUnderTest {
         let urls: Vec<_> = self.endpoints().into_iter().map(|endpoint| endpoint.url).collect();
         let system = SystemUnderTest::new("", &urls);
@@ -201,7 +191,7 @@ impl System {
         SystemUnderTest { description, ..system }
     }
 
-    /// Stops what growler started: what could not be stopped, as sentences.
+    /// Stops what growler started. Returns the failures, as sentences.
     pub(crate) async fn shut_down(self) -> Vec<String> {
         match self {
             Self::Bundled(b) => b.shut_down().await,

@@ -1,14 +1,11 @@
-//! What growler says to whoever started it: results on standard output, everything else on standard error.
+//! Prints results on standard output, and everything else on standard error.
 //!
-//! Either may go away while a test runs (`growler test 2>&1 | head -1`). Then growler goes on in silence: a test
-//! is there for its verdict and its report, and they do not depend on who is listening. The print macros of the
-//! standard library panic there, so that nothing but this module may write to the streams
-//! (`harness/tests/tidy.rs`).
+//! Either may be closed during a test (`growler test 2>&1 | head -1`), which must still reach its verdict and report. The
+//! standard print macros would panic, so only this module may write to the streams (`harness/tests/tidy.rs`).
 //!
-//! What is said may hold keys, names and errors' words of the system under test. So each function takes one line, or
-//! several as a list, and makes one line of each ([`visible()`]): nobody but growler can begin a line. What stands on the
-//! command line is the user's own ([`complain`]). A value can be as long as a file or a server made it: people are told the
-//! beginning and the end of a long line ([`shortened`]); JSON, and the files of a run, have the whole.
+//! Text may hold keys, names and errors from the system under test. So control characters are escaped ([`visible()`]), and
+//! only growler can begin a line. The exception is the user's own command line ([`complain`]). Long lines are [`shortened`]
+//! for people; JSON and a run's files keep the whole text.
 
 use std::borrow::Cow;
 use std::io::{IsTerminal, Write};
@@ -24,10 +21,10 @@ use serde::Serialize;
 pub(crate) use self::LogWriter::{Log, Warnings};
 use crate::status_file::{self, Record};
 
-/// Whether progress is told: not with `--quiet`.
+/// Set by `--quiet`.
 static SILENT: AtomicBool = AtomicBool::new(false);
 
-/// From now on only results, warnings and errors are told.
+/// From now on, only results, warnings and errors are printed.
 pub(crate) fn be_quiet() {
     SILENT.store(true, Ordering::Relaxed);
 }
@@ -40,12 +37,11 @@ pub(crate) fn be_verbose() {
     VERBOSE.store(true, Ordering::Relaxed);
 }
 
-/// Whether results are printed in full.
 pub(crate) fn is_verbose() -> bool {
     VERBOSE.load(Ordering::Relaxed)
 }
 
-/// Whether somebody watches standard error, and wants to.
+/// Whether standard error is a terminal, without `--quiet`.
 pub(crate) fn is_watched() -> bool {
     std::io::stderr().is_terminal() && !SILENT.load(Ordering::Relaxed)
 }
@@ -92,7 +88,7 @@ pub(crate) fn print_json_line(value: &impl Serialize) -> serde_json::Result<()> 
     Ok(())
 }
 
-/// A line about what is going on, to standard error.
+/// A progress line, to standard error, unless `--quiet` was given.
 pub(crate) fn say(line: &str) {
     if !SILENT.load(Ordering::Relaxed) {
         warn(line);
@@ -115,15 +111,14 @@ fn report_warning(message: &str) {
     let _ = status_file::append(&Record::Warning(shortened(&visible(message)).into_owned()));
 }
 
-/// What clap says of a mistake on the command line, in several lines and colours of its own, to standard error.
+/// Clap's error message, with its own lines and colours, to standard error.
 pub(crate) fn complain(text: &str) {
     write_line(std::io::stderr().lock(), text);
 }
 
-/// The longest line for people, in bytes.
 const LINE_MAX: usize = 4_000;
 
-/// The line; of a long one only the beginning and the end.
+/// The line, or only its beginning and end if it is long.
 fn shortened(line: &str) -> Cow<'_, str> {
     if line.len() <= LINE_MAX {
         return line.into();
@@ -162,7 +157,7 @@ pub(crate) fn counted(n: usize, noun: &str) -> String {
 }
 
 fn write_line(mut stream: impl Write, text: &str) {
-    // In one piece: what other processes write to the same stream does not get in between.
+    // One write, so that other processes' output does not interleave.
     let _ = stream.write_all(format!("{text}\n").as_bytes());
     let _ = stream.flush();
 }

@@ -42,7 +42,6 @@ pub(crate) use run::run;
 
 use crate::spec::{Arguments, TestSpec};
 
-/// The size limit of a suite file.
 const BYTES_MAX: u64 = 1 << 20;
 
 /// A suite that is ready to run: every row of it has been checked.
@@ -57,10 +56,7 @@ pub(crate) struct Ready {
 }
 
 impl Ready {
-    /// The spec of each row.
-    ///
-    /// # Errors
-    /// Only an internal error: every row was checked.
+    /// The spec of each row. Every row was checked, so an error is internal.
     pub(crate) fn specs(&self) -> anyhow::Result<Vec<TestSpec>> {
         let spec =
             |arguments: &Arguments| TestSpec::of(&arguments.options()?).map_err(|e| anyhow!(e.describe()));
@@ -68,9 +64,6 @@ impl Ready {
     }
 
     /// Drops the runs of other shards. Every row stays, so that a merge can compare the suites.
-    ///
-    /// # Errors
-    /// Those of [`Self::specs`].
     pub(crate) fn keep_only(&mut self, shard: Shard) -> anyhow::Result<()> {
         let (specs, seeds) = (self.specs()?, self.suite.seeds.len());
         let times: Vec<_> = specs.iter().flat_map(|spec| vec![spec.load.time; seeds]).collect();
@@ -92,10 +85,7 @@ pub fn rows_of_suite(text: &str) -> anyhow::Result<usize> {
     Ok(matrix::rows(&file, "suite", text, file.seeds.0.len())?.len())
 }
 
-/// Reads a suite's file, and checks every row of it.
-///
-/// # Errors
-/// Those of [`parse`], and I/O errors.
+/// Reads a suite's file, and [`parse`]s it.
 pub(crate) fn read(path: &Path, seeds: Option<Seeds>, parallel: Option<usize>) -> anyhow::Result<Ready> {
     let name = path.display().to_string();
     let mut text = String::new();
@@ -105,10 +95,8 @@ pub(crate) fn read(path: &Path, seeds: Option<Seeds>, parallel: Option<usize>) -
     parse(&name, &text, seeds, parallel)
 }
 
-/// Reads the text of a suite's file, and checks every row of it. `seeds` and `parallel` override the file's.
-///
-/// # Errors
-/// The first mistake, with the file's name and the line.
+/// Parses a suite's file, and checks every row. `seeds` and `parallel` override the file's. The error is the first mistake,
+/// with its line.
 pub(crate) fn parse(
     name: &str,
     text: &str,

@@ -1,8 +1,7 @@
-//! `growler check`: judges a recorded history, and runs nothing.
+//! `growler check`: checks a recorded history, and runs nothing.
 //!
-//! A bare history is held to its checks, and to have something `ok` in it. A run's is given the whole verdict
-//! of the run anew: the checks answer again, and what else befell the run comes from its own files
-//! ([`RecordedRun`]). Model and promise, where they are named, change the checks only.
+//! A bare history must pass its checks and contain an `ok` operation. A run gets its whole verdict again: the checks are
+//! repeated, and everything else comes from its files ([`RecordedRun`]). `--model` and `--promise` change only the checks.
 
 mod completions;
 mod limited;
@@ -107,7 +106,7 @@ pub(crate) struct CheckCommand {
 /// A history that was read, and what to check it with.
 struct Prepared {
     checks: Checks,
-    /// What was asked of a history without invocations.
+    /// The requested consistency model, if the history has no invocations.
     untimed_promise: Option<String>,
     input: VerdictInput,
     assessment: Assessment,
@@ -118,7 +117,7 @@ impl CheckCommand {
         check_anomalies(&self.allow, &self.expect).usage()?;
         self.model.iter().try_for_each(|name| What::Models.check(name)).usage()?;
         self.promise.iter().try_for_each(|name| What::Promises.check(name)).usage()?;
-        // First, so that what only a newer growler can read is told as that.
+        // First, so that a run of a newer release is reported as such.
         let run = RecordedRun::of(&self.history).usage()?;
         // Work that exceeds a limit goes on until the process ends.
         let (command, run): &'static (Self, Option<RecordedRun>) = Box::leak(Box::new((self, run)));
@@ -158,7 +157,7 @@ impl CheckCommand {
         Ok(results.verdict)
     }
 
-    /// The models that the history was checked against, and which of them nobody named.
+    /// The models that the history was checked against, and which of them were not given.
     fn checked_as(&self, results: &Results, is_run: bool) -> Option<String> {
         let mark = |given: &Option<String>, how| if given.is_some() || is_run { "" } else { how };
         let Results { model, promise, .. } = results;
@@ -167,7 +166,6 @@ impl CheckCommand {
             .then(|| format!("model: {model}{inferred}; consistency model: {promise}{default}"))
     }
 
-    /// Reads the history, and chooses its checks.
     fn prepare(&self, run: Option<&RecordedRun>) -> Result<Prepared, CommandError> {
         let began = Instant::now();
         let (format, mut read) = formats::read(&self.history, self.format).usage()?;
@@ -231,7 +229,7 @@ impl CheckCommand {
         Ok(Prepared { checks, untimed_promise, input, assessment })
     }
 
-    /// Those of the command line, and where it has none, those of the run.
+    /// `--allow` and `--expect`, each from the command line or else from the run.
     fn expectations(&self, test: Option<&TestFile>) -> Expectations {
         let recorded = test.map(TestFile::expectations).unwrap_or_default();
         let first = |mine: &[String], recorded| if mine.is_empty() { recorded } else { mine.to_vec() };
@@ -241,7 +239,7 @@ impl CheckCommand {
         }
     }
 
-    /// The model that is named, else that of the run, else the one that the functions tell.
+    /// The given model, else the run's, else the one inferred from the functions, else the format's.
     fn model(
         &self,
         events: &[Event],
@@ -259,7 +257,7 @@ impl CheckCommand {
         Ok(inferred.with_context(|| self.history.display().to_string()).usage()?.to_owned())
     }
 
-    /// The events as a history. It stays until the process ends, which a check that is out of time may outlive.
+    /// Leaks the events as a history: a check that is out of time runs until the process ends.
     fn whole(&self, events: Vec<Event>, model: &str) -> Result<&'static History<'static>, CommandError> {
         let history = History::new(Vec::leak(events)).with_context(|| self.no_history(model)).usage()?;
         Ok(Box::leak(Box::new(history)))
@@ -269,7 +267,7 @@ impl CheckCommand {
         format!("{} is not a valid {model} history", self.history.display())
     }
 
-    /// Names the file and the line beside an operation that the model does not have.
+    /// Adds the file and the line to an error about an operation that the model lacks.
     fn at_line(&self, model: &str, result: Result<(), HistoryError>) -> Result<(), CommandError> {
         let Err(error) = result else { return Ok(()) };
         let locate = |index| growler_results::locate::event(&self.history, self.format, self.order, index);
@@ -289,7 +287,7 @@ impl CheckCommand {
         let (history, model): (_, &'static str) = (checks.history, checks.plan.model.clone().leak());
         let mut evaluation = limited::run(checks, self.time_limit, memory)?;
         evaluation.remarks.splice(..0, input.evaluation.remarks);
-        // A check is unknown if the events are no history; in a file that is a mistake of the file.
+        // A malformed history makes a check unknown. In a file, that is a usage error.
         if evaluation.reports.values().any(|report| report.valid == Validity::Unknown)
             && let Ok(valid) = memory.run(move || growler_checker::validate(model, history))
         {
@@ -339,7 +337,6 @@ fn unread(run: Option<&RecordedRun>, why: &str) -> VerdictInput {
     input
 }
 
-/// Reads `--order`.
 fn order(text: &str) -> Result<Order, String> {
     match text {
         "lines" => Ok(Order::Lines),
@@ -348,7 +345,7 @@ fn order(text: &str) -> Result<Order, String> {
     }
 }
 
-/// What to do about values that were read before anybody had written.
+/// Advice for values that were read before any write.
 fn said_at_first(held: &Value) -> String {
     let held = held.to_string();
     let held = if held.len() <= SHOWN {
@@ -359,10 +356,10 @@ fn said_at_first(held: &Value) -> String {
     format!("a value was read before any write; if it is the initial state, pass --initial {held}")
 }
 
-/// So long a value can be copied from a terminal.
+/// The longest value that is practical to copy from a terminal.
 const SHOWN: usize = 200;
 
-/// Reads a value as JSON; what is none is a text.
+/// Parses a value as JSON, or else takes it as a string.
 fn value(text: &str) -> Result<Value, Infallible> {
     Ok(serde_json::from_str(text).unwrap_or_else(|_| Value::from(text)))
 }

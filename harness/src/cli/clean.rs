@@ -16,7 +16,6 @@ use crate::spec::ClusterFile;
 use crate::target::{OwnCluster, remove_abandoned_scratch};
 use crate::terminal::{counted, say};
 
-/// What a user should know who lets it delete.
 const MARKS: &str = "A run writes a heartbeat to its canary table every 30 s, outside --max-requests. With --yes, a run \
      counts as finished only if its heartbeat does not change while it is watched, so clocks need not be \
      synchronized. Tables from versions without heartbeats are protected only by their age.";
@@ -124,7 +123,7 @@ impl CleanCommand {
         Ok(if failed == 0 { Verdict::Pass } else { Verdict::Environment })
     }
 
-    /// Gives the runs that seem to be over the time to show that they are not.
+    /// Gives runs that seem to have ended the time to write a heartbeat.
     async fn watch(&self, mut found: impl Iterator<Item = &Leftover>) {
         // A named run without a heartbeat is not under load, so there is nothing to watch.
         let is_watched = |leftover: &Leftover| matches!(leftover.status, Status::Abandoned { mark, .. } if mark.is_some() || self.run.is_none());
@@ -135,7 +134,7 @@ impl CleanCommand {
         }
     }
 
-    /// Deletes the leftover if it may go and that is wanted. What is, or what went wrong, as a line.
+    /// Deletes the leftover if that is safe and `--yes` was given. Returns the line to print.
     async fn settle(&self, scope: Scope<'_>, leftover: &Leftover, status: &Status) -> Result<String, String> {
         match status {
             Status::Abandoned { age, .. } if !self.yes => {
@@ -190,7 +189,7 @@ fn label(scope: Scope<'_>, leftover: &Leftover) -> String {
     format!("{kind}{}{region}{items}", leftover.name)
 }
 
-/// A length of time in its greatest unit: `3 h`, `12 min`, `4 s`.
+/// A duration in its largest unit: `3 h`, `12 min`, `4 s`.
 fn words(time: SignedDuration) -> String {
     match time.as_secs().max(0) {
         s if s >= 48 * 3600 => format!("{} days", s / 86_400),

@@ -1,5 +1,4 @@
-//! `growler doctor`: which faults work on this machine, with which backend, and how to unlock the others; or which
-//! workloads an endpoint can run, and what a run needs there; or which faults work on a cluster of the user's own.
+//! `growler doctor`: shows which faults work on this machine or on a cluster, or which workloads an endpoint supports.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,7 +18,6 @@ use crate::spec::ClusterFile;
 use crate::supported_workloads::{Offer, offers};
 use crate::target::{OwnCluster, Trial, enter_namespaces};
 
-/// What nobody can tell beforehand.
 const LOAD: &str = "A run sends requests as fast as the server responds; limit them with --rate, --max-requests, \
      --max-write-units and --max-read-units.";
 
@@ -197,7 +195,6 @@ impl DoctorCommand {
     }
 }
 
-/// What was found out about one workload.
 fn lines(offer: &Offer) -> Vec<String> {
     let mut lines = vec![match &offer.answer {
         Ok(_) => format!("{:<13} runs", offer.workload.name),

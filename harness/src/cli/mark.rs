@@ -1,4 +1,4 @@
-//! `growler mark`: tells a run that is going on what somebody else does to the system.
+//! `growler mark`: annotates a running test.
 
 use std::path::PathBuf;
 

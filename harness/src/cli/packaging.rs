@@ -1,5 +1,4 @@
-//! What a package of growler has beside the binary: completions for shells, and manual pages. Both are made from the
-//! command line's own description, so neither can say anything else than `--help`.
+//! Shell completions and manual pages. Both are generated from the same definitions as `--help`.
 
 use std::io::{ErrorKind, Write};
 use std::path::PathBuf;

@@ -44,7 +44,6 @@ pub(crate) struct ReplayCommand {
     source: Source,
 }
 
-/// One of the new runs.
 #[derive(Debug, Serialize)]
 struct Replayed {
     verdict: Verdict,

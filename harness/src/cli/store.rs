@@ -1,4 +1,4 @@
-//! `growler store`: the bundled store by itself, one node of it as a process, and changes of its shape.
+//! `growler store`: runs the bundled store or one of its nodes, and changes its membership.
 
 mod admin;
 mod control;

@@ -1,7 +1,7 @@
-//! What can end a run before its time, and how those who work are told that it ends.
+//! Pauses and stops the load and the nemesis.
 //!
-//! Two may end it: the user ([`Interrupt`]), and a violation that has become certain ([`super::fail_fast`]). Both are
-//! waited for as one thing ([`EarlyEnd`]). Workers and nemesis hear from here only when to hold and to stop.
+//! Two things can end a run early: the user ([`Interrupt`]), and a certain violation ([`super::fail_fast`]). [`EarlyEnd`]
+//! waits for either.
 
 use std::sync::Arc;
 
@@ -11,7 +11,6 @@ use super::fail_fast::{Alarm, AlarmSignal, EventFeed, Watched, Watcher, Watching
 use super::load::Mode;
 use crate::interrupt::Interrupt;
 
-/// Holds and stops the load and the nemesis of one run.
 pub(crate) struct Control {
     early_end: EarlyEnd,
     watcher: Option<Watcher>,
@@ -19,7 +18,6 @@ pub(crate) struct Control {
     nemesis: watch::Sender<bool>,
 }
 
-/// Who may end a run early. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct EarlyEnd {
     interrupt: Interrupt,
@@ -27,7 +25,7 @@ pub(crate) struct EarlyEnd {
 }
 
 impl EarlyEnd {
-    /// Waits until somebody does; for ever, where nobody does.
+    /// Waits for an interruption or a certain violation, which may never come.
     pub(crate) async fn comes(&self) {
         tokio::select! {
             biased;
@@ -38,7 +36,7 @@ impl EarlyEnd {
 }
 
 impl Control {
-    /// Control over a load that has not begun. It may be watched, on a thread.
+    /// With `watching`, starts the thread of the online monitor.
     pub(crate) fn new(interrupt: Interrupt, watching: Option<Watching>) -> std::io::Result<Self> {
         let watcher = watching.map(Watcher::start).transpose()?;
         let signal = watcher.as_ref().map_or_else(AlarmSignal::never, Watcher::signal);
@@ -50,37 +48,33 @@ impl Control {
         })
     }
 
-    /// Where the load hands its events over, if somebody watches.
+    /// Where the load sends its events, if there is an online monitor.
     pub(crate) fn feed(&self) -> Option<Arc<EventFeed>> {
         self.watcher.as_ref().map(Watcher::feed)
     }
 
-    /// What the workers are to do.
     pub(crate) fn mode(&self) -> watch::Receiver<Mode> {
         self.workers.subscribe()
     }
 
-    /// Tells them.
     pub(crate) fn tell_workers(&self, mode: Mode) {
         self.workers.send_replace(mode);
     }
 
-    /// Whether the nemesis is to heal and leave.
+    /// Becomes true when the nemesis must heal its faults and stop.
     pub(crate) fn faults_end(&self) -> watch::Receiver<bool> {
         self.nemesis.subscribe()
     }
 
-    /// Tells it to.
     pub(crate) fn end_faults(&self) {
         self.nemesis.send_replace(true);
     }
 
-    /// Who may end this run early.
     pub(crate) fn early_end(&self) -> &EarlyEnd {
         &self.early_end
     }
 
-    /// What rings when a violation has become certain.
+    /// Raised when a violation becomes certain.
     pub(crate) fn signal(&self) -> AlarmSignal {
         self.early_end.signal.clone()
     }
@@ -90,7 +84,7 @@ impl Control {
         self.early_end.signal.alarm()
     }
 
-    /// What watching came to. Nothing may be recorded any more.
+    /// The online monitor's result. No event may be recorded after this.
     pub(crate) async fn finish(self) -> Watched {
         match self.watcher {
             Some(watcher) => watcher.finish().await,

@@ -1,13 +1,10 @@
-//! How many file descriptors a run may open, counted before anything is started.
+//! Estimates the file descriptors of a run before it starts.
 //!
-//! A process that runs out of them does not fail at once and for one reason: connections wait that nobody accepts,
-//! logs and `/proc` cannot be opened, and all of it looks like a system under test that went away. So growler takes
-//! what the system allows at its start ([`raise`]; the nodes inherit it), and a run that may need more is refused
-//! with the numbers ([`check`]).
+//! Running out of them looks like a failure of the system under test: connections are not accepted, and logs cannot be
+//! opened. So growler raises its limit, which nodes inherit ([`raise`]), and rejects a run that may need more ([`check`]).
 //!
-//! What is counted is the most that may be open at a time, with every client connected to every node and every
-//! probe under way; a run usually stays below. `harness/tests/runs/shortages.rs` compares it with what is open at the
-//! peak.
+//! The estimate is an upper bound, with every client connected to every node and every probe in flight.
+//! `harness/tests/runs/shortages.rs` compares it with the real peak.
 
 use std::time::Duration;
 
@@ -29,14 +26,14 @@ const SERVICES: u64 = 3;
 const PER_PEER: u64 = 4;
 /// A reserved port and a listener.
 const PER_LINK: u64 = 2;
-/// A proxied connection comes from somewhere and goes somewhere.
+/// A proxied connection has two sockets.
 const PER_PROXIED: u64 = 2;
 /// An external client has four pipes, and two processes to wait for.
 const PER_CLIENT_PROCESS: u64 = 6;
 /// A node's `node.times`, and its leader probe: a connection, or a command's output and process.
 const PER_SAMPLED: u64 = 6;
 
-/// Takes all that this process may have.
+/// Raises the soft limit to the hard limit.
 pub(crate) fn raise() {
     if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE)
         && soft < hard
@@ -46,7 +43,7 @@ pub(crate) fn raise() {
     }
 }
 
-/// Refuses a run that may need more than a process may have.
+/// Rejects a run that may exceed the limit.
 pub(crate) fn check(spec: &TestSpec, plan: &Plan) -> anyhow::Result<()> {
     let (limit, _) = getrlimit(Resource::RLIMIT_NOFILE)?;
     let load = Load::of(spec, plan);
@@ -69,7 +66,7 @@ pub(crate) fn check(spec: &TestSpec, plan: &Plan) -> anyhow::Result<()> {
     ))
 }
 
-/// What the numbers follow from.
+/// The inputs of the estimate.
 #[derive(Debug, Clone, Copy)]
 struct Load {
     clients: u64,
@@ -81,7 +78,7 @@ struct Load {
     sampled: bool,
     /// Keys that a probe asks for.
     probed: u64,
-    /// So often a client may give up and connect anew while a node holds what it was sent.
+    /// How often a client may time out and reconnect while a fault holds its old connections open.
     given_up: u64,
     /// The clients that each node has for bursts.
     burst: u64,
@@ -92,7 +89,7 @@ struct Load {
 impl Load {
     fn of(spec: &TestSpec, plan: &Plan) -> Self {
         let store = spec.target.store();
-        // Of endpoints it is not known; few tell of partitions.
+        // Unknown for endpoints: few report their partitions.
         let partitions = store.and_then(|store| store.settings.get("partitions")?.parse().ok()).unwrap_or(1);
         let timeout = spec.load.timeout.as_millis().max(1);
         Self {
@@ -152,7 +149,7 @@ impl Load {
         besides_clients(nodes as usize - 1) + clients * (1 + given_up) + probes + self.burst() + self.extra
     }
 
-    /// Bursts shrink with the concurrency, also with one that is only proposed.
+    /// Bursts shrink with the concurrency, including one that the error message suggests.
     fn burst(self) -> u64 {
         self.burst.min(2 * self.clients)
     }
@@ -162,7 +159,7 @@ fn total(parts: &[(String, u64)]) -> u64 {
     parts.iter().map(|(_, count)| count).sum()
 }
 
-/// The longest time for which a fault keeps endings of connections from those who should hear of them.
+/// The longest time for which a fault hides from one end of a connection that the other has closed it.
 fn longest_hold(plan: &Plan) -> Duration {
     let holds = plan.faults.iter().filter(|fault| Property::HoldsConnections.holds_for(&fault.fault));
     Duration::from_nanos(holds.map(|f| f.planned[1].saturating_sub(f.planned[0])).max().unwrap_or_default())

@@ -1,4 +1,4 @@
-//! From the spec to the plan of faults.
+//! Plans the faults of a run.
 
 use growler_nemesis::cluster::Cluster;
 use growler_nemesis::internal::Property;
@@ -7,7 +7,7 @@ use growler_nemesis::{Plan, PlanRequest};
 use crate::clock::nanoseconds;
 use crate::spec::{Target, TestSpec};
 
-/// The part of the main phase in which some fault is to be in force.
+/// The fraction of the main phase in which some fault should be active.
 const COVER: f64 = 0.4;
 
 /// The plan as far as it is known before the system is up: without a sequence of membership changes.

@@ -1,4 +1,4 @@
-//! Tells a watch what happens while it happens, and when the system is out of service.
+//! Reports a watch's events as they happen, and detects outages.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -9,11 +9,9 @@ use parking_lot::Mutex;
 /// Fewer failures in a row are no outage, however low the rate is.
 const FAILURES_MIN: u32 = 3;
 
-/// Hears of a watch's events at once. No method may block.
+/// Receives a watch's events. No method may block.
 pub(crate) trait Listener: Send + Sync {
-    /// A window has its directory.
     fn window_begins(&self, number: u64, folder: &std::path::Path);
-    /// An operation has completed.
     fn completed(&self, function: &str, outcome: EventType, latency: Duration);
     /// The online monitor is certain of a violation.
     fn violation(&self, kind: &str, explanation: String);
@@ -33,10 +31,9 @@ pub(crate) struct Health {
 #[derive(Default)]
 struct State {
     served: Option<Instant>,
-    /// When the first request since then was sent that failed.
+    /// When the first request that failed since then was sent.
     failing: Option<Instant>,
     failures: u32,
-    /// The outage that is going on.
     outage: Option<String>,
     /// The last outage in this window.
     of_window: Option<String>,
@@ -47,7 +44,6 @@ impl Health {
         Self { listener, outage_after, state: Mutex::default() }
     }
 
-    /// A request was served.
     pub(crate) fn served(&self) {
         let mut state = self.state.lock();
         let length = state.failing.take().map(|since| since.elapsed());
@@ -78,7 +74,7 @@ impl Health {
         self.state.lock().failures >= FAILURES_MIN
     }
 
-    /// Ends a window, and returns the outage in it. One that goes on is in the next window too.
+    /// Ends a window, and returns its outage. One that continues counts in the next window too.
     pub(crate) fn end_window(&self) -> Option<String> {
         let mut state = self.state.lock();
         let going_on = state.outage.clone();

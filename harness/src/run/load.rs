@@ -1,11 +1,10 @@
-//! The load: workers that ask the generator for operations, send them, and record what happened.
+//! The load: workers that take operations from the generator, send them, and record the results.
 //!
-//! Workers are tokio tasks, one a client. The lock around the generator also orders the recording, so that
-//! the generator sees events in exactly the order of the history. A worker has one request open at a time, which is one
-//! operation, or several of the same session (`client`), each under a process number of its own.
+//! Each client is a tokio task. The generator's lock also orders the recording, so the generator sees events in the order of
+//! the history. A worker has one request in flight: one operation, or several of the same session (`client`), each with its
+//! own process number.
 //!
-//! A worker never sends an operation twice, unless a fault asks for a copy, which is an operation of its own; and it never takes back a line
-//! that was recorded.
+//! A worker never retries. A duplicate that a fault injects is an operation of its own. A recorded event is never retracted.
 
 pub(crate) mod arrivals;
 pub(crate) mod burst;
@@ -49,9 +48,9 @@ use crate::clock::{RunClock, nanoseconds};
 pub enum Mode {
     /// Send operations.
     Go,
-    /// End the operation in hand, and wait.
+    /// Finish the current operation, and wait.
     Hold,
-    /// End the operation in hand, and leave.
+    /// Finish the current operation, and exit.
     Stop,
 }
 
@@ -68,7 +67,6 @@ pub struct Counters {
     pub open: AtomicU64,
 }
 
-/// Where operations come from.
 struct Source {
     generator: Box<dyn Generator>,
     scheduled: ScheduledEvents,
@@ -98,8 +96,8 @@ pub struct Load {
 }
 
 impl Load {
-    /// A load that has not begun: its workers are started one by one with [`Load::work`]. With `arrivals` (a rate and a seed) they
-    /// are open-loop from now on, that many a second on average.
+    /// Creates a load; [`Load::work`] runs each worker. With `arrivals` (operations per second, and a seed), it is an open
+    /// loop that starts now.
     pub fn new(
         generator: Box<dyn Generator>,
         recorder: Recorder,
@@ -132,13 +130,13 @@ impl Load {
         }
     }
 
-    /// The same load, whose events are also handed over here, in the order of the history.
+    /// Also sends every event to `feed`, in the order of the history.
     #[must_use]
     pub(crate) fn watched_by(self, feed: Option<Arc<EventFeed>>) -> Self {
         Self { feed, ..self }
     }
 
-    /// The same load, with its requests and responses logged.
+    /// Also logs requests and responses.
     #[must_use]
     pub(crate) fn logging_to(self, exchanges: ExchangeRecorder) -> Self {
         Self { exchanges: Some(exchanges), ..self }
@@ -172,7 +170,6 @@ impl Load {
         self.concurrency
     }
 
-    /// Workers avoid these nodes from now on.
     pub(crate) fn outage_begins(&self, fault: FaultId, outage: Outage, nodes: Vec<usize>) {
         let mut source = self.source.lock();
         source.outages.begin(fault, outage, nodes);
@@ -268,7 +265,7 @@ impl Load {
         completion
     }
 
-    /// A copy of a request arrives, and nobody hears what came of it.
+    /// Delivers a duplicate of a request. No client sees its response, so it is indeterminate.
     async fn repeat(&self, op: &Invocation, client: u64, processes: &mut Processes, executor: &dyn Executor) {
         let node = op.node.and_then(|node| self.nodes.get(node).cloned());
         let copy = self.record(&mut self.source.lock(), invoked(op, processes.take(), client, node));
@@ -285,7 +282,7 @@ impl Load {
         self.end(vec![copy], unheard, exchange::take(), processes);
     }
 
-    /// Takes the next operation from the generator and records its invocation, and those of all that go with it.
+    /// Takes the next operation from the generator, and records the invocations of its request.
     fn begin(
         &self,
         client: u64,
@@ -327,7 +324,7 @@ impl Load {
         Some(self.invoke(&mut source, op, &context, processes, None))
     }
 
-    /// Records the invocation of an operation, and those of all that go with it.
+    /// Records the invocations of one request, and schedules those that take effect later.
     fn invoke(
         &self,
         source: &mut Source,
@@ -350,7 +347,7 @@ impl Load {
         (op, begun)
     }
 
-    /// Records how the operation ended, and those that went with it.
+    /// Records the completions of one request.
     fn end(
         &self,
         begun: Vec<Event>,
@@ -381,7 +378,7 @@ impl Load {
         }
     }
 
-    /// Writes an event down, after all that was due by now.
+    /// Records an event, after the scheduled events that are due.
     fn record(&self, source: &mut Source, event: Event) -> Event {
         while let Some(event) = source.scheduled.take(|| self.clock.elapsed()) {
             self.append(&mut *source.generator, event);
@@ -389,7 +386,7 @@ impl Load {
         self.append(&mut *source.generator, event)
     }
 
-    /// Writes an event down, and tells of it as it was written.
+    /// Appends an event to the history, and passes it to the generator and the online monitor.
     fn append(&self, generator: &mut dyn Generator, event: Event) -> Event {
         let recorded = self.recorder.record(event);
         generator.update(&recorded);
@@ -411,7 +408,6 @@ impl Load {
     }
 }
 
-/// The line of an invocation.
 pub(crate) fn invoked(op: &Invocation, process: u64, client: u64, node: Option<Name>) -> Event {
     let mut event = Event::new(Process::Client(process), EventType::Invoke, op.f.clone(), op.value.clone());
     event.client = Number::new(client);
@@ -425,7 +421,7 @@ pub(crate) fn invoked(op: &Invocation, process: u64, client: u64, node: Option<N
     event
 }
 
-/// The lines that complete the operations of one request. The first holds the calls, and the others name the API call.
+/// The completions of one request's operations. The first holds the calls, and the others name the API call.
 pub(crate) fn completions(
     begun: Vec<Event>,
     mut first: Completion,
@@ -443,7 +439,6 @@ pub(crate) fn completions(
     begun.into_iter().zip(std::iter::once(first).chain(others).chain(alike)).map(line).collect()
 }
 
-/// The line of one completion.
 fn ended(invoked: Event, completion: Completion) -> Event {
     let kind = completion.kind;
     let mut event = Event {
@@ -465,7 +460,7 @@ fn ended(invoked: Event, completion: Completion) -> Event {
     event
 }
 
-/// An operation, and its line, followed by those of what goes with it.
+/// An operation, and the invocations of its request, with its own first.
 pub(crate) type Invoked = (Invocation, Vec<Event>);
 
 enum NextRequest {

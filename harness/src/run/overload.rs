@@ -1,5 +1,5 @@
-//! How a system that is there refused its work: too much of it (no answer in time, 5xx), or more than it lets this
-//! user have (throttling). That says nothing about its promises, and it did not go away either.
+//! Classifies the errors of a reachable system: overload (timeouts, 5xx), throttling, or a missing table. They are neither
+//! consistency violations nor crashes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,32 +9,28 @@ use growler_workloads::dynamodb::outcome::Seen;
 use growler_workloads::neighbours::is_noisy;
 use serde_json::Value;
 
-/// A run of endpoints in which more than one operation in so many was refused like this is told about.
+/// A run of endpoints gets a note if more than one operation in this many was rejected.
 const NOTED_FROM_ONE_IN: u64 = 20;
 
-/// What refused requests ended with, by the name that the history gives it, and how often.
+/// How often each error occurred, by its name in the history.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Refusals(BTreeMap<String, u64>);
 
-/// Why a request was not served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Cause {
-    /// The system lets this user have no more.
     Throttled,
-    /// The system cannot do more.
     Overloaded,
-    /// The system knows nothing of a table that it had made.
+    /// A table that the system had created is missing.
     Gone,
     Other,
 }
 
 impl Refusals {
-    /// Notes one.
     pub(crate) fn note(&mut self, error: &str) {
         *self.0.entry(error.to_owned()).or_default() += 1;
     }
 
-    /// Those of a history, without the timeouts and errors that growler's faults explain.
+    /// The errors of a history, without those that growler's faults explain.
     pub(crate) fn of(events: &[Event]) -> Self {
         let mut refusals = Self::default();
         let mut faults = Faults::default();
@@ -64,12 +60,11 @@ impl Refusals {
         2 * matching.map(|(_, count)| count).sum::<u64>() > self.0.values().sum()
     }
 
-    /// Whether throttling is what most requests met.
     pub(crate) fn are_throttling(&self) -> bool {
         self.are_mostly(&[Cause::Throttled])
     }
 
-    /// What most requests met, as the beginning of a sentence about the endpoint.
+    /// The most common cause, as the start of a sentence.
     pub(crate) fn headline(&self) -> &'static str {
         match () {
             () if self.are_throttling() => "the endpoint throttles growler",
@@ -81,21 +76,21 @@ impl Refusals {
         }
     }
 
-    /// How often each was met, the most frequent first.
+    /// The counts as text, most frequent first.
     pub(crate) fn counts(&self) -> String {
         let mut all: Vec<_> = self.0.iter().collect();
         all.sort_by_key(|(error, count)| (std::cmp::Reverse(**count), *error));
         all.iter().map(|(error, count)| format!("{count} {error}")).collect::<Vec<_>>().join(", ")
     }
 
-    /// A sentence about a system that serves, and has lost what it held.
+    /// A sentence about a system that responds but has lost the table.
     pub(crate) fn of_loss(&self) -> Option<String> {
         self.are_mostly(&[Cause::Gone]).then(|| {
             format!("{}: requests after the last heal ended with {}", self.headline(), self.counts())
         })
     }
 
-    /// A sentence about a load of so many operations, where it was more than the endpoint takes.
+    /// A sentence if a load of this many operations overloaded the endpoint.
     pub(crate) fn of_load(&self, operations: u64) -> Option<String> {
         let mut met = self.clone();
         met.0.retain(|error, _| matches!(cause_of(error), Cause::Throttled | Cause::Overloaded));

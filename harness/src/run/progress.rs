@@ -1,9 +1,5 @@
-//! What a person sees while a test runs: on a terminal one line that is kept up to date, elsewhere plain
-//! lines now and then, each of which says what was broken and healed since the one before. Everything goes to
-//! standard error; standard output is for results.
-//!
-//! How much time is left is said only where that is known: while the load runs. What comes after it ends when it
-//! is over.
+//! Shows a test's progress on standard error: one updating line on a terminal, and otherwise periodic lines that list the
+//! faults since the previous one. The remaining time is shown only during the load, when it is known.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -22,7 +18,6 @@ use crate::terminal::{is_watched, say};
 
 /// Time between two plain lines, where standard error is not a terminal.
 const PLAIN_EVERY: Duration = Duration::from_secs(5);
-/// Time between two updates of the line on a terminal.
 const REDRAW_EVERY: Duration = Duration::from_millis(200);
 
 /// The display of one run. Cheap to clone.
@@ -33,7 +28,6 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// A display fit for where standard error goes.
     pub(crate) fn new() -> Self {
         if !is_watched() {
             return Self { bar: None, is_silent: false };
@@ -47,12 +41,11 @@ impl Progress {
         Self { bar: Some(bar), is_silent: false }
     }
 
-    /// A display that shows nothing.
     pub(crate) fn silent() -> Self {
         Self { bar: None, is_silent: true }
     }
 
-    /// Says one thing that stays on the screen.
+    /// Prints a line that stays on the screen.
     pub(crate) fn say(&self, line: &str) {
         match &self.bar {
             Some(bar) => bar.suspend(|| say(line)),
@@ -61,7 +54,6 @@ impl Progress {
         }
     }
 
-    /// Begins a phase.
     pub(crate) fn phase(&self, name: &'static str, detail: &str) {
         match &self.bar {
             Some(bar) => {
@@ -73,9 +65,8 @@ impl Progress {
         }
     }
 
-    /// Keeps the display up to date with the load until the handle is aborted. `phase_end` is when the
-    /// present phase is due to end, where that is known. `client_links` says that the nodes are not ours, so that
-    /// no fault reaches more than the links to them.
+    /// Shows the load until the handle is aborted. `phase_end` is when the current phase ends, if that is known.
+    /// `client_links` means that faults reach only the links between clients and nodes.
     pub(crate) fn follow(
         &self,
         load: Arc<Load>,
@@ -114,7 +105,6 @@ impl Progress {
         })
     }
 
-    /// Clears the line.
     pub(crate) fn finish(&self) {
         if let Some(bar) = &self.bar {
             bar.finish_and_clear();
@@ -122,7 +112,7 @@ impl Progress {
     }
 }
 
-/// Which faults are in force, and what began and was healed since somebody was told.
+/// The active faults, and those that began or were healed since the last line.
 #[derive(Debug, Default)]
 struct FaultChanges {
     client_links: bool,
@@ -132,7 +122,6 @@ struct FaultChanges {
 }
 
 impl FaultChanges {
-    /// These are in force now.
     fn update(&mut self, now: &[ActiveFault]) {
         let is_in = |all: &[ActiveFault], one: &ActiveFault| all.iter().any(|fault| fault.index == one.index);
         // A fault's targets may be known only after it began.
@@ -150,7 +139,7 @@ impl FaultChanges {
         self.now.iter().map(|fault| self.describe(fault)).collect::<Vec<_>>().join(", ")
     }
 
-    /// Tells all of it, once.
+    /// Describes the active faults and the changes, and forgets the changes.
     fn take(&mut self) -> String {
         let mut told = self.in_force();
         for (what, names) in [("begun", &mut self.begun), ("healed", &mut self.healed)] {

@@ -1,14 +1,11 @@
-//! Recovery as a check: how long after a heal until every partition serves again through every node.
+//! Measures how long after a heal every partition takes to serve again through every node.
 //!
-//! Whenever the last fault in force is healed, probes ask for a canary item until they are served: one a node,
-//! a partition, and a sort of request that the workload makes (a write, a strong read, an eventual read).
-//! Another fault cuts the measurement short, unless it is already over. The measurement
-//! after the last heal of the run is cut short only where the run itself is (Ctrl-C, `--fail-fast`): when the
-//! deadline passes before every probe has been answered, the system has *not recovered*.
+//! Whenever the last active fault is healed, probes request a canary item until they are served: one for each node,
+//! partition and kind of request that the workload makes. The next fault cuts the measurement short. The last measurement is
+//! cut short only with the run (Ctrl-C, `--fail-fast`). If a probe is still unserved at the deadline, the system has *not
+//! recovered*.
 //!
-//! A corrupted node need not recover, so it is left out, as is every node that is not a member.
-//!
-//! The canary items live in a table of their own and are no part of the history.
+//! Corrupted nodes and non-members are left out. The canary items have their own table, and are not in the history.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,32 +23,30 @@ use super::overload::Refusals;
 use crate::clock::{RunClock, nanoseconds};
 use crate::target::Excuses;
 
-/// Pause between two requests of a probe that was not served.
 const RETRY: Duration = Duration::from_millis(50);
 
 /// How long a corrupted node may take to serve, once the others do, before the final reads avoid it.
 const CORRUPTED_WAIT: Duration = Duration::from_secs(3);
 
-/// One canary key for each partition that the system told of.
+/// The probes of a run, with one canary key for each partition that the system reported.
 #[derive(Clone)]
 pub(crate) struct Probes {
     pub(crate) driver: Arc<dyn Driver>,
     /// (key, partition)
     pub(crate) keys: Vec<(String, String)>,
-    /// What the workload asks for.
+    /// The kinds of request that the workload makes.
     pub(crate) services: &'static [Service],
     pub(crate) nodes: Vec<String>,
     pub(crate) roster: Roster,
     pub(crate) excuses: Arc<Excuses>,
     pub(crate) clock: RunClock,
     pub(crate) deadline: Duration,
-    /// What the requests of the latest measurement met that were not served.
+    /// The errors of the latest measurement.
     pub(crate) refusals: Arc<Mutex<Refusals>>,
 }
 
 impl Probes {
-    /// Measures a recovery after every heal that leaves no fault in force, until the nemesis is gone and the
-    /// last measurement is over.
+    /// Measures a recovery after every heal that leaves no fault active, until the nemesis has ended.
     pub(crate) async fn monitor(
         self,
         mut faults: watch::Receiver<Vec<ActiveFault>>,
@@ -84,8 +79,7 @@ impl Probes {
         }
     }
 
-    /// Measures one recovery from `healed_ns` on, until everything has been served, the deadline has passed,
-    /// or `cut_short` ends.
+    /// Measures one recovery, until every probe is served, the deadline passes, or `cut_short` ends.
     pub(crate) async fn measure(&self, healed_ns: u64, cut_short: impl Future<Output = ()>) -> Recovery {
         let is_member = |node: &str| self.roster.standing(node) == Some(growler_nemesis::Standing::Member);
         self.measure_through(|node| is_member(node) && !self.excuses.is_corrupted(node), healed_ns, cut_short)
@@ -163,7 +157,7 @@ impl Probes {
     }
 }
 
-/// What an endpoint that growler did not break no longer does, as a sentence with what its answers were.
+/// Describes what an endpoint stopped serving while no fault was active, with its errors.
 pub(crate) fn unserved(missed: &[Recovery], refusals: &Refusals) -> String {
     let silent =
         |r: &Recovery| r.per.iter().filter(|part| part.acked_ns.is_none()).cloned().collect::<Vec<_>>();

@@ -1,4 +1,4 @@
-//! What comes around the load: the system is brought up, the driver sets the workload up, and all of it goes again.
+//! Starts the system and sets the workload up before the load, and tears both down after it.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use super::{Run, SET_UP};
 use crate::target::System;
 
 impl Run {
-    /// Brings the system up, uses it, and takes it down, and timestamps its logs all that time.
+    /// Starts, tests and stops the system, and timestamps its logs meanwhile.
     pub(crate) async fn with_system(&mut self) {
         let logs = self.folder.path().join("nodes");
         let has_logs = self.spec.target.endpoints().is_none();
@@ -49,7 +49,7 @@ impl Run {
         }
         self.notes.warnings.extend(leaders.stop().await);
         for crash in system.crashes(&self.clock) {
-            // The nemesis may have met the same death, but knows neither when it came nor why.
+            // The nemesis may have seen the same crash, but knows neither its time nor its cause.
             match self.notes.crashes.iter_mut().find(|known| known.node == crash.node) {
                 Some(known) => {
                     known.at_ns = known.at_ns.min(crash.at_ns);
@@ -62,7 +62,6 @@ impl Run {
         self.notes.shortage = self.notes.shortage.take().or_else(|| system.shortage_told());
     }
 
-    /// Sets the workload up, runs the load, and tears the workload down.
     async fn with_driver(&mut self, system: &System, began: u64) -> anyhow::Result<()> {
         let mut driver = self.new_driver(system)?;
         let roster = Roster::of(&*system.cluster());

@@ -1,11 +1,11 @@
-//! A cluster of the user's own, as its file describes it: `--cluster FILE.toml`.
+//! Parses a cluster file: `--cluster FILE.toml`.
 //!
-//! A node is one of three things. A *process* has `run`: growler starts it on this machine, and it dies with growler. One that is kept
-//! *by commands* has `start` and `kill`, which may reach anywhere: ssh, docker, kubectl. One that has neither is *attached*: it is there,
-//! and growler leaves it alone. What holds of all nodes stands under `[node]`, and what a node has of its own under `[nodes.NAME]`.
+//! There are three kinds of node. A *process* has `run`: growler starts it on this machine, and it dies with growler. An
+//! *externally managed* node has `start` and `kill`, which may use ssh, docker or kubectl. An *attached* node has neither,
+//! and growler leaves it alone. `[node]` holds the defaults, and `[nodes.NAME]` overrides them.
 //!
-//! Commands are templates ([`TemplateContext`] says what they know), and are run by `sh` in the folder of the file. Each is tried out with made-up
-//! addresses when the file is read, so that a mistake is told with its line, before anything has been started.
+//! Commands are templates ([`TemplateContext`]) that `sh` runs in the file's directory. Each is rendered with example
+//! addresses when the file is read, so a mistake is reported with its line before anything starts.
 
 mod condition;
 mod membership;
@@ -29,106 +29,90 @@ use membership::MembershipCommands;
 pub(crate) use support::needs;
 pub(crate) use template_context::{Addresses, Member, Ports, TemplateContext};
 
-/// How long it takes until another node leads, where the file does not say.
 const FAILOVER: Duration = Duration::from_secs(3);
 
-/// How long a command may take, where the file does not say.
 const DEADLINE: Duration = Duration::from_secs(30);
 
-/// A name by which clients connect to a node that growler starts.
+/// The name of the port to which clients connect, on a node that growler starts.
 pub(crate) const CLIENT: &str = "client";
 
-/// The cluster.
 #[derive(Debug, Clone)]
 pub(crate) struct ClusterFile {
-    /// The file.
     pub(crate) path: PathBuf,
-    /// What it is called in reports.
     pub(crate) name: String,
-    /// How long it takes until another node leads, or until others notice that one is gone.
+    /// How long an election takes, or the detection of a dead node.
     pub(crate) failover: Duration,
     /// How long a command may take, and a node until it is ready.
     pub(crate) deadline: Duration,
     /// How many nodes faults may take away at a time.
     pub(crate) max_unavailable: usize,
-    /// Run before the first node is started, and after the last one has ended.
+    /// Run before the first node starts; `tear_down` runs after the last has ended.
     pub(crate) set_up: Option<String>,
-    /// See [`ClusterFile::set_up`].
     pub(crate) tear_down: Option<String>,
-    /// Once this is so, everything is healed and the run ends.
+    /// When this succeeds, all faults are healed and the run ends.
     pub(crate) halt_when: Option<Condition>,
-    /// What the file opts into.
     pub(crate) mechanisms: Vec<Mechanism>,
     /// The command of an external client, run in the file's directory.
     pub(crate) client: Option<String>,
-    /// The nodes, by name.
     pub(crate) nodes: BTreeMap<String, Node>,
-    /// Faults of its own.
     pub(crate) faults: BTreeMap<String, OwnFault>,
-    /// The commands that change its shape.
     pub(crate) membership: MembershipCommands,
     /// How its clients reach it, as the command line says.
     pub(crate) access: Endpoints,
 }
 
-/// A node.
 #[derive(Debug, Clone)]
 pub(crate) struct Node {
-    /// Who keeps it.
     pub(crate) lifecycle: Lifecycle,
-    /// Where clients reach it.
     pub(crate) endpoint: String,
-    /// What it listens on: growler chooses each port that has no number.
+    /// Growler chooses each port that has no number.
     pub(crate) ports: Ports,
-    /// So once the node is ready, beyond taking connections.
+    /// Succeeds once the node is ready, beyond accepting connections.
     pub(crate) ready: Option<Condition>,
-    /// So if the node leads.
+    /// Succeeds while the node is a leader.
     pub(crate) leads: Option<Condition>,
-    /// Lines of its log with one of these texts say that it is broken.
+    /// A log line with one of these texts counts as a crash.
     pub(crate) alarms: Vec<String>,
-    /// Variables of its environment.
     pub(crate) env: BTreeMap<String, String>,
-    /// Where it stands: nodes of one zone are lost together.
+    /// The nodes of one zone fail together.
     pub(crate) zone: Option<String>,
     /// The disjoint group of nodes that it belongs to.
     pub(crate) cell: Option<String>,
     /// It does not run until the fault `membership` adds it.
     pub(crate) is_spare: bool,
-    /// What starts another version of it, in the place of `run` or `start`.
+    /// The command that starts another version, instead of `run` or `start`.
     pub(crate) upgrade: Option<String>,
 }
 
-/// Who keeps a node.
+/// How a node is started and stopped.
 #[derive(Debug, Clone)]
 pub(crate) enum Lifecycle {
-    /// Growler, which starts it with this command.
+    /// As a child process of growler, with this command.
     Process(String),
-    /// Growler, by these commands.
+    /// By the user's commands.
     Commands(Commands),
-    /// Somebody else.
+    /// Not by growler.
     Attached,
 }
 
-/// The commands by which a node is kept.
 #[derive(Debug, Clone)]
 pub(crate) struct Commands {
     pub(crate) start: String,
     pub(crate) kill: String,
     pub(crate) pause: Option<String>,
     pub(crate) resume: Option<String>,
-    /// Says how the node is. Without it its endpoint is asked.
+    /// Prints the node's state. Without it, the endpoint is probed.
     pub(crate) status: Option<String>,
 }
 
-/// `[faults.NAME]`: a fault that the user knows how to make.
+/// `[faults.NAME]`: a custom fault.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct OwnFault {
-    /// Makes it.
     pub(crate) begin: String,
-    /// Undoes it; may be run more than once.
+    /// Heals it. It may run more than once.
     pub(crate) end: String,
-    /// So while it shows that the fault took effect.
+    /// Succeeds while the fault has an effect.
     pub(crate) proof: Condition,
 }
 
@@ -213,7 +197,7 @@ impl Text<'_> {
         format!("{}:{}", self.name, toml_file::line_of(self.text, what))
     }
 
-    /// A template that can be filled in.
+    /// Checks that a template renders.
     fn template(
         &self,
         what: &str,
@@ -225,7 +209,7 @@ impl Text<'_> {
         Ok(Some(text.into_inner()))
     }
 
-    /// A condition that can be asked about.
+    /// Checks that a probe is valid for this node.
     fn condition(
         &self,
         what: &str,
@@ -241,10 +225,6 @@ impl Text<'_> {
 }
 
 impl ClusterFile {
-    /// Reads the file.
-    ///
-    /// # Errors
-    /// What is wrong in it, and in which line.
     pub(crate) fn read(path: &Path) -> anyhow::Result<Self> {
         let text = std::fs::read_to_string(path).with_context(|| format!("--cluster {}", path.display()))?;
         Self::parse(path, &text)
@@ -297,7 +277,7 @@ impl ClusterFile {
             for command in [begin, end] {
                 first.fill(command).with_context(at)?;
             }
-            // Of which node the log would be, nobody has said.
+            // A fault names no node, so its proof cannot read a log.
             proof.check(&first, false).with_context(at)?;
         }
         let founders = nodes.values().filter(|node| !node.is_spare).count();
@@ -330,12 +310,12 @@ impl ClusterFile {
         })
     }
 
-    /// Where its commands are run.
+    /// The working directory of its commands.
     pub(crate) fn folder(&self) -> &Path {
         self.path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
     }
 
-    /// Where clients reach the nodes, as far as that is known before any of them has ports.
+    /// The nodes' endpoints, with example addresses for ports that are not chosen yet.
     pub(crate) fn urls(&self) -> Vec<String> {
         let names: Vec<String> = self.nodes.keys().cloned().collect();
         let of = |(index, node): (usize, &Node)| {
@@ -349,13 +329,12 @@ impl ClusterFile {
         are_ours(&self.nodes)
     }
 
-    /// Whether growler holds the links between its nodes.
+    /// Whether growler controls the links between nodes.
     pub(crate) fn has_peer_links(&self) -> bool {
         self.uses(Mechanism::Namespaces)
             || self.is_ours() && self.nodes.values().all(|node| node.ports.len() > 1)
     }
 
-    /// Whether the file opts into this mechanism.
     pub(crate) fn uses(&self, mechanism: Mechanism) -> bool {
         self.mechanisms.contains(&mechanism)
     }
@@ -376,7 +355,7 @@ impl WrittenNode {
         }
     }
 
-    /// What this one says, and for the rest what the other one does.
+    /// Fills in the fields that this node lacks from the defaults in `all`.
     fn over(self, all: Self) -> Self {
         let mut env = all.env;
         env.extend(self.env);
@@ -400,7 +379,7 @@ impl WrittenNode {
         }
     }
 
-    /// The node, if it makes sense. `at` is where it stands.
+    /// Validates the node. `at` is its position in the file.
     fn checked(self, text: &Text<'_>, at: &str, place: &TemplateContext) -> anyhow::Result<Node> {
         let (node, ports) = (&place.node, self.ports());
         let of = |what: &str, command| text.template(what, command, place);

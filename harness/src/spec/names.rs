@@ -9,7 +9,6 @@ use growler_results::formats::Format;
 /// A name is suggested if its Jaro similarity (0 to 1) exceeds this. Clap uses the same measure and threshold.
 const SIMILARITY_MIN: f64 = 0.7;
 
-/// The most names that are suggested.
 const SUGGESTIONS_MAX: usize = 3;
 
 /// What `growler list` lists.
@@ -50,10 +49,7 @@ impl What {
         }
     }
 
-    /// Checks that the catalogue has this name.
-    ///
-    /// # Errors
-    /// If it does not. The message suggests names.
+    /// Checks that the catalogue has this name. The error suggests similar ones.
     pub(crate) fn check(self, name: &str) -> anyhow::Result<()> {
         let names = self.names();
         if names.contains(&name) {

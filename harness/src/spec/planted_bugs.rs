@@ -1,8 +1,8 @@
-//! Planted bugs that a run may not show, as far as the catalogue knows.
+//! Warns of planted bugs that a run may not trigger.
 //!
-//! A bug shows under certain options (`growler list bugs`): a workload that uses what is broken, the fault that it needs,
-//! settings under which nothing mends the damage. Who plants one without them would take a pass for a proof that growler
-//! overlooks it. So the run says what is missing. It is no mistake: that a bug stays unseen where it must is a test too.
+//! A bug shows only with a certain workload, fault or settings (`growler list bugs`). Without them, a pass would suggest
+//! that growler misses the bug, so the run says what is lacking. It is not an error: that a bug stays hidden where it must
+//! is a test too.
 
 use growler_store::bugs::{Bug, BugInfo};
 
@@ -23,8 +23,8 @@ fn about(bug: &BugInfo, spec: &TestSpec) -> Option<String> {
     let (shows, quiet) = (options(bug.options), options(bug.quiet));
     let name = bug.name;
     let missing: Vec<_> = shows.iter().copied().filter(|option| !holds(option)).collect();
-    // Nothing is broken in any of the runs in which a bug must not show. Where a run has the options of both, those that
-    // ask for more decide.
+    // The runs in which a bug must stay hidden have no faults. If a run matches both sets of options, the longer one
+    // decides.
     let is_quiet = spec.faults.kinds.is_empty() && quiet.iter().all(holds);
     if is_quiet && (!missing.is_empty() || quiet.len() > shows.len()) {
         let (quiet, shows) = (words(&quiet), words(&shows));
@@ -34,7 +34,7 @@ fn about(bug: &BugInfo, spec: &TestSpec) -> Option<String> {
     Some(format!("the planted bug {name} may not be triggered; use {missing}"))
 }
 
-/// Whether the run has what an argument asks for. What only makes a bug likelier to show, such as more keys, it always has.
+/// Whether the run has this option. One that only makes the bug likelier, such as more keys, always counts.
 fn holds(name: &str, value: &str, spec: &TestSpec) -> bool {
     match name {
         "--workload" => spec.workload.name == value,

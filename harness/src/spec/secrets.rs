@@ -5,7 +5,6 @@ use growler_results::secrets::{REDACTED, is_secret, values};
 /// Shorter values in the environment are taken for switches.
 const SHORTEST_VARIABLE: usize = 6;
 
-/// The passwords of the URLs in a text.
 fn passwords(text: &str) -> impl Iterator<Item = &str> {
     text.split("://").skip(1).filter_map(|rest| Some(rest.rsplit_once('@')?.0.split_once(':')?.1))
 }
@@ -21,7 +20,7 @@ fn percent_decoded(text: &str) -> String {
 pub(crate) struct Secrets(Vec<String>);
 
 impl Secrets {
-    /// Those in these commands and URLs, and in the environment.
+    /// Finds those in these commands and URLs, and in the environment.
     pub(crate) fn of<'t>(texts: impl Iterator<Item = &'t str>) -> Self {
         let mut all = Vec::new();
         for text in texts {
@@ -42,7 +41,6 @@ impl Secrets {
         Self(all)
     }
 
-    /// The text without them.
     pub(crate) fn redact(&self, text: &str) -> String {
         self.0.iter().fold(text.to_owned(), |text, secret| text.replace(secret, REDACTED))
     }

@@ -1,24 +1,19 @@
-//! Named streams of randomness, all from the run's one seed.
-//!
-//! A stream is known by its name and nothing else, so that a new consumer of randomness never shifts what
-//! the others draw.
+//! Named random streams, all derived from the run's seed. A stream depends only on its name, so a new consumer never changes
+//! what the others draw.
 
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-/// The root of all random choices of a run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Seeds {
     root: u64,
 }
 
 impl Seeds {
-    /// Streams of this seed.
     pub(crate) fn new(root: u64) -> Self {
         Self { root }
     }
 
-    /// The seed itself.
     pub(crate) fn root(&self) -> u64 {
         self.root
     }

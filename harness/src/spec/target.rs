@@ -1,7 +1,5 @@
-//! What is tested: the bundled store with all its settings, or endpoints of the user's own.
-//!
-//! What follows from that alone is said here, once: names of nodes, how the loss of nodes is borne, what a nemesis can
-//! do. How it is started and reached is the work of [`crate::target`].
+//! The target of a test, and what follows from it alone: node names, fault tolerance, and what a nemesis can do.
+//! [`crate::target`] starts it and connects to it.
 
 mod endpoints;
 mod topology;
@@ -28,40 +26,32 @@ use self::endpoints::node_names;
 use super::{ClusterFile, Lifecycle, TestOptions, What};
 use crate::terminal::counted;
 
-/// How long endpoints are taken to take until they notice that a node is gone.
+/// The assumed time for endpoints to detect a dead node.
 const SLOW: Duration = Duration::from_secs(5);
 
-/// The spares of each cell where the fault `membership` needs some, and nobody says how many.
+/// The default number of spares per cell with the fault `membership`.
 const DEFAULT_SPARES: usize = 2;
 
-/// The regions of a global table where nobody says how many: what a strongly consistent one needs.
+/// The default number of regions: what a strongly consistent global table needs.
 const DEFAULT_REGIONS: usize = 3;
 
-/// What is tested.
 #[derive(Debug, Clone)]
 pub(crate) enum Target {
-    /// The bundled store, started by growler.
     Bundled(Store),
-    /// A cluster of the user's own, as its file describes it.
     Cluster(Arc<ClusterFile>),
-    /// Endpoints that were there before.
     Endpoints(Endpoints),
 }
 
-/// The bundled store.
 #[derive(Debug, Clone)]
 pub(crate) struct Store {
-    /// How it replicates.
     pub(crate) style: Style,
-    /// How many nodes found it, or each of its cells or regions.
+    /// The number of founding nodes, in each cell or region.
     pub(crate) nodes: usize,
-    /// Its zones, cells, regions and spares.
     pub(crate) topology: Topology,
     /// Where backups go, if not into its data directory.
     pub(crate) archive: Option<PathBuf>,
-    /// Every setting that it has, by name.
+    /// All settings, including defaults.
     pub(crate) settings: BTreeMap<String, String>,
-    /// Planted bugs.
     pub(crate) bugs: Vec<String>,
 }
 
@@ -86,7 +76,6 @@ impl Target {
         })
     }
 
-    /// The bundled store, where that is tested.
     pub(crate) fn store(&self) -> Option<&Store> {
         match self {
             Self::Bundled(store) => Some(store),
@@ -94,7 +83,6 @@ impl Target {
         }
     }
 
-    /// The endpoints, where those are tested.
     pub(crate) fn endpoints(&self) -> Option<&Endpoints> {
         match self {
             Self::Bundled(_) | Self::Cluster(_) => None,
@@ -102,7 +90,6 @@ impl Target {
         }
     }
 
-    /// Its file, if it has one.
     pub(crate) fn cluster(&self) -> Option<&ClusterFile> {
         match self {
             Self::Cluster(file) => Some(file),
@@ -110,7 +97,7 @@ impl Target {
         }
     }
 
-    /// How clients reach what growler has not made itself.
+    /// How clients reach a target other than the bundled store.
     pub(crate) fn access(&self) -> Option<&Endpoints> {
         match self {
             Self::Bundled(_) => None,
@@ -119,18 +106,18 @@ impl Target {
         }
     }
 
-    /// What outlives the run, so that what it made there has to be removed.
+    /// The endpoints, if they outlive the run, so that its tables must be removed.
     pub(crate) fn outliving(&self) -> Option<Endpoints> {
         let dies_with_us = matches!(self, Self::Cluster(file) if file.is_ours());
         self.access().filter(|_| !dies_with_us).cloned()
     }
 
-    /// The names of the faults that it has of its own.
+    /// The names of its custom faults.
     pub(crate) fn own_faults(&self) -> Vec<String> {
         self.cluster().into_iter().flat_map(|file| file.faults.keys().cloned()).collect()
     }
 
-    /// Which nodes stand together, where that is known.
+    /// The nodes of each zone.
     pub(crate) fn zones(&self) -> Vec<Vec<String>> {
         let labels = match self {
             Self::Bundled(store) => store.roster().into_iter().map(|node| (node.name, node.zone)).collect(),
@@ -166,7 +153,7 @@ impl Target {
         })?))
     }
 
-    /// The system, as far as promises go, under these kinds of fault.
+    /// What decides the target's guarantees under these kinds of fault.
     pub(crate) fn promises<'a>(&'a self, faults: &'a [String]) -> System<'a> {
         static NONE: BTreeMap<String, String> = BTreeMap::new();
         let (store, settings) = match self {
@@ -176,7 +163,7 @@ impl Target {
         System { store, settings, faults }
     }
 
-    /// How it bears the loss of nodes. Of endpoints nothing is known, so that these get cautious limits.
+    /// How many nodes it can lose, and how soon it notices. Other targets than the bundled store get cautious limits.
     pub(crate) fn limits(&self) -> Limits {
         let nodes = self.nodes().len();
         let known = self.store().and_then(Store::limits);
@@ -221,7 +208,6 @@ impl Target {
 }
 
 impl Store {
-    /// A store that can be run.
     pub(crate) fn new(
         style: Style,
         nodes: Option<usize>,
@@ -247,7 +233,6 @@ impl Store {
         })
     }
 
-    /// The same store with these zones, cells and spares.
     pub(crate) fn arranged(self, topology: Topology) -> anyhow::Result<Self> {
         if topology.regions.is_some() && self.style != Style::Leader {
             bail!("--regions: only the leader store has regions");
@@ -282,7 +267,6 @@ impl Store {
         format!("{clusters}{}{zones}{spares}", counted(self.nodes, "node"))
     }
 
-    /// How many replicas an item has.
     pub(crate) fn replicas(&self) -> usize {
         let name = if self.style == Style::Leader { "replicas" } else { "n" };
         self.number(name).map_or(self.nodes, |replicas| replicas.min(self.nodes))
@@ -292,13 +276,13 @@ impl Store {
         self.settings.get(setting)?.parse().ok()
     }
 
-    /// Any missing node may hold a replica of one and the same item. So all nodes, in all cells and with the spares, are
-    /// needed but for as many as that item can do without.
+    /// All missing nodes may hold replicas of the same item. So across all cells and spares, only as many may be absent as
+    /// one item can lose.
     fn limits(&self) -> Option<Limits> {
         let limits = limits(self.style, self.nodes, &self.settings).ok()?;
         let of_item = match self.style {
             Style::Leader => self.replicas().saturating_sub(1) / 2,
-            // The ring may have shrunk until no node is left to stand in.
+            // The ring may have shrunk until no fallback node is left.
             Style::Quorum if self.topology.spares > 0 => self.replicas().saturating_sub(self.number("w")?),
             Style::Quorum => self.nodes,
         };
@@ -306,7 +290,7 @@ impl Store {
         Some(Limits { writable: self.size() - absent, ..limits })
     }
 
-    /// The settings that have another value than when nobody sets them.
+    /// The settings that differ from their defaults.
     pub(crate) fn changed(&self) -> impl Iterator<Item = (&String, &String)> {
         let known: Vec<_> =
             settings().into_iter().filter(|info| info.stores.contains(&self.style.name())).collect();

@@ -1,10 +1,9 @@
-//! Files that a person wrote in TOML: read strictly, and a mistake is told with its line.
+//! Parses TOML files, and reports errors with their line.
 
 use anyhow::anyhow;
 use serde::de::DeserializeOwned;
 use toml::Spanned;
 
-/// Reads the text of the file called `name`.
 pub(crate) fn read<T: DeserializeOwned>(name: &str, text: &str) -> anyhow::Result<T> {
     toml::from_str(text).map_err(|e| {
         let line = e.span().map_or(1, |span| line_at(text, span.start));
@@ -12,7 +11,7 @@ pub(crate) fn read<T: DeserializeOwned>(name: &str, text: &str) -> anyhow::Resul
     })
 }
 
-/// The line in which this stands, from 1.
+/// The line of a value, from 1.
 pub(crate) fn line_of<T>(text: &str, what: &Spanned<T>) -> usize {
     line_at(text, what.span().start)
 }

@@ -8,7 +8,6 @@ use std::time::Duration;
 use growler_workloads::workload::Popularity;
 use serde::{Serialize, Serializer};
 
-/// `--key-popularity`.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct KeyPopularity(pub(crate) Popularity);
 

@@ -13,7 +13,6 @@ use super::values::duration;
 /// The default of `--table-wait` for a system that growler starts.
 const OWN_TABLE_WAIT: Duration = Duration::from_secs(30);
 
-/// The default of `--catch-up`.
 const CATCH_UP: Duration = Duration::from_secs(120);
 
 /// The least default of `--max-lag` for a cluster. Alternator holds stream records back for 10 s.
@@ -51,7 +50,6 @@ pub(crate) struct Waits {
     max_lag: Option<Duration>,
 }
 
-/// The waits of a run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Deadlines {
     /// For the creation of a table, and for its deletion.
@@ -61,7 +59,6 @@ pub(crate) struct Deadlines {
 }
 
 impl Waits {
-    /// Fills in the defaults for this target.
     pub(crate) fn resolve(
         self,
         target: &Target,

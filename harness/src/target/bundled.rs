@@ -1,8 +1,8 @@
-//! The bundled store as a cluster of processes on loopback, started, watched and stopped by growler.
+//! Runs the bundled store as a cluster of processes on loopback.
 //!
-//! Each node is `growler store node …` with its own data folder and log. Under test every link goes through
-//! a proxy of the nemesis, nodes read their clock from a page that the nemesis writes, and what a node has
-//! not synced dies with it. `growler store` runs the same nodes without any of that.
+//! Each node is `growler store node …` with its own data directory and log. Under test, every link goes through a proxy,
+//! nodes read their clock from a page that the nemesis writes, and unsynced writes die with the process. `growler store`
+//! runs the same nodes without any of that.
 
 mod admin;
 mod cluster;
@@ -39,12 +39,10 @@ use crate::spec::{NodeState, StoreNode};
 
 /// How long the nodes may take until they have found each other.
 const READY: Duration = Duration::from_secs(30);
-/// Pause between two looks at a condition.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Pause between two leader probes of a node: shorter than an election takes.
 const PROBE_EVERY: Duration = Duration::from_millis(200);
 
-/// The running store.
 pub(crate) struct Bundled {
     pub(crate) cluster: Arc<LocalCluster>,
     pub(crate) data: PathBuf,
@@ -140,7 +138,6 @@ impl Bundled {
         self.hosts().filter(|_| self.cluster.store.style == Style::Leader).map(probe).collect()
     }
 
-    /// Each node's log.
     pub(crate) fn logs(&self) -> Vec<(NodeName, PathBuf)> {
         let layout = self.cluster.layout.lock();
         layout.hosts.iter().map(|host| (host.node.name.clone(), layout.log(&host.node.name))).collect()

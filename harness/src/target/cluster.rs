@@ -1,8 +1,9 @@
-//! A cluster of the user's own: its processes and commands, the links between them, and who leads.
+//! Runs the cluster of a cluster file.
 //!
-//! A node that growler starts gets ports, a folder and a log of its own, and reaches every other node through a proxy that can cut that one
-//! link, or has a network namespace ([`sandbox`]). A node that is kept by commands is where it is, and only what its clients send goes through a proxy. [`orders`] runs commands, and
-//! believes none of them; [`journal`] remembers what they broke, in case that growler is killed before it is mended.
+//! A node that growler starts gets its own ports, directory and log. It reaches each other node through a proxy that can cut
+//! that one link, or has a network namespace ([`sandbox`]). For an externally managed node, only client traffic is proxied.
+//! [`command_runner`] runs the user's commands and verifies their effect, and [`journal`] records how to heal their faults
+//! in case growler is killed.
 
 mod command_runner;
 mod journal;
@@ -46,13 +47,10 @@ const LEADS_WITHIN: Duration = Duration::from_millis(800);
 /// The same for the record of leaders, which no fault waits for: a command may be ssh or kubectl.
 const SAMPLED_WITHIN: Duration = Duration::from_secs(3);
 
-/// Between two looks whether the run must not go on.
 const HALTS_WITHIN: Duration = Duration::from_secs(1);
 
-/// Between two looks whether a starting node has exited.
 const EXITS_WITHIN: Duration = Duration::from_millis(50);
 
-/// The running cluster.
 pub(crate) struct OwnCluster {
     nodes: Arc<Nodes>,
     pub(super) endpoints: Vec<Endpoint>,
@@ -63,7 +61,7 @@ pub(crate) struct OwnCluster {
     _paths: PlainPaths,
 }
 
-/// What the nemesis sees of it.
+/// The nemesis' view of the cluster.
 struct Nodes {
     file: Arc<ClusterFile>,
     /// Each node's template variables, with the founders as its peers.
@@ -71,9 +69,9 @@ struct Nodes {
     /// The same with the spares too.
     layouts: BTreeMap<NodeName, TemplateContext>,
     changes: parking_lot::Mutex<membership::Changes>,
-    /// Those that growler starts.
+    /// The nodes that growler starts.
     processes: Arc<LocalProcesses>,
-    /// Those that are kept by commands, and whatever else commands do.
+    /// Controls externally managed nodes, and runs all other commands and probes.
     runner: CommandRunner,
     network: Option<Arc<ProxyNetwork>>,
     excuses: Arc<Excuses>,
@@ -136,14 +134,13 @@ impl OwnCluster {
         Ok(cluster)
     }
 
-    /// Mends what a run broke by commands that was killed before it could: what was done, a line each.
+    /// Heals the faults in a killed run's journal. Returns a line for each.
     pub(crate) async fn mend(file: &Arc<ClusterFile>) -> anyhow::Result<Vec<String>> {
         let scratch = Scratch::create().context("cannot create a scratch directory for command output")?;
         let runner = CommandRunner::new(file, scratch.path(), Some(Journal::open(&file.path)?), None);
         runner.mend().await.inspect(|_| remove_abandoned_links())
     }
 
-    /// What the nemesis may do.
     pub(crate) fn cluster(&self) -> Arc<dyn Cluster> {
         Arc::clone(&self.nodes) as Arc<dyn Cluster>
     }
@@ -172,14 +169,14 @@ impl OwnCluster {
         self.nodes.file.nodes.iter().filter_map(probe).collect()
     }
 
-    /// Nodes that died unasked so far, with no disk fault to excuse it.
+    /// The exits so far that neither a disk fault nor a membership change excuses.
     pub(crate) fn exits(&self) -> Vec<Exit> {
         let exits = self.nodes.processes.unexpected_exits();
         let changes = self.nodes.changes.lock();
         exits.into_iter().filter(|exit| !self.nodes.excuses.covers(exit) && !changes.excuses(exit)).collect()
     }
 
-    /// Nodes whose logs have a line that says that they are broken, with no disk fault to excuse it, and that line.
+    /// Each node's first alarm line that no disk fault excuses.
     pub(crate) fn alarms(&self) -> Vec<(NodeName, String)> {
         let Nodes { file, excuses, .. } = &*self.nodes;
         let nodes = file.nodes.iter();
@@ -188,7 +185,6 @@ impl OwnCluster {
             .collect()
     }
 
-    /// What disk faults excuse.
     pub(crate) fn excuses(&self) -> Arc<Excuses> {
         Arc::clone(&self.nodes.excuses)
     }
@@ -200,7 +196,7 @@ impl OwnCluster {
         file.nodes.iter().filter_map(|(name, node)| excuses.summary(name, &exits, &node.alarms)).collect()
     }
 
-    /// Waits until the file's own condition says that the run must not go on: why. None where it has none.
+    /// A future that ends, with the reason, when `halt-when` succeeds. None without that probe.
     pub(crate) fn halting(&self) -> Option<impl Future<Output = String> + Send + use<>> {
         let (nodes, when) = (Arc::clone(&self.nodes), self.nodes.file.halt_when.clone()?);
         let place = nodes.places.values().next()?.clone();
@@ -218,7 +214,7 @@ impl OwnCluster {
         &self.nodes.file
     }
 
-    /// Stops what growler started: what could not be stopped, as sentences.
+    /// Stops what growler started. Returns the failures, as sentences.
     pub(crate) async fn shut_down(&self) -> Vec<String> {
         let Nodes { file, processes, runner, places, .. } = &*self.nodes;
         let mut troubles: Vec<String> = runner.stop_all(places).await;
@@ -242,7 +238,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// Starts a node for the first time. Others may have to be there before it is ready.
+    /// Starts a node for the first time. It may become ready only once others run.
     async fn start_first(&self, node: &str) -> Result<(), ClusterError> {
         match self.lifecycle(node) {
             Some(Lifecycle::Attached) | None => {
@@ -260,7 +256,7 @@ impl Nodes {
         self.places.get(node).ok_or_else(|| error("find", node, "there is no such node"))
     }
 
-    /// Waits until the node says that it is ready, where the file knows how it does.
+    /// Waits until the node's `ready` probe succeeds, if it has one.
     async fn ready(&self, node: &str) -> Result<(), ClusterError> {
         let Some(ready) = self.file.nodes.get(node).and_then(|node| node.ready.as_ref()) else {
             return Ok(());
@@ -427,7 +423,7 @@ impl Processes for Nodes {
 
 #[async_trait]
 impl Roles for Nodes {
-    /// Each node speaks for itself: it leads what bears its name, or nothing.
+    /// A node whose `leads` succeeds is the leader of a partition with the node's name.
     async fn leaders(&self) -> BTreeMap<String, Option<NodeName>> {
         let asked = self.file.nodes.iter().filter_map(|(node, is)| Some((node, is.leads.as_ref()?)));
         let asked = asked.map(|(node, leads)| async move {

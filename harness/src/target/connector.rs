@@ -10,7 +10,6 @@ use growler_workloads::dynamodb::{
 
 use crate::spec::Endpoints;
 
-/// The credentials and settings of one command.
 pub(crate) struct Connector {
     pub(crate) credentials: Arc<CredentialCache>,
     cacert: Option<PathBuf>,

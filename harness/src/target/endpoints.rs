@@ -1,5 +1,4 @@
-//! Endpoints of the user's own, as a cluster: nothing but the links between the clients and them can be
-//! broken, and only where a proxy of ours stands in between.
+//! The user's endpoints as a cluster. Only the links from the clients can fail, and only through growler's proxies.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -12,13 +11,10 @@ use tokio::net::TcpStream;
 
 use crate::spec;
 
-/// How long an endpoint may take to accept a connection.
 const CONNECTS_WITHIN: Duration = Duration::from_secs(2);
 
-/// Between two looks whether somebody is there.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Endpoints that can be reached.
 pub(crate) struct Endpoints {
     pub(super) endpoints: Vec<Endpoint>,
     network: Option<ProxyNetwork>,
@@ -51,7 +47,7 @@ impl Endpoints {
         Ok(Self { endpoints, network: Some(network), hops })
     }
 
-    /// Those that refuse a direct connection now. One that leaves a connection waiting is there, and has no time for it.
+    /// The nodes that refuse a direct connection. One that only times out is overloaded, not gone.
     pub(crate) async fn gone(&self) -> Vec<NodeName> {
         let mut gone = Vec::new();
         for (endpoint, hop) in self.endpoints.iter().zip(&self.hops) {
@@ -73,7 +69,7 @@ impl Cluster for Endpoints {
     }
 }
 
-/// Waits until each of these takes a connection, at most so long.
+/// Waits at most `longest` until each URL accepts a connection.
 async fn wait_for(urls: &[String], longest: Duration) -> anyhow::Result<()> {
     if longest.is_zero() {
         return Ok(());
@@ -90,13 +86,12 @@ async fn wait_for(urls: &[String], longest: Duration) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The address behind the URL of an endpoint at which nobody may listen yet.
+/// The first address of a URL, which need not accept connections yet.
 pub(super) async fn resolve(url: &str) -> anyhow::Result<SocketAddr> {
     let mut addresses = addresses(url).await?;
     addresses.next().with_context(|| format!("cannot reach {url}: its host name resolves to no address"))
 }
 
-/// All addresses behind an endpoint's URL.
 async fn addresses(url: &str) -> anyhow::Result<impl Iterator<Item = SocketAddr>> {
     let parsed = reqwest::Url::parse(url).with_context(|| format!("`{url}` is not a URL"))?;
     let host = parsed.host_str().with_context(|| format!("`{url}` has no host"))?;
@@ -107,8 +102,7 @@ async fn addresses(url: &str) -> anyhow::Result<impl Iterator<Item = SocketAddr>
     Ok(found.collect::<Vec<_>>().into_iter())
 }
 
-/// The address behind an endpoint's URL: the first that takes a connection. A name may have several, and not
-/// all of them are listened to (`localhost`, where the server knows only one of IPv4 and IPv6).
+/// The first address of a URL that accepts a connection. `localhost` has two, and a server may listen on only one.
 async fn find(url: &str) -> anyhow::Result<SocketAddr> {
     let mut why = anyhow!("its host name resolves to no address");
     for address in addresses(url).await? {
@@ -121,8 +115,7 @@ async fn find(url: &str) -> anyhow::Result<SocketAddr> {
     Err(why.context(format!("cannot reach {url}")))
 }
 
-/// Whether somebody said that nobody is there: not where no answer came in time, or where this process has no
-/// descriptor left to ask with.
+/// Whether the connection was refused, as opposed to a timeout or a lack of file descriptors.
 fn is_refusal(error: &anyhow::Error) -> bool {
     use nix::errno::Errno;
     let unable = [Errno::ETIMEDOUT, Errno::EMFILE, Errno::ENFILE].map(|errno| Some(errno as i32));

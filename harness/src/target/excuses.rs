@@ -43,7 +43,6 @@ pub(crate) struct Alarms {
     pub(crate) unexcused: Option<String>,
 }
 
-/// What disk faults excuse of each node.
 #[derive(Debug, Default)]
 pub(crate) struct Excuses {
     logs: BTreeMap<NodeName, PathBuf>,

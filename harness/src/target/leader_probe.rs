@@ -9,7 +9,6 @@ use growler_nemesis::cluster::{Cluster, NodeName, ProcessState};
 /// The partitions that the node claims to lead, with "" for a system that names none. None without a response.
 pub(crate) type Claims = Option<Vec<String>>;
 
-/// How to ask one node, and how often.
 pub(crate) struct LeaderProbe {
     pub(crate) node: NodeName,
     /// From the end of one probe to the start of the next.

@@ -1,10 +1,8 @@
-//! Free ports on loopback, below the range from which the kernel takes source ports.
+//! Finds free ports on loopback, below the kernel's range of source ports.
 //!
-//! A node that is killed and started again must find its port free. A port from the kernel's own range could
-//! meanwhile have become the source port of some outgoing connection; one from below that range cannot.
-//!
-//! Nor may another run take it meanwhile. So ports are handed out from *blocks*: who listens on the first port of a block has all of
-//! it, for as long as he does.
+//! A restarted node must find its port free, and a port in that range could have gone to an outgoing connection meanwhile.
+//! Nor may another run take it. So ports come in *blocks*: a process owns a block for as long as it listens on its first
+//! port.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
@@ -13,10 +11,9 @@ use rand::RngExt;
 /// The kernel's default range for source ports begins at 32768.
 const RANGE: std::ops::Range<u16> = 15_000..32_000;
 
-/// Ports of a block.
 const BLOCK: u16 = 100;
 
-/// Hands out ports that nothing listens on, no port twice, and to nobody else while it lives.
+/// Hands out unused ports, each once, and reserves them while it lives.
 #[derive(Debug, Default)]
 pub(crate) struct Ports {
     /// Each holds a block.
@@ -26,13 +23,12 @@ pub(crate) struct Ports {
 }
 
 impl Ports {
-    /// The next free address.
     pub(crate) fn free(&mut self) -> std::io::Result<SocketAddr> {
         loop {
             while self.next < self.end {
                 let address = on_loopback(self.next);
                 self.next += 1;
-                // Somebody who knows nothing of blocks may be there.
+                // Another program may be using it.
                 if TcpListener::bind(address).is_ok() {
                     return Ok(address);
                 }
@@ -41,7 +37,7 @@ impl Ports {
         }
     }
 
-    /// Takes another block, one after the other from a random one on.
+    /// Claims the next free block, starting at a random one.
     fn claim(&mut self) -> std::io::Result<()> {
         let blocks = RANGE.len() / usize::from(BLOCK);
         let first = rand::rng().random_range(0..blocks);

@@ -1,12 +1,10 @@
-//! Where the bundled nodes keep their data: a scratch folder outside the run's folder, removed at the end.
+//! Temporary directories for the nodes' data.
 //!
-//! It is not in the run's folder because a full disk there must not kill the system under test, and because
-//! nobody reads it afterwards. A harness that was killed leaves its scratch folder behind; the next run
-//! recognises it by its lock, which died with its owner, and removes it.
+//! They are outside the run's directory: a full disk there must not kill the system under test, and nobody reads the data
+//! afterwards. A killed run leaves its directory behind. The next run sees that it is unlocked, and removes it.
 //!
-//! The system's folder for temporary files belongs to everybody. So each scratch folder is made afresh, under a name that
-//! nobody can know before and for its owner alone, and only folders that belong to this user are looked into: a link or a
-//! folder that somebody else put there is never followed, emptied or removed.
+//! All users share the system's temporary directory. So each directory is new, private and unpredictably named, and only
+//! this user's are examined: another user's link or directory is never followed, emptied or removed.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -15,13 +13,12 @@ use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg, OFlag};
 
-/// What the names of scratch folders begin with.
 const PREFIX: &str = "growler-scratch-";
 
 /// The parent and the prefix of directories of links. Their paths must not depend on `TMPDIR`.
 const LINKS: (&str, &str) = ("/tmp", "growler-links-");
 
-/// A scratch folder that is ours as long as this value lives.
+/// A locked temporary directory, which is removed when this value is dropped.
 #[derive(Debug)]
 pub(crate) struct Scratch {
     path: PathBuf,
@@ -29,7 +26,7 @@ pub(crate) struct Scratch {
 }
 
 impl Scratch {
-    /// Makes a fresh folder among the system's temporary files, and removes abandoned ones.
+    /// Creates a directory, and removes abandoned ones.
     pub(crate) fn create() -> io::Result<Self> {
         let root = std::env::temp_dir();
         remove_abandoned(&root, PREFIX);
@@ -45,7 +42,7 @@ impl Scratch {
     fn new(root: &Path, prefix: &str) -> io::Result<Self> {
         loop {
             let path = nix::unistd::mkdtemp(&root.join(format!("{prefix}XXXXXX")))?;
-            // Another run's clean-up may have won the race for the fresh lock: then there is another name.
+            // Another run's clean-up may take the new lock first. Then try another name.
             match lock(&path) {
                 Ok(Some(lock)) => return Ok(Self { path, _lock: lock }),
                 Ok(None) => {}
@@ -55,7 +52,6 @@ impl Scratch {
         }
     }
 
-    /// Where it is.
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
@@ -79,12 +75,11 @@ fn lock(folder: &Path) -> io::Result<Option<Flock<File>>> {
     }
 }
 
-/// Removes the scratch folders whose owners are gone: which they were.
+/// Removes the directories of killed runs, and returns their paths.
 pub(crate) fn remove_abandoned_scratch() -> Vec<PathBuf> {
     remove_abandoned(&std::env::temp_dir(), PREFIX)
 }
 
-/// This user's scratch folders.
 pub(crate) fn scratch_directories() -> Vec<PathBuf> {
     own_directories(&std::env::temp_dir(), PREFIX).collect()
 }

@@ -1,9 +1,7 @@
-//! What the machine has run out of: file descriptors, and room on the disk of the nodes' data.
+//! Detects that the machine has run out of file descriptors or disk space.
 //!
-//! A node that dies because its disk is full, or an answer that does not come because no connection can be
-//! opened, shows nothing about the store. Only the kernel's own word counts here: what it answers to a question of
-//! ours, or what a node's log has kept of an answer that the node got. A store that crashes for a reason of its own
-//! has no way to excuse itself.
+//! A crash or a timeout for such a reason says nothing about the store. Only errors from the kernel count, whether growler
+//! gets them or a node logs them, so a store that crashes by its own fault is not excused.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -17,10 +15,10 @@ use nix::sys::statvfs::statvfs;
 
 /// A disk with less room than this is full: a store writes more than that at once.
 const ROOM: u64 = 64 * 1024;
-/// What a system call answers when the machine has no more to give.
+/// The errors of system calls that mean a shortage.
 const SHORT: [Errno; 4] = [Errno::EMFILE, Errno::ENFILE, Errno::ENOSPC, Errno::EDQUOT];
 
-/// Whether this process can open no file, in a sentence that says what to do.
+/// A sentence with advice, if this process cannot open a file.
 pub(crate) fn of_descriptors() -> Option<String> {
     let refused = File::open("/dev/null").err()?;
     let errno = Errno::from_raw(refused.raw_os_error()?);
@@ -46,7 +44,7 @@ pub(crate) fn of_room(folder: &Path) -> Option<String> {
     })
 }
 
-/// Whether a node's log tells of such an answer of the kernel.
+/// A sentence with advice, if a node's log has one of these errors.
 pub(crate) fn told_in(log: &Path, node: &str) -> Option<String> {
     let texts = SHORT.map(|errno| (errno, format!("(os error {})", errno as i32)));
     // The whole log: routine events may follow the shortage for a long time.
@@ -62,7 +60,7 @@ pub(crate) fn told_in(log: &Path, node: &str) -> Option<String> {
     Some(format!("node {node} ran out of system resources ({}): {advice}", errno.desc()))
 }
 
-/// The errors that keep a process from starting when the machine has no more to give.
+/// The errors that mean a shortage when a process starts.
 fn of_starts() -> impl Iterator<Item = Errno> {
     SHORT.into_iter().chain([Errno::EAGAIN, Errno::ENOMEM])
 }
@@ -84,7 +82,6 @@ pub(super) fn in_output(output: &str) -> Option<Errno> {
 pub(super) struct StartShortage(OnceLock<String>);
 
 impl StartShortage {
-    /// Notes a failed start.
     pub(super) fn note(&self, shortage: Option<Errno>, reason: &str) {
         if let Some(errno) = shortage {
             self.0.get_or_init(|| format!("growler could not start a node ({}): {reason}", errno.desc()));

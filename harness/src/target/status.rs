@@ -1,5 +1,4 @@
-//! Asks the bundled store's nodes about themselves: `GET /growler/status`, straight to the node and not
-//! through the proxies, so that a partition does not blind the observer.
+//! Reads the status of bundled nodes: `GET /growler/status`. It bypasses the proxies, so that it works during a partition.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -7,10 +6,9 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
-/// How long a node may take to say how it is.
 const DEADLINE: Duration = Duration::from_millis(500);
 
-/// What a node says of itself. Only what the harness needs.
+/// The fields of a node's status that the harness needs.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct NodeStatus {
     /// The node's own wall clock, nanoseconds since the epoch.
@@ -18,24 +16,21 @@ pub(crate) struct NodeStatus {
     /// The replicas that it holds, in a leader store.
     #[serde(default)]
     pub(crate) partitions: Vec<ReplicaStatus>,
-    /// All nodes of a quorum store, and whether this one takes each to be `up` or `down`.
+    /// In a quorum store, whether this node sees each node as `up` or `down`.
     #[serde(default)]
     pub(crate) members: BTreeMap<String, String>,
 }
 
-/// What a node says of one of its replicas.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct ReplicaStatus {
     /// The partition.
     pub(crate) id: String,
     /// `leader`, `follower`, …
     pub(crate) role: String,
-    /// The consensus term.
     #[serde(default)]
     pub(crate) term: u64,
 }
 
-/// Asks nodes.
 #[derive(Debug, Clone)]
 pub(crate) struct Observer {
     http: reqwest::Client,

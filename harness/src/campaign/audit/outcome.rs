@@ -14,7 +14,6 @@ use growler_workloads::audit::{Attribution, Evidence, Guarantee, attribute};
 
 use crate::compat;
 
-/// One run of an audit.
 pub(super) struct Outcome {
     pub(super) guarantee: &'static Guarantee,
     pub(super) run: Run,
@@ -107,7 +106,6 @@ pub(super) fn label(results: &Results) -> Option<&'static str> {
     })
 }
 
-/// The findings of all runs.
 pub(super) fn findings(outcomes: &[Outcome]) -> Vec<Finding<'_>> {
     let all = outcomes.iter().flat_map(|outcome| outcome.evidence.iter().map(move |one| (outcome, one)));
     let evidence: Vec<_> = all.clone().map(|(_, (_, evidence))| evidence.clone()).collect();

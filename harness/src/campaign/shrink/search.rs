@@ -20,7 +20,6 @@ const HITS_FOR_LOAD: u32 = 3;
 /// How many single episodes are guessed.
 const GUESSES: usize = 3;
 
-/// Runs candidates.
 pub(crate) trait Oracle {
     /// Runs a candidate `count` times concurrently, and returns how many runs showed the anomaly. None: stop now.
     fn run(&mut self, candidate: &Candidate, count: u32) -> Option<u32>;
@@ -54,7 +53,6 @@ pub(crate) struct Limits {
     pub(crate) parallel: u32,
 }
 
-/// How often a candidate reproduced.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Tally {
     pub(crate) reproduced: u32,
@@ -73,7 +71,6 @@ impl Tally {
     }
 }
 
-/// Why the search ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Stop {
@@ -83,7 +80,6 @@ pub(crate) enum Stop {
     Interrupted,
 }
 
-/// The result of a search.
 #[derive(Debug)]
 pub(crate) struct Shrunk {
     /// The smallest candidate that reproduced. None if not even the original did.

@@ -25,7 +25,6 @@ struct Example {
     run: Option<String>,
 }
 
-/// Runs candidates as child processes.
 pub(crate) struct Trials<'a> {
     session: &'a Session,
     anomaly: &'a str,

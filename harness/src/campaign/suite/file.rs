@@ -24,13 +24,11 @@ pub(super) struct File {
     /// The number of concurrent runs.
     #[serde(default = "one")]
     pub(super) parallel: usize,
-    /// The seeds of every row.
     #[serde(default)]
     pub(super) seeds: Seeds,
     /// Options of every test.
     #[serde(default)]
     pub(super) defaults: Options,
-    /// The tests.
     #[serde(default)]
     pub(super) test: Vec<Test>,
     /// How the rows are drawn as a map.
@@ -41,7 +39,6 @@ pub(super) struct File {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(super) struct Test {
-    /// Its name.
     pub(super) name: Spanned<String>,
     /// Whether its verdicts count towards the suite's.
     #[serde(default = "yes")]
@@ -79,7 +76,6 @@ fn yes() -> bool {
 }
 
 impl File {
-    /// Reads the text of the file called `name`.
     pub(super) fn parse(name: &str, text: &str) -> anyhow::Result<Self> {
         let file: Self = toml_file::read(name, text)?;
         file.check(name, text)?;

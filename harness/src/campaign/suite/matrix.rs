@@ -71,7 +71,6 @@ fn nested(options: &FlatOptions) -> serde_json::Map<String, Value> {
     nested
 }
 
-/// One option of the file.
 struct Entry {
     option: String,
     value: Value,

@@ -9,12 +9,9 @@ use growler_results::verdict::Verdict;
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
-/// How a process ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Exit {
-    /// It exited with this code.
     Code(i32),
-    /// This signal killed it.
     Signal(i32),
     /// The signal that the suite sent on an interruption killed it.
     Interrupted,
@@ -33,13 +30,11 @@ pub(crate) struct Outcome {
 }
 
 impl Outcome {
-    /// The outcome of a process with these results.
     pub(super) fn of(results: Results, document: Value) -> Self {
         let (verdict, also, reasons) = (results.verdict, results.also.clone(), results.reasons.clone());
         Self { verdict, also, reasons, results: Some(results), document }
     }
 
-    /// The outcome of a process without results.
     pub(super) fn failure(verdict: Verdict, why: String) -> Self {
         Self { verdict, also: Vec::new(), reasons: vec![why], results: None, document: Value::Null }
     }

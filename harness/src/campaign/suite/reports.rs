@@ -16,7 +16,6 @@ pub(crate) struct Reports {
     pub(crate) folder: SuiteFolder,
     /// Keeps `--resume` out of the directory until the last file is written.
     pub(super) lock: Option<File>,
-    /// The errors of failed writes.
     errors: Vec<String>,
 }
 

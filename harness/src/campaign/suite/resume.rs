@@ -14,7 +14,6 @@ use crate::error::{Blame, CommandError};
 /// How long the runs of a killed suite may take to die.
 const EXIT_WAIT: Duration = Duration::from_secs(10);
 
-/// A suite that was started earlier.
 pub(super) struct Earlier {
     pub(super) folder: SuiteFolder,
     pub(super) suite: SuiteFile,

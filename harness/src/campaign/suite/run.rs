@@ -71,7 +71,6 @@ pub(crate) fn run(ready: Ready, out: &Path, resume: bool) -> Result<Reports, Com
     })
 }
 
-/// A running suite.
 struct Runner {
     folder: SuiteFolder,
     interrupt: Interrupt,
@@ -283,7 +282,6 @@ impl Runner {
         figures.filter_map(|figure| Some((figure.label.clone(), figure.of_run(document)?))).collect()
     }
 
-    /// Decides the verdict.
     fn finish(self) -> Reports {
         let mut reports = self.reports.into_inner();
         let took_ms = u64::try_from(self.began.elapsed().as_millis()).ok();

@@ -76,7 +76,6 @@ pub(super) fn complete(directory: &Path, outcome: &Outcome) -> anyhow::Result<()
     Ok(())
 }
 
-/// The log of a run.
 pub(super) fn log_of(folder: &SuiteFolder, stem: &str) -> PathBuf {
     folder.logs().join(format!("{stem}.log"))
 }

@@ -100,7 +100,6 @@ pub(crate) struct Metrics {
 }
 
 impl Metrics {
-    /// All at zero.
     pub(crate) fn new() -> Arc<Self> {
         let mut registry = Registry::with_prefix("growler");
         let r = &mut registry;
@@ -164,7 +163,6 @@ impl Metrics {
         }
     }
 
-    /// Counts a raised alarm.
     pub(super) fn alarm(&self, kind: &str) {
         let is_listed = growler_checker::anomaly::find(kind).is_some();
         let kind = if is_listed { kind.into() } else { self.alarm_types.admit(kind) };

@@ -13,7 +13,6 @@ use super::metrics::Metrics;
 use crate::run::Listener;
 use crate::terminal::warn;
 
-/// Receives the events of a watch.
 pub(super) struct Reporter {
     pub(super) metrics: Arc<Metrics>,
     pub(super) alarms: Alarms,

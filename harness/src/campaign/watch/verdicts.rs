@@ -25,7 +25,6 @@ const MOST_SEVERE_FIRST: [Verdict; 6] = [
     Verdict::Vacuous,
 ];
 
-/// The verdicts so far.
 pub(super) struct Verdicts {
     reporter: Arc<Reporter>,
     interrupt: Interrupt,

@@ -7,7 +7,6 @@ use growler_checker::transactions::{LEVELS, Level, Within, find};
 use growler_checker::verdict::Validity;
 use serde_json::Value;
 
-/// What every verdict on such a history says.
 pub(super) const NOTE: &str =
     "the history has no invocations: each process's order was used, and no real-time order";
 

@@ -9,7 +9,6 @@ use crate::judge::Checks;
 use crate::memory::MemoryLimit;
 use crate::terminal::say;
 
-/// Why a check is unknown that ran out of time.
 const LATE: &str = "the check ran out of time; raise --time-limit";
 
 /// Runs the checks, and reports each that takes long. Those that do not finish within the shared limits are unknown.

@@ -110,7 +110,6 @@ impl ExportCommand {
     }
 }
 
-/// Writes the history in the chosen format.
 type Export<'e> = &'e dyn Fn(&mut dyn Write) -> Result<Exported, ExportError>;
 
 /// Writes to standard output; a reader that goes away (`growler export … | head`) has seen enough.
@@ -122,10 +121,10 @@ fn to_standard_output(export: Export<'_>) -> Result<Exported, CommandError> {
     }
 }
 
-/// Writes the file whole: beside its place, and then onto it. What was there stays until then.
+/// Writes a temporary file and renames it, so that a failure leaves the old file intact.
 fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
     let shown = path.display().to_string();
-    // A device or a pipe is written to; nothing can be put in its place.
+    // A device or a pipe cannot be replaced.
     let in_place = fs::metadata(path).is_ok_and(|found| !found.is_file());
     if path.file_name().is_none() {
         return Err(anyhow!("--out {shown}: not a file name")).usage();
@@ -149,13 +148,13 @@ fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
         Ok(exported)
     })();
     if written.is_err() && !in_place {
-        // The first error is the one to tell.
+        // Report the first error, not this one.
         let _ = fs::remove_file(&beside);
     }
     sorted(written, &shown)
 }
 
-/// A full disk is the surroundings' fault, a wrong path or option the user's.
+/// A full disk is an environment error. A wrong path or option is a usage error.
 fn sorted(written: Result<Exported, ExportError>, to: &str) -> Result<Exported, CommandError> {
     match written {
         Err(ExportError::Io(e)) => {

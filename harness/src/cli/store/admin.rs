@@ -18,7 +18,6 @@ use crate::spec::duration;
 use crate::target::{AdminClient, SECRET, scratch_directories};
 use crate::terminal::{print, print_json, print_lines, say};
 
-/// Pause between two checks of a change's progress.
 const POLL: Duration = Duration::from_millis(200);
 
 /// Which store is meant.
@@ -108,7 +107,6 @@ pub(super) struct SplitCommand {
     wait: Wait,
 }
 
-/// A store that was found.
 struct Connection {
     /// None for standalone nodes.
     data: Option<PathBuf>,
@@ -142,12 +140,12 @@ impl Connection {
         Ok(Self { data: Some(data), cells: cells.collect(), nodes })
     }
 
-    /// What its clusters are called.
+    /// `region` or `cell`.
     fn noun(&self) -> &'static str {
         if self.nodes.iter().any(|status| status.node.region.is_some()) { "region" } else { "cell" }
     }
 
-    /// What a message about one of them begins with.
+    /// The prefix of a message about one cell or region.
     fn prefix(&self, cell: &Option<String>) -> String {
         cell.as_ref().map(|cell| format!("{} {cell}: ", self.noun())).unwrap_or_default()
     }
@@ -248,7 +246,7 @@ impl AddCommand {
 impl RemoveCommand {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let Self { node, mut location, wait: Wait { wait } } = self;
-        // It stops getting news of the map.
+        // The node stops receiving map updates.
         if location.peer.extract_if(.., |(name, _)| *name == node).count() > 0 && location.peer.is_empty() {
             return Err(anyhow!("--peer must name a node other than {node}")).usage();
         }
@@ -315,7 +313,6 @@ impl SplitCommand {
     }
 }
 
-/// What is under way.
 fn progress(view: &ClusterView) -> String {
     let nodes = view.nodes.iter().map(|node| (&node.name, &node.state));
     let parts = nodes.chain(view.partitions.iter().map(|partition| (&partition.name, &partition.state)));

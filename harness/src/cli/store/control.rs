@@ -20,9 +20,7 @@ use crate::spec::StoreNode;
 const SOCKET: &str = "control.sock";
 /// The most bytes of a line.
 const LONGEST: u64 = 1 << 20;
-/// How long a client may take to send its request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long the store may take to respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -79,7 +77,6 @@ pub(super) async fn request(data: &Path, request: &Request) -> anyhow::Result<Ve
     response.map_err(anyhow::Error::msg)
 }
 
-/// Listens while a store runs.
 pub(super) struct Listener {
     listener: UnixListener,
     socket: PathBuf,

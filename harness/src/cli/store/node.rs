@@ -171,8 +171,7 @@ impl NodeCommand {
         Ok(())
     }
 
-    /// All nodes are on this machine, and each takes its part of the processors: threads that only take turns spend
-    /// their time waking each other.
+    /// The nodes share this machine, so each takes its share of the processors. More threads would only wake each other.
     fn runtime(&self) -> io::Result<Runtime> {
         let processors = thread::available_parallelism().map_or(1, usize::from);
         let mut runtime = match processors.div_ceil(self.peer.len() + self.address.len() + 1) {

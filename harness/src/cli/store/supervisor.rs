@@ -13,10 +13,8 @@ use crate::spec::{NodeState, StoreNode};
 use crate::target::Bundled;
 use crate::terminal::{say, warn};
 
-/// Pause between two checks of the nodes.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
 
-/// Looks after a running store.
 pub(super) struct Supervisor<'a> {
     bundled: &'a Bundled,
     /// None on a file system without sockets.

@@ -1,4 +1,4 @@
-//! The system under test as the nemesis of a run sees it: a cluster, and the requests that the run's own clients send to it.
+//! The nemesis' view of a run: the cluster, and the requests of growler's own clients.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,11 +11,8 @@ use growler_nemesis::cluster::{
 };
 use growler_workloads::dynamodb::{ClientFactory, mishaps};
 
-/// A cluster with its clients.
 pub(crate) struct WithClients {
-    /// The cluster.
     pub(crate) cluster: Arc<dyn Cluster>,
-    /// What all clients of the run share.
     pub(crate) clients: ClientFactory,
 }
 
@@ -103,7 +100,7 @@ impl Requests for WithClients {
     }
 }
 
-/// The client's own word: it knows nothing of any nemesis.
+/// Converts to the client's type: the workloads crate does not depend on the nemesis.
 fn in_client(mishap: Mishap) -> mishaps::Mishap {
     match mishap {
         Mishap::AnswerLost => mishaps::Mishap::AnswerLost,

@@ -19,7 +19,6 @@ pub(crate) struct Arrivals {
 }
 
 impl Arrivals {
-    /// Arrivals from `start` on, `rate` a second on average.
     pub(crate) fn new(seed: u64, rate: f64, start: Duration) -> Self {
         Self {
             rng: ChaCha8Rng::seed_from_u64(seed),

@@ -26,7 +26,7 @@ use super::process_ids::Processes;
 use super::{noise, surge};
 use crate::spec::TestSpec;
 
-/// The clients of a burst at most.
+/// The most clients of a burst.
 const CLIENTS: usize = 32;
 
 /// The same for external clients, each of which is a process.
@@ -41,7 +41,6 @@ const STAGGER: Duration = Duration::from_micros(125);
 /// The least time between two bursts of a crash loop or rolling restart.
 const BETWEEN_RESTARTS: Duration = Duration::from_secs(2);
 
-/// What the bursts of a run are like.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Settings {
     /// The clients of one burst. Each node has as many.

@@ -28,12 +28,9 @@ const IDLE: Duration = Duration::from_millis(5);
 /// With more operations of a surge open, it prefers reads of recent keys: concurrent writes are what makes checks expensive.
 const OPEN_MAX: u64 = 48;
 
-/// What a crowd sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// More of the workload.
     Surge,
-    /// The workload's noise.
     Noise,
 }
 
@@ -44,7 +41,6 @@ struct Order {
     arrivals: Option<Arc<Mutex<Arrivals>>>,
 }
 
-/// What the clients of a crowd share.
 struct Shared {
     load: Arc<Load>,
     purpose: Purpose,
@@ -81,7 +77,7 @@ impl Crowd {
         Self { shared, orders }
     }
 
-    /// From now on so many clients send: `rate` operations a second, or else in a closed loop.
+    /// Makes this many clients send: `rate` operations per second, or else in a closed loop.
     pub(crate) fn order(&self, clients: usize, rate: Option<f64>) {
         let Shared { load, rng, .. } = &*self.shared;
         let arrivals = |rate| Arrivals::new(rng.lock().random(), rate, load.clock.elapsed());
@@ -89,7 +85,6 @@ impl Crowd {
         self.orders.send_replace(Order { clients, arrivals });
     }
 
-    /// The requests that it has sent.
     pub(crate) fn sent(&self) -> u64 {
         self.shared.sent.load(Ordering::Relaxed)
     }
@@ -119,7 +114,7 @@ impl Shared {
                 () = turn => (),
             }
             let pause = self.send(client, &mut processes, &executor).await;
-            // What it holds, such as a lock, nobody else can release.
+            // Only this client can release what it holds, such as a lock.
             while load.source.lock().generator.holds(client) && *mode.borrow() != Mode::Stop {
                 self.send(client, &mut processes, &executor).await;
             }

@@ -25,7 +25,7 @@ pub(crate) fn follow(
 ) -> impl Future<Output = ()> + use<> {
     let (load, roster, nodes, mut changes) =
         (Arc::clone(load), roster.clone(), nodes.to_vec(), roster.subscribe());
-    // Workers are at home at founders, so they must be spread also while every spare is a member.
+    // Workers' home nodes are founders, so the load must be spread even while every spare is a member.
     let spread = Vec::from_iter((!absent(&roster, &nodes).is_empty()).then_some(nodes.len()));
     let steer = move || {
         let absent = absent(&roster, &nodes);

@@ -1,26 +1,26 @@
-//! The numbers under which a client's operations stand in the history.
+//! Assigns the process numbers of a client's operations.
 //!
-//! A number has one operation open at a time, and none after one whose outcome is unknown. So a client needs several: one after
-//! the other, and some at once for a request about several objects. The numbers of two clients are never the same.
+//! A process has one operation open at a time, and none after an indeterminate one. So a client needs a new number after
+//! each of those, and several at once for a request about several objects. Two clients never share a number.
 
 use growler_checker::history::{Event, Process};
 
-/// The numbers of one client.
 #[derive(Debug)]
 pub(crate) struct Processes {
     free: Vec<u64>,
     next: u64,
-    /// One number of each round is that of the client that probes before the load.
+    /// The step between fresh numbers. One number of each round belongs to the client that probes before the load.
     clients: u64,
 }
 
 impl Processes {
-    /// Those of `client` in a load of so many. Who probes before it is one more.
+    /// The numbers of one of `concurrency` workers.
     pub(crate) fn new(client: u64, concurrency: u64) -> Self {
         Self { free: Vec::new(), next: client, clients: concurrency + 1 }
     }
 
-    /// Those of one of `all` extra clients. They divide up the numbers that the probing client left unused `before` the load.
+    /// The numbers of one of `all` extra clients. They divide up those that the probing client left unused `before` the
+    /// load.
     pub(crate) fn of_extra(extra: u64, all: u64, concurrency: u64, before: &[Event]) -> Self {
         let round = concurrency + 1;
         let rounds = |event: &Event| match event.process {
@@ -31,7 +31,7 @@ impl Processes {
         Self { free: Vec::new(), next: concurrency + (used + extra) * round, clients: all * round }
     }
 
-    /// One that has no operation open.
+    /// A number with no open operation.
     pub(crate) fn take(&mut self) -> u64 {
         self.free.pop().unwrap_or_else(|| {
             let fresh = self.next;
@@ -40,7 +40,7 @@ impl Processes {
         })
     }
 
-    /// Its operation has ended, and it is known how.
+    /// Frees a number whose operation has ended as `ok` or `fail`.
     pub(crate) fn give_back(&mut self, number: u64) {
         self.free.push(number);
     }

@@ -1,6 +1,7 @@
-//! What a service will do by itself is written down when it may first happen, and not before: so a check sees when it came too early.
+//! Invocations of what the service does by itself, such as an expiry. Each is recorded when it may first happen, so that a
+//! check can see if it happened too early.
 //!
-//! Every event of a client comes after all that was due by then, since whoever records one asks here first, under the same lock.
+//! Every client event is recorded after all that are due, under the same lock.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,13 +16,12 @@ pub(crate) struct ScheduledEvents {
 }
 
 impl ScheduledEvents {
-    /// Keeps an invocation until then.
     pub(crate) fn keep(&mut self, due: Duration, event: Event) {
         self.count += 1;
         self.waiting.insert((due, self.count), event);
     }
 
-    /// The next one that is due by now. The clock is not asked where nothing waits.
+    /// The next invocation that is due. The clock is read only if one is waiting.
     pub(crate) fn take(&mut self, now: impl FnOnce() -> Duration) -> Option<Event> {
         let first = self.waiting.first_entry()?;
         let first = Some(first).filter(|first| first.key().0 <= now())?;

@@ -10,7 +10,6 @@ use tokio::time::Instant;
 use super::Load;
 use crate::clock::nanoseconds;
 
-/// How often the timer fires.
 const PERIOD: Duration = Duration::from_millis(10);
 
 /// Tokio's timers fire up to this late on an idle machine.

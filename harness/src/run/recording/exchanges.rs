@@ -10,7 +10,6 @@ use growler_workloads::dynamodb::exchange::Exchange;
 
 use crate::clock::RunClock;
 
-/// A handle to the run's exchange log.
 #[derive(Clone)]
 pub(crate) struct ExchangeRecorder {
     pub(crate) log: Arc<ExchangeLog>,

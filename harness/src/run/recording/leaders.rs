@@ -1,7 +1,7 @@
-//! Samples who leads during a run: `leaders.jsonl`, a line with all claims whenever they change.
+//! Samples the leaders into `leaders.jsonl`: a line with all claims whenever they change.
 //!
-//! Each node is probed by a task of its own, so that a slow node delays no other, and speaks only for itself, so that two
-//! leaders of one partition show. A dead or paused node claims nothing.
+//! Each node has its own task, so a slow node delays no other. Each reports only on itself, so two leaders of one partition
+//! show. A dead or paused node claims nothing.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -18,7 +18,6 @@ use crate::target::{Claims, LeaderProbe};
 
 /// A node keeps its claims until this many probes in a row got no response: the machine may only be busy.
 const MISSES_MAX: u32 = 3;
-/// Between two looks at a node's process.
 const STATE_EVERY: Duration = Duration::from_millis(100);
 
 /// Probes the nodes until it is stopped or dropped.
@@ -51,7 +50,6 @@ struct Record {
 }
 
 impl Record {
-    /// Replaces a node's claims.
     fn set(&mut self, node: &str, partitions: Vec<String>) {
         let others = self.claims.iter().filter(|(_, other)| other != node).cloned();
         let claims =

@@ -24,7 +24,6 @@ impl LineFile {
         }
     }
 
-    /// Removes all lines.
     pub(crate) fn clear(&mut self) {
         self.length = 0;
         if let Some(Err(e)) = self.file.as_ref().map(|file| file.set_len(0)) {

@@ -12,7 +12,6 @@ use std::time::Duration;
 use super::line_file::LineFile;
 use crate::clock::RunClock;
 
-/// Between two looks at the logs.
 const POLL_NS: u64 = 10_000_000;
 /// The least time between two lines doubles after this many, about a megabyte. A node that never stops logging gets
 /// 80 ms after an hour, and less than 10 MB in a day.
@@ -60,7 +59,6 @@ impl LogTimes {
     }
 }
 
-/// One node's log.
 struct Log {
     path: PathBuf,
     times: LineFile,

@@ -1,5 +1,5 @@
-//! What somebody tells a run that is going on: "failover by hand", "version 7 is rolled out". `growler mark` writes it to a socket in the
-//! run's folder, and it stands in the history, in the plan and on the page like a fault of growler's own, as one that was *told*.
+//! Annotations of a running test, such as "failover by hand". `growler mark` sends one to a socket in the run's directory.
+//! It appears in the history, the plan and the report as a fault of the kind `told`.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -22,40 +22,32 @@ use tokio::task::JoinHandle;
 
 use crate::clock::RunClock;
 
-/// The socket's name in the folder of a run.
 const SOCKET: &str = "marks.sock";
 
-/// The event with which something ends that was told of.
+/// The event that ends an annotation.
 const END_TOLD: &str = "end-told";
 
-/// How long either side may take to say its line.
+/// How long either side may take to send its line.
 const LINE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Bytes of such a line.
+/// The most bytes of a line.
 const LONGEST: u64 = 4096;
 
-/// What is told.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Mark {
-    /// What happens, in the user's words.
     pub(crate) text: String,
-    /// Which part of it.
     pub(crate) part: Part,
 }
 
-/// Which part of something happens now.
+/// Whether an annotation is a moment, or begins or ends an interval.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Part {
-    /// All of it.
     Moment,
-    /// Its beginning.
     Begin,
-    /// Its end.
     End,
 }
 
-/// Listens while a run goes on.
 pub(crate) struct Marks {
     heard: Arc<Annotations>,
     listening: JoinHandle<()>,
@@ -65,12 +57,12 @@ pub(crate) struct Marks {
 struct Annotations {
     recorder: Recorder,
     clock: RunClock,
-    /// The place in the plan of what is told first.
+    /// The index in the plan of the first annotation.
     first: usize,
     told: Mutex<Vec<PlannedFault>>,
 }
 
-/// A path to the socket that is short enough for the system, however long the folder's own is.
+/// A path to the socket that fits a socket address, however long the directory's own is.
 fn short_path(folder: &File, path: &Path) -> PathBuf {
     match cfg!(target_os = "linux") {
         true => PathBuf::from(format!("/proc/self/fd/{}/{SOCKET}", folder.as_raw_fd())),
@@ -79,7 +71,7 @@ fn short_path(folder: &File, path: &Path) -> PathBuf {
 }
 
 impl Marks {
-    /// Listens in a run's folder. What is told has its places in the plan from `first` on.
+    /// Listens in a run's directory. Annotations get the indexes from `first` on in the plan.
     pub(crate) fn listen(
         folder: &Path,
         recorder: Recorder,
@@ -98,7 +90,7 @@ impl Marks {
         Ok(Self { heard, listening, socket: folder.join(SOCKET) })
     }
 
-    /// Hears nothing any more: what was told, for the plan. What has not ended ends now.
+    /// Stops listening, ends the open intervals, and returns the annotations for the plan.
     pub(crate) fn end(self) -> Vec<PlannedFault> {
         let open: Vec<_> =
             self.heard.told.lock().iter().filter(|fault| fault.actual.is_none()).map(text_of).collect();
@@ -131,7 +123,7 @@ impl Annotations {
         write.write_all(format!("{answer}\n").as_bytes()).await
     }
 
-    /// Writes down what was told.
+    /// Records an annotation in the history.
     fn record(&self, Mark { text, part }: &Mark) -> anyhow::Result<()> {
         let (now, mut told) = (self.clock.now_ns(), self.told.lock());
         let is_open = |fault: &PlannedFault| fault.actual.is_none() && text_of(fault) == *text;
@@ -171,7 +163,7 @@ impl Annotations {
     }
 }
 
-/// Tells the run that is going on in this folder.
+/// Sends an annotation to the active run in this directory.
 pub(crate) fn tell(folder: &Path, mark: &Mark) -> anyhow::Result<()> {
     if mark.text.trim().is_empty() {
         bail!("the text is empty; for example: growler mark \"failover by hand\"");

@@ -45,7 +45,6 @@ struct Handover {
     races: bool,
 }
 
-/// A window that has been recorded.
 pub(crate) struct Unchecked {
     pub(crate) folder: RunFolder,
     /// Requests, write units and read units, as far as caps made the client count them.

@@ -1,4 +1,4 @@
-//! What a cluster's file can ask about: whether a command succeeds, what a page says, or what a node has logged.
+//! The probes of a cluster file: a command's exit status, an HTTP response, or a node's log.
 
 use std::fmt;
 
@@ -10,30 +10,26 @@ use serde_json::Value;
 
 use super::TemplateContext;
 
-/// Something that is so, or not yet, or no more.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Condition {
-    /// This command succeeds.
     Command(String),
-    /// A page says it.
     HttpProbe(HttpProbe),
     /// The log of a node that growler starts has this text, since its last start.
     Log(String),
 }
 
-/// A page, and what it has to say.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct HttpProbe {
-    /// Its address, as a template.
+    /// A template.
     pub(crate) url: String,
     expected: Expected,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 enum Expected {
-    /// One of its lines has all these texts. Where there are none, it is enough that the page is there.
+    /// One line contains all these texts. With none, any successful response matches.
     Line(Vec<String>),
-    /// What stands at this place of its JSON (RFC 6901) is this, as a template.
+    /// The value at this JSON pointer (RFC 6901) equals this template.
     Json(String, String),
 }
 
@@ -49,7 +45,7 @@ struct Table {
 }
 
 impl Condition {
-    /// That it can be asked about in the place of a node; `has_log` where growler keeps that node's log.
+    /// Checks that it is valid for this node. `has_log`: growler keeps the node's log.
     pub(super) fn check(&self, place: &TemplateContext, has_log: bool) -> anyhow::Result<()> {
         match self {
             Self::Log(_) if !has_log => {
@@ -73,7 +69,7 @@ impl fmt::Display for Condition {
 }
 
 impl HttpProbe {
-    /// Whether this text of the page says it, in the place of a node.
+    /// Whether this response body matches, for this node.
     pub(crate) fn matches(&self, place: &TemplateContext, text: &str) -> anyhow::Result<bool> {
         let (at, is) = match &self.expected {
             Expected::Line(texts) => {

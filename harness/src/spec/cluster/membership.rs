@@ -18,7 +18,6 @@ pub(crate) struct MembershipCommands {
     pub(crate) leave: Option<String>,
     /// Run for a dead node whose data is lost, before it starts again.
     pub(crate) replace: Option<String>,
-    /// Splits a partition.
     pub(crate) split: Option<String>,
     /// Prints the members' names.
     pub(crate) members: Option<String>,
@@ -29,7 +28,7 @@ pub(crate) struct MembershipCommands {
 }
 
 impl MembershipCommands {
-    /// Tries the templates out.
+    /// Checks that the templates render.
     pub(super) fn check(&self, place: &TemplateContext) -> anyhow::Result<()> {
         let changes = [("join", &self.join), ("leave", &self.leave), ("replace", &self.replace)];
         let others = [("split", &self.split), ("members", &self.members), ("placement", &self.placement)];
@@ -53,7 +52,6 @@ impl ClusterFile {
         self.nodes.iter().filter_map(|(name, node)| Some((name.clone(), label(node).clone()?))).collect()
     }
 
-    /// The names of its spares.
     pub(crate) fn spares(&self) -> Vec<String> {
         self.nodes.iter().filter(|(_, node)| node.is_spare).map(|(name, _)| name.clone()).collect()
     }

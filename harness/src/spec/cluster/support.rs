@@ -1,4 +1,4 @@
-//! Which faults a cluster can take: what a fault needs, against what the file grants and the machine allows.
+//! Which faults a cluster supports, given its file and this machine.
 
 use growler_nemesis::cluster::Unavailable;
 use growler_nemesis::internal::Property;
@@ -7,7 +7,7 @@ use growler_nemesis::stage::Capability;
 use super::{ClusterFile, Lifecycle};
 use crate::mechanism::Mechanism;
 
-/// What a cluster must be capable of to take this kind of fault.
+/// The capabilities that this kind of fault needs.
 pub(crate) fn needs(kind: &str) -> &'static [Capability] {
     growler_nemesis::faults().iter().find(|fault| fault.name == kind).map_or(&[], |fault| fault.needs)
 }

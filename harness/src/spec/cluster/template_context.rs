@@ -1,8 +1,8 @@
-//! What the templates of a cluster's file know, from the place of one node.
+//! The variables of a cluster file's templates, from one node's point of view.
 //!
-//! `{{ address.raft }}` is where this node listens, `127.0.0.1:15012`, and `{{ port.raft }}` its port alone. `peers` are all other nodes, and
-//! `members` all of them; the address of another node there is the one at which *this* node has to look for it, so that growler can cut
-//! each link by itself.
+//! `{{ address.raft }}` is where this node listens, such as `127.0.0.1:15012`, and `{{ port.raft }}` is the port alone.
+//! Under `peers` and `members`, another node's address is the one that *this* node must use, so that growler can cut each
+//! link separately.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -22,38 +22,29 @@ pub(crate) type Ports = BTreeMap<String, Option<u16>>;
 /// A node, as another one sees it.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Member {
-    /// Its name.
     pub(crate) node: String,
-    /// Which it is, from 1.
+    /// From 1.
     pub(crate) index: usize,
-    /// Its IP address.
     pub(crate) ip: Ipv4Addr,
-    /// Its addresses.
     pub(crate) address: Addresses,
-    /// Their ports.
     pub(crate) port: BTreeMap<String, u16>,
 }
 
-/// What a template is filled in with.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct TemplateContext {
-    /// The node.
     pub(crate) node: String,
-    /// Which it is, from 1.
+    /// From 1.
     pub(crate) index: usize,
-    /// A folder for its data, which is kept while it is down, and removed at the end.
+    /// Its data directory, which survives restarts and is removed at the end.
     pub(crate) data: String,
-    /// The file with what it says, if growler starts it.
+    /// Its log file, if growler starts it.
     pub(crate) log: String,
-    /// A folder for all nodes.
+    /// A directory that all nodes share.
     pub(crate) shared: String,
-    /// This program.
+    /// The path of this program.
     pub(crate) growler: String,
-    /// Its IP address.
     pub(crate) ip: Ipv4Addr,
-    /// Where it listens.
     pub(crate) address: Addresses,
-    /// The ports of that.
     pub(crate) port: BTreeMap<String, u16>,
     /// The other nodes.
     pub(crate) peers: Vec<Member>,
@@ -67,7 +58,6 @@ pub(crate) struct TemplateContext {
 }
 
 impl Member {
-    /// The node of this name and number, from 1, with these addresses.
     pub(crate) fn new(node: &str, index: usize, ip: Ipv4Addr, address: Addresses) -> Self {
         let port = address.iter().map(|(name, address)| (name.clone(), address.port())).collect();
         Self { node: node.to_owned(), index, ip, address, port }
@@ -75,7 +65,7 @@ impl Member {
 }
 
 impl TemplateContext {
-    /// That of the member with this index, from 0, among all members as it sees them.
+    /// The context of the member at `index`, from 0. `members` has the addresses that it must use.
     pub(crate) fn of(members: Vec<Member>, index: usize, [data, log, shared, growler]: [String; 4]) -> Self {
         let own = members[index].clone();
         let peers = members.iter().filter(|member| member.node != own.node).cloned().collect();
@@ -103,12 +93,12 @@ impl TemplateContext {
         self.members.retain(|member| member.node == self.node || is_member(&member.node));
     }
 
-    /// A file that is there while the node's next start is to run its other version.
+    /// A file that exists while the node's next start must run its other version.
     pub(crate) fn upgraded(&self) -> PathBuf {
         Path::new(&self.shared).join(format!("{}.upgraded", self.node))
     }
 
-    /// One with made-up addresses, to try a template out.
+    /// A context with example addresses, for checking templates.
     pub(super) fn example(names: &[String], index: usize, ports: &Ports) -> Self {
         let ip = Ipv4Addr::LOCALHOST;
         let address: Addresses = ports.keys().map(|port| (port.clone(), SocketAddr::from((ip, 1)))).collect();
@@ -117,10 +107,7 @@ impl TemplateContext {
         Self::of(members.collect(), index, ["data", "log", "shared", "growler"].map(str::to_owned))
     }
 
-    /// Fills a template in.
-    ///
-    /// # Errors
-    /// When it is no template, or names something that is not there.
+    /// Renders a template. An undefined variable is an error.
     pub(crate) fn fill(&self, template: &str) -> anyhow::Result<String> {
         let mut environment = Environment::new();
         environment.set_undefined_behavior(UndefinedBehavior::Strict);

@@ -12,17 +12,15 @@ use crate::spec::aws::AwsOptions;
 /// Endpoints of the user's own: the nodes of one cluster.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Endpoints {
-    /// Their addresses.
     pub(crate) urls: Vec<String>,
     /// The region of each. Empty without regions.
     pub(crate) regions: Vec<String>,
     /// The table to write to. None: tables of the run's own.
     pub(crate) table: Option<String>,
-    /// Whose certificates are trusted besides the system's.
+    /// A CA certificate to trust besides the system's.
     pub(crate) cacert: Option<PathBuf>,
-    /// How long they may take until they take connections.
+    /// How long to wait until they accept connections.
     pub(crate) wait: Duration,
-    /// Profile, region and streams endpoint.
     pub(crate) aws: AwsOptions,
     /// The user's proxy. The nodes of a cluster file have none.
     pub(crate) proxy: HttpsProxy,
@@ -34,7 +32,7 @@ impl Endpoints {
         Self { proxy: HttpsProxy::resolve(&variable), ..self }
     }
 
-    /// The nodes, without links of growler's in between.
+    /// The nodes, without growler's proxies.
     pub(crate) fn nodes(&self) -> Vec<Endpoint> {
         let named = node_names(self.urls.len()).into_iter().zip(&self.urls);
         named.map(|(name, url)| Endpoint { name, url: url.clone(), connect_to: None }).collect()
@@ -57,7 +55,7 @@ impl Endpoints {
         Ok(Settings::resolve(&variable, &self.all(), profile, region, self.cacert.as_deref())?)
     }
 
-    /// That clients can be made for them, and may be.
+    /// Checks that the endpoints are valid, and local unless `allow_remote`.
     pub(crate) fn check(&self, allow_remote: bool) -> anyhow::Result<()> {
         if self.aws.region.is_some() && !self.regions.is_empty() {
             bail!("--region: --endpoint REGION=URL already names the regions");

@@ -1,4 +1,4 @@
-//! Where the bundled store's nodes stand: zones, cells, regions and spares.
+//! The topology of the bundled store: zones, cells, regions and spares.
 
 use anyhow::ensure;
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// The most cells, and the most spares. Every pair of nodes needs a proxy.
 const MOST: usize = 64;
 
-/// The names of the regions, in order.
 const REGIONS: [&str; 8] = [
     "us-east-1",
     "us-west-2",
@@ -28,7 +27,6 @@ pub(crate) struct Topology {
     pub(crate) spares: usize,
 }
 
-/// A node of the bundled store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoreNode {
     pub(crate) name: String,

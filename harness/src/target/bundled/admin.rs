@@ -12,7 +12,6 @@ use growler_store::world::{HostClock, Rng, SimDisk, TokioNet, TokioSpawn, World}
 /// How long a node may take to return its map. It asks nobody for that, so a slower one is probably paused.
 const MAP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A client of some nodes of one cluster.
 pub(crate) struct AdminClient {
     world: World,
     secret: Secret,

@@ -25,7 +25,6 @@ use crate::target::status::{NodeStatus, Observer};
 /// The name of a cell or region, each of which has its own map; none in a store that is one cluster.
 type Cell = Option<String>;
 
-/// The nodes, and what controls them.
 pub(crate) struct LocalCluster {
     pub(crate) store: Store,
     pub(super) layout: Mutex<Layout>,
@@ -84,7 +83,7 @@ impl Cluster for LocalCluster {
         self.clocks.as_ref().map(|c| c as &dyn Clocks)
     }
 
-    /// Nobody leads in a quorum store.
+    /// A quorum store has no leaders.
     fn roles(&self) -> Option<&dyn Roles> {
         (self.store.style == Style::Leader).then_some(self)
     }
@@ -109,7 +108,7 @@ impl LocalCluster {
         self.hosts().into_iter().filter(runs).collect()
     }
 
-    /// Whether every partition has a leader, or every node takes the other members to be up; else what is missing.
+    /// Succeeds if every partition has a leader, or every node sees the other members as up. The error says what is missing.
     pub(super) async fn ready(&self) -> Result<(), String> {
         if self.store.style == Style::Leader {
             let leaders = self.leaders().await;
@@ -129,7 +128,7 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// What each running node says of itself.
+    /// The status of each running node.
     async fn statuses(&self) -> Vec<(StoreNode, Result<NodeStatus, String>)> {
         let ask = |host: Host| async move { (host.node, self.observer.ask(host.client).await) };
         join_all(self.running().into_iter().map(ask)).await
@@ -261,7 +260,7 @@ impl Placements for LocalCluster {
 
 #[async_trait]
 impl Roles for LocalCluster {
-    /// Of all replicas that think that they lead, the one with the highest term.
+    /// Of the replicas that claim to lead, the one with the highest term.
     async fn leaders(&self) -> BTreeMap<String, Option<NodeName>> {
         let mut best: BTreeMap<String, Option<(u64, NodeName)>> = BTreeMap::new();
         for (node, status) in self.statuses().await {

@@ -21,10 +21,8 @@ pub(crate) const SECRET: &str = "secret";
 /// The default archive, in the data directory. It is no node's, so it survives the loss of their data.
 const ARCHIVE: &str = "archive";
 
-/// How the bundled store is started.
 #[derive(Debug, Clone)]
 pub(crate) struct BundledOptions {
-    /// The store, with its settings and bugs.
     pub(crate) store: Store,
     /// Its nodes, with spares and removed ones.
     pub(crate) roster: Vec<StoreNode>,
@@ -33,13 +31,11 @@ pub(crate) struct BundledOptions {
     pub(crate) data: PathBuf,
     /// Each node's log goes to `<logs>/<node>/node.log`.
     pub(crate) logs: PathBuf,
-    /// Seed of the nodes' own random choices.
     pub(crate) seed: u64,
     /// Proxies, clock pages and volatile disks.
     pub(crate) under_test: bool,
 }
 
-/// A node, and where it listens.
 #[derive(Debug, Clone)]
 pub(super) struct Host {
     pub(super) node: StoreNode,
@@ -179,8 +175,8 @@ impl Layout {
         })
     }
 
-    /// The options that tell a node where everybody is. A founder's peers are the founders, also removed ones: their names
-    /// identify the cluster. A joining node may ask any node of its cluster.
+    /// The options with the other nodes' addresses. A founder's peers are the founders, including removed ones: their names
+    /// identify the cluster. A joining node may contact any node of its cluster.
     fn neighbours(&self, own: &Host, joins: bool, network: Option<&ProxyNetwork>) -> Vec<(&str, String)> {
         let mut options = Vec::new();
         for host in &self.hosts {

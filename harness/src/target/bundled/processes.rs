@@ -24,7 +24,6 @@ const JOIN_WAIT: Duration = Duration::from_secs(2);
 /// Pause between two attempts to join, or to kill a node that joins.
 const RETRY: Duration = Duration::from_millis(20);
 
-/// The processes of all nodes.
 pub(crate) struct NodeProcesses {
     nodes: Mutex<BTreeMap<NodeName, Arc<Node>>>,
     /// Crashes under commands that have been replaced.
@@ -70,7 +69,7 @@ impl NodeProcesses {
         self.node(node, "join").is_ok_and(|node| node.joining.lock().is_some())
     }
 
-    /// Processes that ended unasked, in that order.
+    /// The crashes, in order of time.
     pub(crate) fn unexpected_exits(&self) -> Vec<Exit> {
         let mut exits = self.earlier_exits.lock().clone();
         exits.extend(self.all().iter().flat_map(|node| node.process.unexpected_exits()));
@@ -85,7 +84,6 @@ impl NodeProcesses {
             .find_map(|node| Some((node.name.clone(), FatalError::take(&node.error_file)?.message)))
     }
 
-    /// Kills and reaps everything.
     pub(super) async fn shutdown(&self) -> Result<(), ClusterError> {
         let nodes = self.all();
         for node in &nodes {

@@ -1,8 +1,7 @@
-//! Commands of the user's: run with a deadline, and not believed.
+//! Runs the user's commands with a deadline, and verifies their effect.
 //!
-//! Whoever says that a node is dead may be wrong, or have done nothing. So after each command the node's status is asked for, until it is
-//! what it should be: by the user's own command, or, without one, at the node's endpoint. What was broken and cannot be seen to be mended is
-//! told with the command.
+//! A command may succeed without doing anything. So after each, the node's state is polled until it is as wanted: with the
+//! `status` command, or else at the node's endpoint. If it never is, the error quotes the command.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
@@ -27,22 +26,20 @@ use crate::spec::{ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Templa
 use crate::target::probe_client::ProbeClient;
 use crate::target::shortage::{self, StartShortage};
 
-/// Between two looks.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// How long an endpoint may take to answer anything at all, while its node is not stopped.
+/// An endpoint that takes longer to respond counts as paused.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
 
-/// Bytes of what a command says that are read.
+/// The most bytes of a command's output that are read.
 const LONGEST: u64 = 64 * 1024;
 
-/// Bytes of a page that are read: those with metrics are long.
+/// The most bytes of an HTTP response that are read. Metrics pages are long.
 const LONGEST_PAGE: usize = 16 * 1024 * 1024;
 
-/// Letters of that which are told.
+/// The most characters of a command's output that an error quotes.
 const QUOTED_MAX: usize = 300;
 
-/// Why a command failed, or a condition does not hold.
 #[derive(Debug)]
 pub(super) struct Failure {
     pub(super) reason: String,
@@ -55,7 +52,7 @@ impl From<String> for Failure {
     }
 }
 
-/// A process group that ends with this value.
+/// Kills a process group when it is dropped.
 struct Group(Option<Pid>);
 
 impl Drop for Group {
@@ -66,7 +63,6 @@ impl Drop for Group {
     }
 }
 
-/// What is done by commands.
 #[derive(Debug)]
 pub(super) struct CommandRunner {
     file: Arc<ClusterFile>,
@@ -74,7 +70,7 @@ pub(super) struct CommandRunner {
     scratch: PathBuf,
     /// Counts commands, to name their output files.
     executed: AtomicU64,
-    /// None where all that is broken ends with this process.
+    /// None if every fault ends with this process.
     journal: Option<Journal>,
     switch: Option<Arc<SwitchNetwork>>,
     http: ProbeClient,
@@ -83,7 +79,7 @@ pub(super) struct CommandRunner {
     logged: Mutex<BTreeMap<NodeName, u64>>,
     /// Nodes that faults have taken away.
     away: Mutex<BTreeSet<NodeName>>,
-    /// Nodes that were down when the run began: they are brought down again.
+    /// Nodes that were down when the run began. They are stopped again at its end.
     started: Mutex<BTreeSet<NodeName>>,
     pub(super) shortage: StartShortage,
 }
@@ -110,7 +106,7 @@ impl CommandRunner {
         }
     }
 
-    /// Runs a command to its end: what it said.
+    /// Runs a command to its end, and returns its output.
     async fn execute(&self, command: &str, mut shell: Command) -> Result<String, Failure> {
         let not_run = |e: std::io::Error| Failure {
             reason: format!("`{command}` cannot be run: {e}"),
@@ -129,7 +125,7 @@ impl CommandRunner {
             );
         };
         let status = ended.map_err(|e| format!("`{command}`: {e}"))?;
-        // What it left in the background may be the node itself.
+        // A process that it left in the background may be the node itself.
         group.0 = None;
         let mut bytes = Vec::new();
         let read = said.rewind().and_then(|()| said.take(LONGEST).read_to_end(&mut bytes));
@@ -145,7 +141,7 @@ impl CommandRunner {
         })
     }
 
-    /// Where a command writes what it says. It is no pipe, since whatever the command leaves running may hold that for ever.
+    /// A file for a command's output. A background process could hold a pipe open for ever.
     fn output_file(&self) -> std::io::Result<File> {
         let path = self.scratch.join(format!("said-{}", self.executed.fetch_add(1, Ordering::Relaxed)));
         let file = OpenOptions::new().read(true).append(true).create_new(true).open(&path)?;
@@ -153,7 +149,7 @@ impl CommandRunner {
         Ok(file)
     }
 
-    /// Mends what a run before had broken when it was killed: what was done, a line each.
+    /// Heals the faults in a killed run's journal. Returns a line for each.
     pub(super) async fn mend(&self) -> anyhow::Result<Vec<String>> {
         let Some(journal) = &self.journal else { return Ok(Vec::new()) };
         let mut mended = Vec::new();
@@ -181,7 +177,7 @@ impl CommandRunner {
         self.journal.as_ref().map_or(Ok(()), |journal| journal.is_mended(what))
     }
 
-    /// Runs a template's command in the place of a node.
+    /// Renders a command for a node, and runs it.
     pub(super) async fn run(
         &self,
         what: &str,
@@ -196,7 +192,7 @@ impl CommandRunner {
         })
     }
 
-    /// Whether something is so now: what was said, or why it is not.
+    /// Runs a probe once. Returns its output if it succeeds.
     pub(super) async fn holds(
         &self,
         what: &str,
@@ -244,13 +240,12 @@ impl CommandRunner {
         }
     }
 
-    /// The node is about to be started: what its log says from now on is of its new life.
+    /// Call it before a node starts: log probes ignore the lines of its earlier processes.
     pub(super) fn starts(&self, place: &TemplateContext) {
         let length = std::fs::metadata(&place.log).map_or(0, |log| log.len());
         self.logged.lock().insert(place.node.clone(), length);
     }
 
-    /// Waits until a node says that it is ready.
     pub(super) async fn until_ready(&self, place: &TemplateContext, ready: &Condition) -> Result<(), String> {
         let deadline = Instant::now() + self.file.deadline;
         loop {
@@ -265,7 +260,7 @@ impl CommandRunner {
         }
     }
 
-    /// How a node was when it was last looked at.
+    /// A node's last known state.
     pub(super) fn state(&self, node: &str) -> ProcessState {
         self.states.lock().get(node).copied().unwrap_or(ProcessState::Running)
     }
@@ -277,13 +272,13 @@ impl CommandRunner {
         }
     }
 
-    /// What starts a node now.
+    /// The node's `start` command, or `upgrade` while it is upgraded.
     fn start_of<'a>(&'a self, place: &TemplateContext, commands: &'a Commands) -> &'a String {
         let upgrade = self.file.nodes.get(&place.node).and_then(|node| node.upgrade.as_ref());
         upgrade.filter(|_| place.upgraded().exists()).unwrap_or(&commands.start)
     }
 
-    /// Brings a node to a state by one of its commands, and sees that it is there.
+    /// Changes a node's state with one of its commands, and verifies the change.
     pub(super) async fn bring(
         &self,
         place: &TemplateContext,
@@ -310,12 +305,12 @@ impl CommandRunner {
         let undo = undo.map(|undo| place.fill(undo)).transpose().map_err(|e| wrong(&format!("{e:#}")))?;
         let noted = undo.map(|undo| self.breaks(&format!("{action} {node}"), &undo)).transpose();
         noted.map_err(|e| wrong(&format!("skipped because the fault journal cannot be written: {e}")))?;
-        // Whatever the command did, and whoever saw it: the heal has to undo it.
+        // Even if the command fails, the heal must undo it.
         self.states.lock().insert(node.to_owned(), wanted);
         self.carry_out(place, action, order, wanted).await
     }
 
-    /// Runs the command that brings a node to a state, and sees that it is there.
+    /// Runs a command, and waits until the node is in the wanted state.
     async fn carry_out(
         &self,
         place: &TemplateContext,
@@ -329,7 +324,8 @@ impl CommandRunner {
         self.await_state(place, wanted).await.map_err(|how| wrong(&format!("`{order}` succeeded, but {how}")))
     }
 
-    /// Starts or resumes a node. One that runs is not started; but of a stopped one many a status says that it runs.
+    /// Starts or resumes a node. A running node is not started, but is resumed: many status commands report a paused node as
+    /// running.
     async fn bring_back(
         &self,
         place: &TemplateContext,
@@ -367,7 +363,7 @@ impl CommandRunner {
         }
     }
 
-    /// Takes one of the places of nodes that may be away, if there is one.
+    /// Counts the node as unavailable, unless that would exceed `max-unavailable`.
     fn reserve_outage(&self, node: &str) -> bool {
         let mut away = self.away.lock();
         let may = away.contains(node) || away.len() < self.file.max_unavailable;
@@ -377,7 +373,7 @@ impl CommandRunner {
         may
     }
 
-    /// Looks until a node is as it should be; else how it is.
+    /// Polls until a node is in the wanted state. The error says which state it is in.
     async fn await_state(&self, place: &TemplateContext, wanted: ProcessState) -> Result<(), String> {
         let deadline = Instant::now() + self.file.deadline;
         loop {
@@ -398,7 +394,7 @@ impl CommandRunner {
         }
     }
 
-    /// How a node is now, as its own command says, or its endpoint.
+    /// A node's current state, from its `status` command or else its endpoint.
     async fn probe_state(&self, place: &TemplateContext) -> ProcessState {
         let status = self.commands(&place.node).and_then(|commands| commands.status.as_ref());
         if let Some(status) = status {
@@ -416,7 +412,7 @@ impl CommandRunner {
         }
     }
 
-    /// Begins or ends one of the cluster's own faults.
+    /// Begins or ends a custom fault.
     pub(super) async fn fault(
         &self,
         places: &BTreeMap<NodeName, TemplateContext>,
@@ -437,7 +433,7 @@ impl CommandRunner {
         self.is_mended(&noted).map_err(|e| wrong(&e.to_string()))
     }
 
-    /// Brings down the nodes that were down at first: what did not work, as sentences.
+    /// Stops the nodes that were down at first. Returns the failures, as sentences.
     pub(super) async fn stop_all(&self, places: &BTreeMap<NodeName, TemplateContext>) -> Vec<String> {
         let started = std::mem::take(&mut *self.started.lock());
         let mut troubles = Vec::new();
@@ -457,7 +453,7 @@ impl CommandRunner {
     }
 }
 
-/// What a file says behind so many bytes.
+/// A file's text after this offset.
 fn since(path: &str, from: u64) -> std::io::Result<String> {
     let (mut file, mut said) = (File::open(path)?, Vec::new());
     file.seek(SeekFrom::Start(from))?;
@@ -465,7 +461,7 @@ fn since(path: &str, from: u64) -> std::io::Result<String> {
     Ok(String::from_utf8_lossy(&said).into_owned())
 }
 
-/// What a status command's words mean, as docker, systemd and kubectl use them. Others mean that the node runs, since the command succeeded.
+/// Parses the states that docker, systemd and kubectl print. Any other output means running, since the command succeeded.
 fn parse_state(said: &str) -> ProcessState {
     match said.to_lowercase().as_str() {
         "paused" | "stopped" => ProcessState::Stopped,

@@ -1,8 +1,7 @@
-//! What commands have broken and not yet mended, beside the cluster's file: whoever starts next mends it, if growler was killed before it
-//! could.
+//! The journal of unhealed faults, beside the cluster file. If growler is killed, the next run heals them.
 //!
-//! A line is written before anything is broken, and goes once it is mended. The file is locked while a run lives, so that nobody mends
-//! what another one is just breaking.
+//! An entry is written before its fault, and removed after the heal. A run locks the file, so that no other run heals its
+//! faults.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -13,10 +12,9 @@ use anyhow::{Context, bail};
 use nix::fcntl::{Flock, FlockArg};
 use parking_lot::Mutex;
 
-/// The commands that mend what is broken, by what that is.
+/// The command that heals each active fault.
 type Open = BTreeMap<String, String>;
 
-/// The journal of one run.
 #[derive(Debug)]
 pub(super) struct Journal {
     pub(super) path: PathBuf,
@@ -24,10 +22,7 @@ pub(super) struct Journal {
 }
 
 impl Journal {
-    /// That of the cluster with this file.
-    ///
-    /// # Errors
-    /// When another run has it, or it cannot be written.
+    /// Opens and locks the journal of this cluster file. Fails if another run holds it.
     pub(super) fn open(cluster: &Path) -> anyhow::Result<Self> {
         let path = cluster.with_extension("broken.json");
         let mut options = OpenOptions::new();
@@ -45,17 +40,15 @@ impl Journal {
         Ok(Self { path, file: Mutex::new((file, open)) })
     }
 
-    /// What is broken now.
     pub(super) fn broken(&self) -> Open {
         self.file.lock().1.clone()
     }
 
-    /// Something is about to be broken, and this mends it.
+    /// Records a fault and the command that heals it. Call it before the fault is injected.
     pub(super) fn breaks(&self, what: &str, mend: &str) -> std::io::Result<()> {
         self.change(|open| open.insert(what.to_owned(), mend.to_owned()))
     }
 
-    /// It is mended.
     pub(super) fn is_mended(&self, what: &str) -> std::io::Result<()> {
         self.change(|open| open.remove(what))
     }

@@ -43,7 +43,7 @@ pub(super) fn choose_ports(
     Ok(all)
 }
 
-/// The members as one of them sees them: its own addresses as they are, and those of the others through its links.
+/// Each node's template context: its own addresses, and the other nodes' through its proxies.
 pub(super) fn places(
     file: &ClusterFile,
     addresses: &BTreeMap<NodeName, Addresses>,
@@ -80,7 +80,7 @@ pub(super) fn own_endpoints(
     file.nodes.iter().map(url).collect()
 }
 
-/// A link from every node to all that listens of every other one, and from the clients to every endpoint.
+/// A link from every node to every port of every other node, and from the clients to every endpoint.
 pub(super) async fn links(
     addresses: &BTreeMap<NodeName, Addresses>,
     endpoints: &[(NodeName, String)],
@@ -96,7 +96,7 @@ pub(super) async fn links(
     Ok(links)
 }
 
-/// How the nodes are started that growler starts.
+/// The commands of the nodes that growler starts.
 pub(super) async fn commands(
     file: &ClusterFile,
     places: &BTreeMap<NodeName, TemplateContext>,

@@ -13,7 +13,6 @@ use growler_nemesis::cluster::{
 use super::{Nodes, error, layout};
 use crate::spec::TemplateContext;
 
-/// What membership changes have done so far.
 #[derive(Debug, Default)]
 pub(super) struct Changes {
     /// The members that the latest change left alone; before the first, the founders.

@@ -13,7 +13,6 @@ use growler_nemesis::{LocalProcesses, NodeCommand, ProxyNetwork};
 
 use crate::mechanism::Mechanism;
 
-/// The mechanisms in use.
 #[derive(Debug, Default)]
 pub(super) struct Sandbox {
     pub(super) switch: Option<Arc<SwitchNetwork>>,

@@ -1,4 +1,4 @@
-//! Tries a cluster out: each node is started, and each kind of fault that the cluster can take is made once.
+//! Tries each kind of fault once on a running cluster, for `growler doctor`.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -18,20 +18,20 @@ use crate::clock::{RunClock, nanoseconds};
 use crate::spec::needs;
 use crate::target::endpoints::resolve;
 
-/// Between two requests of those who show that a link is cut.
+/// The interval between the requests that show a fault's effect.
 const ASK_EVERY: Duration = Duration::from_millis(50);
 
 /// A write that a full or failing disk must reject. An idle node may make none.
 const WRITE: &str = "cd {{ data }} && echo probe > .growler-probe; rm -f {{ data }}/.growler-probe";
 
-/// What came of one kind of fault.
+/// The result for one kind of fault.
 #[derive(Debug, serde::Serialize)]
 pub(crate) struct Trial {
-    /// The kind; of the cluster's own faults also its name.
+    /// The kind, followed by the name for a custom fault.
     pub(crate) fault: String,
-    /// Whether it took effect, and was mended.
+    /// Whether it took effect and was healed.
     pub(crate) works: bool,
-    /// What shows it, or why it does not work.
+    /// The evidence, or why it does not work.
     pub(crate) reason: String,
     /// Whether it was injected, so that the nodes' logs may tell more.
     #[serde(skip)]
@@ -39,7 +39,7 @@ pub(crate) struct Trial {
 }
 
 impl OwnCluster {
-    /// Makes each kind of fault once, on the first node.
+    /// Injects each kind of fault once, on the first node.
     pub(crate) async fn try_out(&self) -> Vec<Trial> {
         let file = self.file();
         let mut trials = Vec::new();
@@ -132,7 +132,7 @@ impl OwnCluster {
         Trial { fault: name, works, reason, was_tried: true }
     }
 
-    /// Who leads, as far as the nodes say within so long; none if nobody can be asked.
+    /// The leaders, once there are any or the time is over. None if no node has `leads`.
     pub(crate) async fn leaders(&self, within: Duration) -> Option<Vec<NodeName>> {
         let (roles, deadline) = (self.nodes.roles()?, Instant::now() + within);
         loop {
