@@ -36,7 +36,7 @@ pub(crate) use aws::AwsOptions;
 pub(crate) use bounds::Bounds;
 pub(crate) use client::ClientCommand;
 pub(crate) use cluster::{
-    Addresses, ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Member, Node, TemplateContext, needs,
+    Addresses, ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Member, Node, Variables, needs,
 };
 pub(crate) use growler_results::secrets::redacted;
 pub(crate) use names::{What, proposal};

@@ -4,7 +4,7 @@
 //! *externally managed* node has `start` and `kill`, which may use ssh, docker or kubectl. An *attached* node has neither,
 //! and growler leaves it alone. `[node]` holds the defaults, and `[nodes.NAME]` overrides them.
 //!
-//! Commands are templates ([`TemplateContext`]) that `sh` runs in the file's directory. Each is rendered with example
+//! Commands are templates ([`Variables`]) that `sh` runs in the file's directory. Each is rendered with example
 //! addresses when the file is read, so a mistake is reported with its line before anything starts.
 
 mod condition;
@@ -27,7 +27,7 @@ use crate::mechanism::Mechanism;
 pub(crate) use condition::{Condition, HttpProbe};
 use membership::MembershipCommands;
 pub(crate) use support::needs;
-pub(crate) use template_context::{Addresses, Member, Ports, TemplateContext};
+pub(crate) use template_context::{Addresses, Member, Ports, Variables};
 
 const FAILOVER: Duration = Duration::from_secs(3);
 
@@ -202,7 +202,7 @@ impl Text<'_> {
         &self,
         what: &str,
         text: Option<Spanned<String>>,
-        place: &TemplateContext,
+        place: &Variables,
     ) -> anyhow::Result<Option<String>> {
         let Some(text) = text else { return Ok(None) };
         place.fill(text.get_ref()).with_context(|| format!("{}: {what}", self.at(&text)))?;
@@ -214,7 +214,7 @@ impl Text<'_> {
         &self,
         what: &str,
         condition: Option<Spanned<Condition>>,
-        place: &TemplateContext,
+        place: &Variables,
         has_log: bool,
     ) -> anyhow::Result<Option<Condition>> {
         let Some(condition) = condition else { return Ok(None) };
@@ -254,7 +254,7 @@ impl ClusterFile {
             if matches!(node.ports, Some(WrittenPorts::Fixed(_))) && written.network == NetworkKind::Proxies {
                 bail!("{at}: fixed ports need `{}`", Mechanism::Namespaces.setting());
             }
-            let place = TemplateContext::example(&names, index, &node.ports());
+            let place = Variables::example(&names, index, &node.ports());
             nodes.insert(name.into_inner(), node.checked(&text, &at, &place)?);
         }
         let opted = [
@@ -270,7 +270,7 @@ impl ClusterFile {
         if written.network == NetworkKind::Namespaces && nodes.len() > SwitchNetwork::MAX_NODES {
             bail!("{}: namespaces hold at most {} nodes", text.name, SwitchNetwork::MAX_NODES);
         }
-        let first = TemplateContext::example(&names, 0, &Ports::new());
+        let first = Variables::example(&names, 0, &Ports::new());
         for (name, fault) in &written.faults {
             let OwnFault { begin, end, proof } = fault.get_ref();
             let at = || format!("{}: faults.{name}", text.at(fault));
@@ -285,8 +285,7 @@ impl ClusterFile {
             bail!("{}: every node is a spare", text.name);
         };
         if let Some(membership) = &written.membership {
-            let checked =
-                membership.get_ref().check(&TemplateContext::example(&names, index, &founder.ports));
+            let checked = membership.get_ref().check(&Variables::example(&names, index, &founder.ports));
             checked.with_context(|| format!("{}: membership", text.at(membership)))?;
         }
         // Somebody else may depend on nodes that are not growler's own.
@@ -319,7 +318,7 @@ impl ClusterFile {
     pub(crate) fn urls(&self) -> Vec<String> {
         let names: Vec<String> = self.nodes.keys().cloned().collect();
         let of = |(index, node): (usize, &Node)| {
-            TemplateContext::example(&names, index, &node.ports).fill(&node.endpoint).ok()
+            Variables::example(&names, index, &node.ports).fill(&node.endpoint).ok()
         };
         self.nodes.values().enumerate().filter_map(of).collect()
     }
@@ -380,7 +379,7 @@ impl WrittenNode {
     }
 
     /// Validates the node. `at` is its position in the file.
-    fn checked(self, text: &Text<'_>, at: &str, place: &TemplateContext) -> anyhow::Result<Node> {
+    fn checked(self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<Node> {
         let (node, ports) = (&place.node, self.ports());
         let of = |what: &str, command| text.template(what, command, place);
         let (run, start, kill) = (of("run", self.run)?, of("start", self.start)?, of("kill", self.kill)?);

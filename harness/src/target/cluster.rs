@@ -32,7 +32,7 @@ use super::Excuses;
 use super::leader_probe::LeaderProbe;
 use super::ports::Ports;
 use super::scratch::{Scratch, remove_abandoned_links};
-use crate::spec::{ClusterFile, Condition, Lifecycle, TemplateContext};
+use crate::spec::{ClusterFile, Condition, Lifecycle, Variables};
 use command_runner::CommandRunner;
 use journal::Journal;
 use layout::{choose_ports, commands, links, own_endpoints, places};
@@ -65,9 +65,9 @@ pub(crate) struct OwnCluster {
 struct Nodes {
     file: Arc<ClusterFile>,
     /// Each node's template variables, with the founders as its peers.
-    places: BTreeMap<NodeName, TemplateContext>,
+    places: BTreeMap<NodeName, Variables>,
     /// The same with the spares too.
-    layouts: BTreeMap<NodeName, TemplateContext>,
+    layouts: BTreeMap<NodeName, Variables>,
     changes: parking_lot::Mutex<membership::Changes>,
     /// The nodes that growler starts.
     processes: Arc<LocalProcesses>,
@@ -252,7 +252,7 @@ impl Nodes {
         Some(&self.file.nodes.get(node)?.lifecycle)
     }
 
-    fn place(&self, node: &str) -> Result<&TemplateContext, ClusterError> {
+    fn place(&self, node: &str) -> Result<&Variables, ClusterError> {
         self.places.get(node).ok_or_else(|| error("find", node, "there is no such node"))
     }
 

@@ -8,7 +8,7 @@ use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-use super::TemplateContext;
+use super::Variables;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Condition {
@@ -46,7 +46,7 @@ struct Table {
 
 impl Condition {
     /// Checks that it is valid for this node. `has_log`: growler keeps the node's log.
-    pub(super) fn check(&self, place: &TemplateContext, has_log: bool) -> anyhow::Result<()> {
+    pub(super) fn check(&self, place: &Variables, has_log: bool) -> anyhow::Result<()> {
         match self {
             Self::Log(_) if !has_log => {
                 Err(anyhow!("a log probe needs a node that growler starts with `run`"))
@@ -70,7 +70,7 @@ impl fmt::Display for Condition {
 
 impl HttpProbe {
     /// Whether this response body matches, for this node.
-    pub(crate) fn matches(&self, place: &TemplateContext, text: &str) -> anyhow::Result<bool> {
+    pub(crate) fn matches(&self, place: &Variables, text: &str) -> anyhow::Result<bool> {
         let (at, is) = match &self.expected {
             Expected::Line(texts) => {
                 let has_all = |line: &str| texts.iter().all(|text| line.contains(text));
@@ -148,10 +148,7 @@ mod tests {
     fn expected(text: &str, page: &str) -> bool {
         let Condition::Http(asked) = condition(text).unwrap() else { panic!("{text} is no page") };
         asked
-            .matches(
-                &TemplateContext::example(&["n1".to_owned(), "n2".to_owned()], 1, &Default::default()),
-                page,
-            )
+            .matches(&Variables::example(&["n1".to_owned(), "n2".to_owned()], 1, &Default::default()), page)
             .unwrap()
     }
 

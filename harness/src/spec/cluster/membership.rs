@@ -6,7 +6,7 @@ use anyhow::Context;
 use growler_nemesis::stage::Capability;
 use serde::Deserialize;
 
-use super::{ClusterFile, Node, TemplateContext};
+use super::{ClusterFile, Node, Variables};
 
 /// The commands, all templates.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -29,11 +29,11 @@ pub(crate) struct MembershipCommands {
 
 impl MembershipCommands {
     /// Checks that the templates render.
-    pub(super) fn check(&self, place: &TemplateContext) -> anyhow::Result<()> {
+    pub(super) fn check(&self, place: &Variables) -> anyhow::Result<()> {
         let changes = [("join", &self.join), ("leave", &self.leave), ("replace", &self.replace)];
         let others = [("split", &self.split), ("members", &self.members), ("placement", &self.placement)];
         for (commands, via) in [(changes, Some(place.members[0].clone())), (others, None)] {
-            let place = TemplateContext { via, ..place.clone() };
+            let place = Variables { via, ..place.clone() };
             for (name, command) in commands {
                 command.iter().try_for_each(|command| place.fill(command).map(drop)).context(name)?;
             }

@@ -31,7 +31,7 @@ pub(crate) struct Member {
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub(crate) struct TemplateContext {
+pub(crate) struct Variables {
     pub(crate) node: String,
     /// From 1.
     pub(crate) index: usize,
@@ -64,7 +64,7 @@ impl Member {
     }
 }
 
-impl TemplateContext {
+impl Variables {
     /// The context of the member at `index`, from 0. `members` has the addresses that it must use.
     pub(crate) fn of(members: Vec<Member>, index: usize, [data, log, shared, growler]: [String; 4]) -> Self {
         let own = members[index].clone();

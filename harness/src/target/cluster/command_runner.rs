@@ -22,7 +22,7 @@ use tokio::process::Command;
 
 use super::error;
 use super::journal::Journal;
-use crate::spec::{ClusterFile, Commands, Condition, HttpProbe, Lifecycle, TemplateContext};
+use crate::spec::{ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Variables};
 use crate::target::probe_client::ProbeClient;
 use crate::target::shortage::{self, StartShortage};
 
@@ -178,12 +178,7 @@ impl CommandRunner {
     }
 
     /// Renders a command for a node, and runs it.
-    pub(super) async fn run(
-        &self,
-        what: &str,
-        place: &TemplateContext,
-        template: &str,
-    ) -> Result<String, String> {
+    pub(super) async fn run(&self, what: &str, place: &Variables, template: &str) -> Result<String, String> {
         let command = place.fill(template).map_err(|e| format!("{what}: {e:#}"))?;
         self.execute(&command, Command::new("sh")).await.map_err(|failure| {
             let reason = format!("{what}: {}", failure.reason);
@@ -196,7 +191,7 @@ impl CommandRunner {
     pub(super) async fn holds(
         &self,
         what: &str,
-        place: &TemplateContext,
+        place: &Variables,
         is: &Condition,
     ) -> Result<String, Failure> {
         match is {
@@ -224,7 +219,7 @@ impl CommandRunner {
         }
     }
 
-    async fn probe_http(&self, place: &TemplateContext, page: &HttpProbe) -> Result<String, String> {
+    async fn probe_http(&self, place: &Variables, page: &HttpProbe) -> Result<String, String> {
         let url = place.fill(&page.url).map_err(|e| format!("{e:#}"))?;
         let told = |e: reqwest::Error| format!("{url}: {}", e.without_url());
         let answer = self.http.get(&url).timeout(self.file.deadline).send().await;
@@ -241,12 +236,12 @@ impl CommandRunner {
     }
 
     /// Call it before a node starts: log probes ignore the lines of its earlier processes.
-    pub(super) fn starts(&self, place: &TemplateContext) {
+    pub(super) fn starts(&self, place: &Variables) {
         let length = std::fs::metadata(&place.log).map_or(0, |log| log.len());
         self.logged.lock().insert(place.node.clone(), length);
     }
 
-    pub(super) async fn until_ready(&self, place: &TemplateContext, ready: &Condition) -> Result<(), String> {
+    pub(super) async fn until_ready(&self, place: &Variables, ready: &Condition) -> Result<(), String> {
         let deadline = Instant::now() + self.file.deadline;
         loop {
             match self.holds("ready", place, ready).await {
@@ -273,7 +268,7 @@ impl CommandRunner {
     }
 
     /// The node's `start` command, or `upgrade` while it is upgraded.
-    fn start_of<'a>(&'a self, place: &TemplateContext, commands: &'a Commands) -> &'a String {
+    fn start_of<'a>(&'a self, place: &Variables, commands: &'a Commands) -> &'a String {
         let upgrade = self.file.nodes.get(&place.node).and_then(|node| node.upgrade.as_ref());
         upgrade.filter(|_| place.upgraded().exists()).unwrap_or(&commands.start)
     }
@@ -281,7 +276,7 @@ impl CommandRunner {
     /// Changes a node's state with one of its commands, and verifies the change.
     pub(super) async fn bring(
         &self,
-        place: &TemplateContext,
+        place: &Variables,
         action: &'static str,
         wanted: ProcessState,
     ) -> Result<(), ClusterError> {
@@ -313,7 +308,7 @@ impl CommandRunner {
     /// Runs a command, and waits until the node is in the wanted state.
     async fn carry_out(
         &self,
-        place: &TemplateContext,
+        place: &Variables,
         action: &'static str,
         order: &str,
         wanted: ProcessState,
@@ -328,7 +323,7 @@ impl CommandRunner {
     /// running.
     async fn bring_back(
         &self,
-        place: &TemplateContext,
+        place: &Variables,
         action: &'static str,
         order: &str,
     ) -> Result<(), ClusterError> {
@@ -374,7 +369,7 @@ impl CommandRunner {
     }
 
     /// Polls until a node is in the wanted state. The error says which state it is in.
-    async fn await_state(&self, place: &TemplateContext, wanted: ProcessState) -> Result<(), String> {
+    async fn await_state(&self, place: &Variables, wanted: ProcessState) -> Result<(), String> {
         let deadline = Instant::now() + self.file.deadline;
         loop {
             let state = self.probe_state(place).await;
@@ -395,7 +390,7 @@ impl CommandRunner {
     }
 
     /// A node's current state, from its `status` command or else its endpoint.
-    async fn probe_state(&self, place: &TemplateContext) -> ProcessState {
+    async fn probe_state(&self, place: &Variables) -> ProcessState {
         let status = self.commands(&place.node).and_then(|commands| commands.status.as_ref());
         if let Some(status) = status {
             return self
@@ -415,7 +410,7 @@ impl CommandRunner {
     /// Begins or ends a custom fault.
     pub(super) async fn fault(
         &self,
-        places: &BTreeMap<NodeName, TemplateContext>,
+        places: &BTreeMap<NodeName, Variables>,
         name: &str,
         what: &'static str,
     ) -> Result<(), ClusterError> {
@@ -434,7 +429,7 @@ impl CommandRunner {
     }
 
     /// Stops the nodes that were down at first. Returns the failures, as sentences.
-    pub(super) async fn stop_all(&self, places: &BTreeMap<NodeName, TemplateContext>) -> Vec<String> {
+    pub(super) async fn stop_all(&self, places: &BTreeMap<NodeName, Variables>) -> Vec<String> {
         let started = std::mem::take(&mut *self.started.lock());
         let mut troubles = Vec::new();
         // The cluster ran before, and now depends on the spares that joined it.

@@ -12,7 +12,7 @@ use growler_nemesis::{Link, NodeCommand, ProxyNetwork};
 
 use super::paths::PlainPaths;
 use crate::mechanism::Mechanism;
-use crate::spec::{Addresses, ClusterFile, Lifecycle, Member, Node, TemplateContext};
+use crate::spec::{Addresses, ClusterFile, Lifecycle, Member, Node, Variables};
 use crate::target::endpoints::resolve;
 use crate::target::ports::Ports;
 
@@ -51,7 +51,7 @@ pub(super) fn places(
     logs: &BTreeMap<NodeName, PathBuf>,
     data: &Path,
     paths: &mut PlainPaths,
-) -> anyhow::Result<BTreeMap<NodeName, TemplateContext>> {
+) -> anyhow::Result<BTreeMap<NodeName, Variables>> {
     let program = std::env::current_exe().context("growler cannot find its own executable")?;
     let mut places = BTreeMap::new();
     for (index, own) in file.nodes.keys().enumerate() {
@@ -66,7 +66,7 @@ pub(super) fn places(
         std::fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
         let folders = [paths.of(&folder)?, paths.of(&logs[own])?, paths.of(data)?, paths.of(&program)?];
         let members = file.nodes.keys().zip(1..).map(seen).collect();
-        places.insert(own.clone(), TemplateContext::of(members, index, folders));
+        places.insert(own.clone(), Variables::of(members, index, folders));
     }
     Ok(places)
 }
@@ -74,7 +74,7 @@ pub(super) fn places(
 /// Where clients reach the nodes, past every proxy.
 pub(super) fn own_endpoints(
     file: &ClusterFile,
-    places: &BTreeMap<NodeName, TemplateContext>,
+    places: &BTreeMap<NodeName, Variables>,
 ) -> anyhow::Result<Vec<(NodeName, String)>> {
     let url = |(name, node): (&NodeName, &Node)| Ok((name.clone(), places[name].fill(&node.endpoint)?));
     file.nodes.iter().map(url).collect()
@@ -99,7 +99,7 @@ pub(super) async fn links(
 /// The commands of the nodes that growler starts.
 pub(super) async fn commands(
     file: &ClusterFile,
-    places: &BTreeMap<NodeName, TemplateContext>,
+    places: &BTreeMap<NodeName, Variables>,
     logs: &BTreeMap<NodeName, PathBuf>,
     endpoints: &[(NodeName, String)],
 ) -> anyhow::Result<Vec<NodeCommand>> {
@@ -134,18 +134,18 @@ pub(super) async fn commands(
 }
 
 /// The shell commands that run a node.
-fn script(node: &Node, run: &str, place: &TemplateContext) -> anyhow::Result<String> {
+fn script(node: &Node, run: &str, place: &Variables) -> anyhow::Result<String> {
     let run = place.fill(run)?;
     let Some(other) = &node.upgrade else { return Ok(run) };
     Ok(format!("if [ -e '{}' ]; then\n{}\nelse\n{run}\nfi", place.upgraded().display(), place.fill(other)?))
 }
 
 /// The script that runs a node once it has joined. Only then are its peers known.
-fn joined_script(place: &TemplateContext) -> PathBuf {
+fn joined_script(place: &Variables) -> PathBuf {
     Path::new(&place.shared).join(format!("{}.joined", place.node))
 }
 
-pub(super) fn write_joined_script(node: &Node, place: &TemplateContext) -> anyhow::Result<()> {
+pub(super) fn write_joined_script(node: &Node, place: &Variables) -> anyhow::Result<()> {
     let Lifecycle::Process(run) = &node.lifecycle else { return Ok(()) };
     Ok(std::fs::write(joined_script(place), script(node, run, place)?)?)
 }

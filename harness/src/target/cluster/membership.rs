@@ -11,7 +11,7 @@ use growler_nemesis::cluster::{
 };
 
 use super::{Nodes, error, layout};
-use crate::spec::TemplateContext;
+use crate::spec::Variables;
 
 #[derive(Debug, Default)]
 pub(super) struct Changes {
@@ -20,7 +20,7 @@ pub(super) struct Changes {
     /// Counts commands, so that a repetition goes through another member.
     turn: usize,
     /// The template variables with which a node joined. Its later starts keep them.
-    pub(super) joined: BTreeMap<NodeName, TemplateContext>,
+    pub(super) joined: BTreeMap<NodeName, Variables>,
     /// The joining node that has not been ready yet.
     starting: Option<NodeName>,
     /// From when until when a node may exit by itself: while it joins, and once it is asked to leave.
@@ -47,7 +47,7 @@ impl Changes {
 
 impl Nodes {
     /// A running member that takes no part in the latest change; another one each time.
-    fn bystander(&self, action: &'static str) -> Result<&TemplateContext, ClusterError> {
+    fn bystander(&self, action: &'static str) -> Result<&Variables, ClusterError> {
         let mut changes = self.changes.lock();
         changes.turn += 1;
         let is_eligible = |node: &&NodeName| match &changes.bystanders {
@@ -67,7 +67,7 @@ impl Nodes {
         command: Option<&String>,
         node: &str,
         others: &[NodeName],
-    ) -> Result<TemplateContext, ClusterError> {
+    ) -> Result<Variables, ClusterError> {
         let command = command.ok_or_else(|| error(action, node, "the cluster file has no command for it"))?;
         {
             let mut changes = self.changes.lock();
@@ -85,8 +85,8 @@ impl Nodes {
     }
 
     /// Makes the node's next starts use the members of this moment.
-    fn prepare_start(&self, place: TemplateContext) -> Result<(), ClusterError> {
-        let place = TemplateContext { joining: true, ..place };
+    fn prepare_start(&self, place: Variables) -> Result<(), ClusterError> {
+        let place = Variables { joining: true, ..place };
         let written = layout::write_joined_script(&self.file.nodes[&place.node], &place);
         written.map_err(|e| error("join", &place.node, &format!("{e:#}")))?;
         let mut changes = self.changes.lock();
