@@ -4,7 +4,6 @@
 //! repeated, and everything else comes from its files ([`RecordedRun`]). `--model` and `--promise` change only the checks.
 
 mod completions;
-mod limited;
 mod objectives;
 
 use std::convert::Infallible;
@@ -21,7 +20,7 @@ use growler_checker::linearizability::HistoryError;
 use growler_checker::model::InferError;
 use growler_checker::transactions::Isolation;
 use growler_checker::verdict::{CheckResult, Validity};
-use growler_checker::{Options, dynamodb};
+use growler_checker::{Evaluation, Options, dynamodb};
 use growler_results::formats::{self, Format};
 use growler_results::history::Order;
 use growler_results::objective::{Assessment, Objective};
@@ -36,6 +35,9 @@ use crate::error::{Blame, CommandError};
 use crate::judge::{Checks, recorded_terms};
 use crate::memory::MemoryLimit;
 use crate::spec::{Bounds, What, check_anomalies};
+use crate::terminal::say;
+
+const LATE: &str = "the check ran out of time; raise --time-limit";
 
 /// Options of `growler check`.
 #[derive(Debug, Args)]
@@ -285,7 +287,7 @@ impl CheckCommand {
         memory: &'static MemoryLimit,
     ) -> Result<VerdictInput, CommandError> {
         let (history, model): (_, &'static str) = (checks.history, checks.plan.model.clone().leak());
-        let mut evaluation = limited::run(checks, self.time_limit, memory)?;
+        let mut evaluation = self.run_checks(checks, memory)?;
         evaluation.remarks.splice(..0, input.evaluation.remarks);
         // A malformed history makes a check unknown. In a file, that is a usage error.
         if evaluation.reports.values().any(|report| report.valid == Validity::Unknown)
@@ -303,6 +305,22 @@ impl CheckCommand {
             evaluation.remarks.push(Note::remark(completions::NOTE));
         }
         Ok(VerdictInput { evaluation, ..input })
+    }
+
+    /// Runs the checks, and reports each that takes long. Those that do not finish within the shared limits are unknown.
+    fn run_checks(&self, checks: Checks, memory: &'static MemoryLimit) -> Result<Evaluation, CommandError> {
+        let time = self.time_limit;
+        let over = async {
+            tokio::select! {
+                () = tokio::time::sleep(time.unwrap_or_default()), if time.is_some() => LATE.to_owned(),
+                reason = memory.reached() => reason,
+            }
+        };
+        let progress = |name: &str, waited: Duration| {
+            say(&format!("{name}: checking for {:.0} s", waited.as_secs_f64()))
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().environment()?;
+        Ok(runtime.block_on(Checks { memory: Some(memory), ..checks }.run(over, progress)))
     }
 
     /// Writes the page, if one is wanted. Without the memory for it, the verdict says so.

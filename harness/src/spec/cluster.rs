@@ -380,7 +380,7 @@ impl WrittenNode {
 
     /// Validates the node. `at` is its position in the file.
     fn checked(self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<Node> {
-        let (node, ports) = (&place.node, self.ports());
+        let (node, ports) = (&place.own.node, self.ports());
         let of = |what: &str, command| text.template(what, command, place);
         let (run, start, kill) = (of("run", self.run)?, of("start", self.start)?, of("kill", self.kill)?);
         let (pause, resume) = (of("pause", self.pause)?, of("resume", self.resume)?);
@@ -398,7 +398,7 @@ impl WrittenNode {
         };
         let endpoint = match (of("endpoint", self.endpoint)?, &lifecycle) {
             (Some(endpoint), _) => endpoint,
-            (None, Lifecycle::Process(_)) if place.address.contains_key(CLIENT) => {
+            (None, Lifecycle::Process(_)) if place.own.address.contains_key(CLIENT) => {
                 format!("http://{{{{ address.{CLIENT} }}}}")
             }
             (None, _) => bail!("{at}: the node {node} has no `endpoint` for clients"),

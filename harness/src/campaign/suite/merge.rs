@@ -81,7 +81,9 @@ impl Merger {
                 record::add_note(&mut self.suite, row, note.clone());
             }
             for run in &found.suite.rows[row].runs {
-                by_seed.entry(run.seed).or_default().push(self.attempt(found, row, run).await);
+                let recorded = || Attempt { found, run: run.clone(), salvaged: None };
+                let attempt = self.salvage(found, row, run).await.unwrap_or_else(recorded);
+                by_seed.entry(run.seed).or_default().push(attempt);
             }
         }
         for (at, seed) in self.suite.seeds.clone().into_iter().enumerate() {
@@ -98,15 +100,8 @@ impl Merger {
         row.verdict = row.runs.iter().filter_map(|run| run.counts_as).reduce(Verdict::combine);
     }
 
-    /// The recorded result of a run, or a failure that its shard was killed too early to record.
-    async fn attempt<'a>(&self, found: &'a StoredShard, row: usize, run: &Run) -> Attempt<'a> {
-        let salvaged = self.salvage(found, row, run).await;
-        let (run, salvaged) =
-            salvaged.map_or_else(|| (run.clone(), None), |(run, outcome)| (run, Some(outcome)));
-        Attempt { found, run, salvaged }
-    }
-
-    async fn salvage(&self, found: &StoredShard, row: usize, recorded: &Run) -> Option<(Run, Outcome)> {
+    /// A failure that the shard was killed too early to record.
+    async fn salvage<'a>(&self, found: &'a StoredShard, row: usize, recorded: &Run) -> Option<Attempt<'a>> {
         let (planned, stem) = (&self.suite.rows[row], record::stem(&self.suite, row, recorded.seed));
         if record::is_final(planned, recorded) || self.interrupt.requested() {
             return None;
@@ -117,7 +112,8 @@ impl Merger {
         let log = Some(format!("logs/{stem}.log"));
         let mut run = Run { run: Some(relative), log, ..outcome.to_run(recorded.seed) };
         run.counts_as = record::counts_as(planned, &run);
-        (record::is_final(planned, &run) && run.counts_as != Some(Verdict::Pass)).then_some((run, outcome))
+        let is_failure = record::is_final(planned, &run) && run.counts_as != Some(Verdict::Pass);
+        is_failure.then_some(Attempt { found, run, salvaged: Some(outcome) })
     }
 
     /// The most severe final result of a run; without any, one that says how far the run came.

@@ -145,7 +145,7 @@ mod tests {
         Ok(table.remove("it").expect("it is there"))
     }
 
-    fn expected(text: &str, page: &str) -> bool {
+    fn matches(text: &str, page: &str) -> bool {
         let Condition::Http(asked) = condition(text).unwrap() else { panic!("{text} is no page") };
         asked
             .matches(&Variables::example(&["n1".to_owned(), "n2".to_owned()], 1, &Default::default()), page)
@@ -157,19 +157,19 @@ mod tests {
         let metrics =
             "raft_state{group=\"1\",state=\"leader\"} 0\nraft_state{group=\"1\",state=\"follower\"} 1\n";
         let leads = r#"{ url = "http://x", line = ['state="leader"', "} 1"] }"#;
-        assert!(!expected(leads, metrics), "no line has both");
-        assert!(expected(leads, &metrics.replace("} 0", "} 1")));
-        assert!(expected(r#"{ url = "http://x" }"#, ""));
+        assert!(!matches(leads, metrics), "no line has both");
+        assert!(matches(leads, &metrics.replace("} 0", "} 1")));
+        assert!(matches(r#"{ url = "http://x" }"#, ""));
         let named = r#"{ url = "http://x", json = "/raft/leader", is = "{{ node }}" }"#;
         assert!(
-            expected(named, r#"{"raft": {"leader": "n2"}}"#)
-                && !expected(named, r#"{"raft": {"leader": "n1"}}"#)
+            matches(named, r#"{"raft": {"leader": "n2"}}"#)
+                && !matches(named, r#"{"raft": {"leader": "n1"}}"#)
         );
         let flag = r#"{ url = "http://x", json = "/0/leads" }"#;
         assert!(
-            expected(flag, r#"[{"leads": true}]"#)
-                && !expected(flag, r#"[{"leads": null}]"#)
-                && !expected(flag, "<html>")
+            matches(flag, r#"[{"leads": true}]"#)
+                && !matches(flag, r#"[{"leads": null}]"#)
+                && !matches(flag, "<html>")
         );
     }
 

@@ -32,9 +32,8 @@ pub(crate) struct Member {
 
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Variables {
-    pub(crate) node: String,
-    /// From 1.
-    pub(crate) index: usize,
+    #[serde(flatten)]
+    pub(crate) own: Member,
     /// Its data directory, which survives restarts and is removed at the end.
     pub(crate) data: String,
     /// Its log file, if growler starts it.
@@ -43,9 +42,6 @@ pub(crate) struct Variables {
     pub(crate) shared: String,
     /// The path of this program.
     pub(crate) growler: String,
-    pub(crate) ip: Ipv4Addr,
-    pub(crate) address: Addresses,
-    pub(crate) port: BTreeMap<String, u16>,
     /// The other nodes.
     pub(crate) peers: Vec<Member>,
     /// All nodes, in order.
@@ -69,33 +65,18 @@ impl Variables {
     pub(crate) fn of(members: Vec<Member>, index: usize, [data, log, shared, growler]: [String; 4]) -> Self {
         let own = members[index].clone();
         let peers = members.iter().filter(|member| member.node != own.node).cloned().collect();
-        let Member { node, index, ip, address, port } = own;
-        Self {
-            node,
-            index,
-            data,
-            log,
-            shared,
-            growler,
-            ip,
-            address,
-            port,
-            peers,
-            members,
-            joining: false,
-            via: None,
-        }
+        Self { own, data, log, shared, growler, peers, members, joining: false, via: None }
     }
 
     /// Keeps only these other nodes among its peers and members.
     pub(crate) fn retain(&mut self, is_member: impl Fn(&str) -> bool) {
         self.peers.retain(|peer| is_member(&peer.node));
-        self.members.retain(|member| member.node == self.node || is_member(&member.node));
+        self.members.retain(|member| member.node == self.own.node || is_member(&member.node));
     }
 
     /// A file that exists while the node's next start must run its other version.
     pub(crate) fn upgraded(&self) -> PathBuf {
-        Path::new(&self.shared).join(format!("{}.upgraded", self.node))
+        Path::new(&self.shared).join(format!("{}.upgraded", self.own.node))
     }
 
     /// A context with example addresses, for checking templates.
@@ -112,9 +93,9 @@ impl Variables {
         let mut environment = Environment::new();
         environment.set_undefined_behavior(UndefinedBehavior::Strict);
         environment.render_str(template, Value::from(Serde(self))).map_err(|e| {
-            let known: Vec<&str> = self.address.keys().map(String::as_str).collect();
+            let known: Vec<&str> = self.own.address.keys().map(String::as_str).collect();
             let ports = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
-            anyhow!("`{template}`: {}; the node {} has the ports: {ports}", e.kind(), self.node)
+            anyhow!("`{template}`: {}; the node {} has the ports: {ports}", e.kind(), self.own.node)
         })
     }
 }

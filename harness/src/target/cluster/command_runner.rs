@@ -200,7 +200,7 @@ impl CommandRunner {
                 let mut shell = Command::new("sh");
                 // A node's own probes must reach it also while it is cut off.
                 if let (Some(switch), "ready" | "leads") = (&self.switch, what) {
-                    switch.run_on(&place.node, shell.as_std_mut());
+                    switch.run_on(&place.own.node, shell.as_std_mut());
                 }
                 self.execute(&command, shell)
                     .await
@@ -210,7 +210,7 @@ impl CommandRunner {
                 self.probe_http(place, page).await.map_err(|e| format!("{what}: {e}").into())
             }
             Condition::Log(text) => {
-                let from = self.logged.lock().get(&place.node).copied().unwrap_or(0);
+                let from = self.logged.lock().get(&place.own.node).copied().unwrap_or(0);
                 match since(&place.log, from).map_err(|e| format!("{what}: {}: {e}", place.log))? {
                     said if said.contains(text) => Ok(text.clone()),
                     _ => Err(format!("{what}: its log does not contain `{text}`").into()),
@@ -238,7 +238,7 @@ impl CommandRunner {
     /// Call it before a node starts: log probes ignore the lines of its earlier processes.
     pub(super) fn starts(&self, place: &Variables) {
         let length = std::fs::metadata(&place.log).map_or(0, |log| log.len());
-        self.logged.lock().insert(place.node.clone(), length);
+        self.logged.lock().insert(place.own.node.clone(), length);
     }
 
     pub(super) async fn until_ready(&self, place: &Variables, ready: &Condition) -> Result<(), String> {
@@ -269,7 +269,7 @@ impl CommandRunner {
 
     /// The node's `start` command, or `upgrade` while it is upgraded.
     fn start_of<'a>(&'a self, place: &Variables, commands: &'a Commands) -> &'a String {
-        let upgrade = self.file.nodes.get(&place.node).and_then(|node| node.upgrade.as_ref());
+        let upgrade = self.file.nodes.get(&place.own.node).and_then(|node| node.upgrade.as_ref());
         upgrade.filter(|_| place.upgraded().exists()).unwrap_or(&commands.start)
     }
 
@@ -280,7 +280,7 @@ impl CommandRunner {
         action: &'static str,
         wanted: ProcessState,
     ) -> Result<(), ClusterError> {
-        let node = place.node.as_str();
+        let node = place.own.node.as_str();
         let wrong = |why: &str| error(action, node, why);
         let commands = self.commands(node).ok_or_else(|| wrong("growler does not manage this node"))?;
         let (order, undo) = match action {
@@ -313,7 +313,7 @@ impl CommandRunner {
         order: &str,
         wanted: ProcessState,
     ) -> Result<(), ClusterError> {
-        let wrong = |why: &str| error(action, &place.node, why);
+        let wrong = |why: &str| error(action, &place.own.node, why);
         self.run(action, place, order).await.map_err(|why| wrong(&why))?;
         let order = place.fill(order).unwrap_or_default();
         self.await_state(place, wanted).await.map_err(|how| wrong(&format!("`{order}` succeeded, but {how}")))
@@ -327,7 +327,7 @@ impl CommandRunner {
         action: &'static str,
         order: &str,
     ) -> Result<(), ClusterError> {
-        let node = place.node.as_str();
+        let node = place.own.node.as_str();
         let wrong = |why: &str| error(action, node, why);
         let before = self.probe_state(place).await;
         if before != ProcessState::Running {
@@ -374,7 +374,7 @@ impl CommandRunner {
         loop {
             let state = self.probe_state(place).await;
             if state == wanted {
-                self.states.lock().insert(place.node.clone(), state);
+                self.states.lock().insert(place.own.node.clone(), state);
                 return Ok(());
             }
             if Instant::now() >= deadline {
@@ -383,7 +383,7 @@ impl CommandRunner {
                     ProcessState::Stopped => "stopped",
                     ProcessState::Dead => "down",
                 };
-                return Err(format!("{} is {how} {:?} later", place.node, self.file.deadline));
+                return Err(format!("{} is {how} {:?} later", place.own.node, self.file.deadline));
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }
@@ -391,14 +391,14 @@ impl CommandRunner {
 
     /// A node's current state, from its `status` command or else its endpoint.
     async fn probe_state(&self, place: &Variables) -> ProcessState {
-        let status = self.commands(&place.node).and_then(|commands| commands.status.as_ref());
+        let status = self.commands(&place.own.node).and_then(|commands| commands.status.as_ref());
         if let Some(status) = status {
             return self
                 .run("status", place, status)
                 .await
                 .map_or(ProcessState::Dead, |said| parse_state(&said));
         }
-        let endpoint = self.file.nodes.get(&place.node).and_then(|node| place.fill(&node.endpoint).ok());
+        let endpoint = self.file.nodes.get(&place.own.node).and_then(|node| place.fill(&node.endpoint).ok());
         let asked = self.http.get(endpoint.unwrap_or_default()).timeout(ANSWERS_WITHIN).send().await;
         match asked {
             Err(e) if e.is_timeout() => ProcessState::Stopped,

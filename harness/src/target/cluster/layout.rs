@@ -142,7 +142,7 @@ fn script(node: &Node, run: &str, place: &Variables) -> anyhow::Result<String> {
 
 /// The script that runs a node once it has joined. Only then are its peers known.
 fn joined_script(place: &Variables) -> PathBuf {
-    Path::new(&place.shared).join(format!("{}.joined", place.node))
+    Path::new(&place.shared).join(format!("{}.joined", place.own.node))
 }
 
 pub(super) fn write_joined_script(node: &Node, place: &Variables) -> anyhow::Result<()> {

@@ -79,7 +79,7 @@ impl Nodes {
         let (via, mut place) = (self.bystander(action)?, self.layouts[node].clone());
         place.retain(|other| others.iter().any(|member| member == other));
         // With its own addresses: the command does not run on a node.
-        place.via = via.members.iter().find(|member| member.node == via.node).cloned();
+        place.via = Some(via.own.clone());
         self.runner.run(action, &place, command).await.map_err(|why| error(action, node, &why))?;
         Ok(place)
     }
@@ -87,11 +87,11 @@ impl Nodes {
     /// Makes the node's next starts use the members of this moment.
     fn prepare_start(&self, place: Variables) -> Result<(), ClusterError> {
         let place = Variables { joining: true, ..place };
-        let written = layout::write_joined_script(&self.file.nodes[&place.node], &place);
-        written.map_err(|e| error("join", &place.node, &format!("{e:#}")))?;
+        let written = layout::write_joined_script(&self.file.nodes[&place.own.node], &place);
+        written.map_err(|e| error("join", &place.own.node, &format!("{e:#}")))?;
         let mut changes = self.changes.lock();
-        changes.starting = Some(place.node.clone());
-        changes.joined.insert(place.node.clone(), place);
+        changes.starting = Some(place.own.node.clone());
+        changes.joined.insert(place.own.node.clone(), place);
         Ok(())
     }
 
@@ -100,7 +100,7 @@ impl Nodes {
         let command =
             command.ok_or_else(|| error(action, "cluster", "the cluster file has no command for it"))?;
         let place = self.bystander(action)?;
-        self.runner.run(action, place, command).await.map_err(|why| error("ask", &place.node, &why))
+        self.runner.run(action, place, command).await.map_err(|why| error("ask", &place.own.node, &why))
     }
 }
 
@@ -141,10 +141,9 @@ impl Membership for Nodes {
             self.places.keys().filter(|node| words.contains(&node.as_str())).cloned().collect();
         // An empty list would confirm every leave.
         if listed.is_empty() {
-            Err(error("list", "members", "the output names no node"))
-        } else {
-            Ok(Some(listed))
+            return Err(error("list", "members", "the output names no node"));
         }
+        Ok(Some(listed))
     }
 
     fn minimum(&self) -> usize {
