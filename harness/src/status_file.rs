@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 /// The hidden option that names the file. It is passed as `--status-file=PATH`.
 pub(crate) const OPTION: &str = "--status-file=";
 
-/// One line of the file.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Record {

@@ -89,7 +89,6 @@ pub(crate) struct Node {
 pub(crate) enum Lifecycle {
     /// As a child process of growler, with this command.
     Process(String),
-    /// By the user's commands.
     Commands(Commands),
     /// Not by growler.
     Attached,

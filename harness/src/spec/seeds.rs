@@ -18,7 +18,6 @@ impl Seeds {
         self.root
     }
 
-    /// The seed of the stream with this name.
     pub(crate) fn stream(&self, name: &str) -> u64 {
         // FNV-1a over the name picks one of ChaCha8's independent streams.
         let id = name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {

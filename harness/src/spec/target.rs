@@ -112,7 +112,6 @@ impl Target {
         self.access().filter(|_| !dies_with_us).cloned()
     }
 
-    /// The names of its custom faults.
     pub(crate) fn own_faults(&self) -> Vec<String> {
         self.cluster().into_iter().flat_map(|file| file.faults.keys().cloned()).collect()
     }
@@ -171,7 +170,6 @@ impl Target {
         known.unwrap_or(Limits { detection, writable: nodes / 2 + 1 })
     }
 
-    /// What a nemesis can do to it.
     pub(crate) fn capabilities(&self) -> Capabilities {
         if let Self::Cluster(file) = self {
             let roles = file.nodes.values().any(|node| node.leads.is_some());

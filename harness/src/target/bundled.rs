@@ -143,7 +143,6 @@ impl Bundled {
         layout.hosts.iter().map(|host| (host.node.name.clone(), layout.log(&host.node.name))).collect()
     }
 
-    /// The description in `test.json`.
     pub(super) fn describe(&self) -> String {
         let store = &self.cluster.store;
         let settings = store.changed().map(|(key, value)| format!(", {key}={value}"));

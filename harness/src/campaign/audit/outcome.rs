@@ -22,7 +22,6 @@ pub(super) struct Outcome {
     evidence: Vec<(finding::Finding, Evidence)>,
 }
 
-/// An anomaly and what it means for the audit.
 pub(super) struct Finding<'a> {
     /// The workload that found it.
     pub(super) workload: &'static str,

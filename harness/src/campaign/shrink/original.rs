@@ -70,7 +70,6 @@ pub(crate) struct Original {
     spec: TestSpec,
     /// Whether the faults are the recorded ones. They are not if overridden, or if growler was killed before it stored them.
     pub(crate) has_plan: bool,
-    /// The anomaly to look for.
     pub(crate) anomaly: Option<String>,
     pub(crate) candidate: Candidate,
 }

@@ -44,7 +44,6 @@ impl Session {
         Ok(session)
     }
 
-    /// Removes the directory, which holds nothing of use.
     pub(crate) fn discard(&self) {
         remove(&self.directory);
     }

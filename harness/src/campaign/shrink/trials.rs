@@ -35,7 +35,6 @@ pub(crate) struct Trials<'a> {
     measuring: bool,
     latest: Option<Example>,
     best: Option<Example>,
-    /// How many runs were started.
     pub(crate) runs: u32,
     /// How many of them could not be carried out or checked.
     pub(crate) errors: u32,

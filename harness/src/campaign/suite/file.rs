@@ -21,7 +21,6 @@ const SEEDS_MAX: u64 = 10_000;
 pub(super) struct File {
     /// The suite's name, and that of its directory.
     pub(super) name: Spanned<String>,
-    /// The number of concurrent runs.
     #[serde(default = "one")]
     pub(super) parallel: usize,
     #[serde(default)]
@@ -109,7 +108,6 @@ impl File {
     }
 }
 
-/// Checks that the map has figures, with distinct labels.
 fn check_map(map: &Map, name: &str) -> anyhow::Result<()> {
     if map.figures.is_empty() {
         bail!("{name}: [map] has no figures: name at least one, for instance \"checks.linearizable.valid\"");

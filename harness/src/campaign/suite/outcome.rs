@@ -17,7 +17,6 @@ pub(super) enum Exit {
     Interrupted,
 }
 
-/// The verdict of a process.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) verdict: Verdict,

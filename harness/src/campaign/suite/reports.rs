@@ -8,7 +8,6 @@ use growler_results::schema::Versioned;
 use growler_results::suite::{SuiteFile, SuiteFolder, junit, page, summary};
 use growler_results::verdict::Verdict;
 
-/// A suite's record and its directory.
 pub(crate) struct Reports {
     pub(crate) suite: SuiteFile,
     /// The audit that evaluates the suite, if it is one.

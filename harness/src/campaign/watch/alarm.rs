@@ -27,7 +27,6 @@ use super::metrics::Metrics;
 use crate::spec::{Secrets, duration};
 use crate::terminal::warn;
 
-/// The most alarms that may be queued for the command.
 const QUEUE_MAX: usize = 64;
 
 /// The flags of alarms.
@@ -58,7 +57,6 @@ pub(crate) struct Alarm {
     pub(crate) kind: String,
     /// When it was raised, in RFC 3339.
     pub(crate) time: String,
-    /// The window's number.
     pub(crate) window: u64,
     /// The window's run directory. Its report may not be written yet.
     pub(crate) run: Option<PathBuf>,
@@ -69,7 +67,6 @@ pub(crate) struct Alarm {
 }
 
 impl Alarm {
-    /// An alarm without an anomaly, raised now.
     pub(crate) fn new(kind: &str, explanation: String, window: u64, run: Option<PathBuf>) -> Self {
         let time = jiff::Timestamp::now().to_string();
         // The command may change its directory. JSON cannot hold a path that is not UTF-8.
@@ -77,7 +74,6 @@ impl Alarm {
         Self { kind: kind.to_owned(), time, window, run, explanation, anomaly: None }
     }
 
-    /// An alarm for an anomaly, raised now.
     pub(crate) fn of(anomaly: &Anomaly, window: u64, run: Option<PathBuf>) -> Self {
         let alarm = Self::new(&anomaly.kind, anomaly.explanation.clone(), window, run);
         Self { anomaly: Some(anomaly.clone()), ..alarm }

@@ -26,7 +26,6 @@ pub(crate) use server::Listener;
 /// The most functions, and the most alarm types, that get a series of their own.
 const VALUES_MAX: usize = 64;
 
-/// The longest label value, in bytes.
 const VALUE_BYTES_MAX: usize = 64;
 
 /// The flags of the metrics endpoint.

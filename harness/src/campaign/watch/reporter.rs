@@ -31,7 +31,6 @@ impl Reporter {
         self.operations.swap(0, Ordering::Relaxed)
     }
 
-    /// Reports that the watch cannot continue.
     pub(super) fn stopped(&self, why: String) {
         self.raise("watch-stopped", why);
     }

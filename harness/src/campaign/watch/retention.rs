@@ -54,7 +54,6 @@ impl Directory {
     }
 }
 
-/// The windows of one class.
 #[derive(Debug)]
 struct Class {
     /// How many more are kept permanently.
@@ -79,7 +78,6 @@ impl Class {
     }
 }
 
-/// The run directories that a watch has kept.
 #[derive(Debug)]
 pub(crate) struct Retention {
     passing: Class,

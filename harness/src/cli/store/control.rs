@@ -59,7 +59,6 @@ pub(super) fn is_served(data: &Path) -> bool {
     connect(data).is_ok()
 }
 
-/// Sends a request to the store in this directory.
 pub(super) async fn request(data: &Path, request: &Request) -> anyhow::Result<Vec<NodeStatus>> {
     let stream = connect(data).map_err(|error| match error.kind() {
         io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {

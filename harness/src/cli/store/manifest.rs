@@ -11,7 +11,6 @@ use crate::spec::{Store, StoreNode, Topology};
 
 const FILE: &str = "nodes.json";
 
-/// A store's shape.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Manifest {
     /// The number of founders of each cell or region.

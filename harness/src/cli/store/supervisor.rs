@@ -22,7 +22,6 @@ pub(super) struct Supervisor<'a> {
 }
 
 impl<'a> Supervisor<'a> {
-    /// Records the store's shape, and listens for its owner.
     pub(super) fn new(bundled: &'a Bundled) -> anyhow::Result<Self> {
         let listener = Listener::bind(&bundled.data).inspect_err(|error| {
             warn(&format!(

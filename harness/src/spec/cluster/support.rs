@@ -7,7 +7,6 @@ use growler_nemesis::stage::Capability;
 use super::{ClusterFile, Lifecycle};
 use crate::mechanism::Mechanism;
 
-/// The capabilities that this kind of fault needs.
 pub(crate) fn needs(kind: &str) -> &'static [Capability] {
     growler_nemesis::faults().iter().find(|fault| fault.name == kind).map_or(&[], |fault| fault.needs)
 }

@@ -128,7 +128,6 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// The status of each running node.
     async fn statuses(&self) -> Vec<(StoreNode, Result<NodeStatus, String>)> {
         let ask = |host: Host| async move { (host.node, self.observer.ask(host.client).await) };
         join_all(self.running().into_iter().map(ask)).await

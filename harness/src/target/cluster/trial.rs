@@ -24,7 +24,6 @@ const ASK_EVERY: Duration = Duration::from_millis(50);
 /// A write that a full or failing disk must reject. An idle node may make none.
 const WRITE: &str = "cd {{ data }} && echo probe > .growler-probe; rm -f {{ data }}/.growler-probe";
 
-/// The result for one kind of fault.
 #[derive(Debug, serde::Serialize)]
 pub(crate) struct Trial {
     /// The kind, followed by the name for a custom fault.

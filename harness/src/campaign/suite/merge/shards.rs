@@ -10,7 +10,6 @@ use growler_results::verdict::Verdict;
 use crate::campaign::suite::record;
 use crate::terminal::warn;
 
-/// A shard's directory and its record.
 pub(super) struct StoredShard {
     pub(super) folder: SuiteFolder,
     pub(super) suite: SuiteFile,

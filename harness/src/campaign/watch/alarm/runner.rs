@@ -21,7 +21,6 @@ struct Job {
     limit: Duration,
 }
 
-/// The runner's main loop.
 pub(crate) fn serve() -> anyhow::Result<()> {
     for line in std::io::stdin().lock().lines() {
         let job: Job = serde_json::from_str(&line?)?;

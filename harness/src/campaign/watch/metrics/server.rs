@@ -22,7 +22,6 @@ use crate::terminal::say;
 /// Further clients wait in the kernel's backlog.
 const CONNECTIONS_MAX: usize = 16;
 
-/// The time limit for a client to send its request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The time limit for the whole connection: Prometheus' default scrape timeout.
