@@ -157,7 +157,7 @@ impl Plan {
             }
         }
         // The line in a file that the user never saw would only confuse.
-        let ready = suite::parse("audit", &text, Some(Seeds::These(vec![seed])), None).map_err(|e| {
+        let ready = suite::parse("audit", &text, Some(Seeds(vec![seed])), None).map_err(|e| {
             let causes: Vec<_> = e.chain().skip(1).map(ToString::to_string).collect();
             if causes.is_empty() { e } else { anyhow::anyhow!(causes.join(": ")) }
         })?;

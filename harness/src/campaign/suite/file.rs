@@ -64,7 +64,7 @@ pub(super) struct Options(pub(super) Vec<(Spanned<String>, Value)>);
 
 /// The seeds of a suite, each once.
 #[derive(Debug, Clone)]
-pub(crate) struct Seeds(pub(super) Vec<u64>);
+pub(crate) struct Seeds(pub(crate) Vec<u64>);
 
 fn one() -> usize {
     1

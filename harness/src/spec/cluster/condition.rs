@@ -13,7 +13,7 @@ use super::Variables;
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Condition {
     Command(String),
-    HttpProbe(HttpProbe),
+    Http(HttpProbe),
     /// The log of a node that growler starts has this text, since its last start.
     Log(String),
 }
