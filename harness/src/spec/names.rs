@@ -35,6 +35,19 @@ pub(crate) enum What {
 }
 
 impl What {
+    fn singular(self) -> String {
+        if self == Self::Anomalies {
+            "anomaly".to_owned()
+        } else {
+            self.plural().trim_end_matches('s').to_owned()
+        }
+    }
+
+    /// As on the command line.
+    fn plural(self) -> String {
+        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    }
+
     fn names(self) -> Vec<&'static str> {
         match self {
             Self::Workloads => growler_workloads::workloads().iter().map(|known| known.name).collect(),
@@ -55,9 +68,7 @@ impl What {
         if names.contains(&name) {
             return Ok(());
         }
-        let all = self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
-        let what = if self == Self::Anomalies { "anomaly" } else { all.trim_end_matches('s') };
-        let proposal = proposal(name, &names);
+        let (what, all, proposal) = (self.singular(), self.plural(), proposal(name, &names));
         let then = if proposal.ends_with('?') { "" } else { ";" };
         Err(anyhow!("unknown {what} `{name}`; {proposal}{then} see `growler list {all}`"))
     }
