@@ -25,7 +25,7 @@ use crate::verdict::{CheckResult, Report, Validity};
 ///
 /// The first operation that does not. If its result is at fault, the error names the completion.
 pub fn understand(model: &str, history: &History<'_>) -> Result<(), VocabularyError> {
-    let Some(model) = crate::model::find(model) else { return Ok(()) };
+    let Some(model) = crate::specification::find(model) else { return Ok(()) };
     let operations = history.operations();
     if history.understood.get() != Some(&model.name) {
         operations.iter().try_for_each(|operation| shapes::check(model, operation, &operations[0]))?;

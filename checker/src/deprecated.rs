@@ -6,7 +6,7 @@ use crate::anomaly::{Anomaly, AnomalyKind};
 use crate::finding::wording::clipped;
 use crate::history::Operation;
 use crate::initial::{Begun, registers};
-use crate::model::set::Elements;
+use crate::specification::set::Elements;
 
 /// An entry of the anomaly catalogue.
 #[deprecated(note = "use `AnomalyKind`")]

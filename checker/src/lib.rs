@@ -23,6 +23,7 @@ pub mod model;
 pub mod promise;
 pub mod provenance;
 pub mod sensitivity;
+mod specification;
 pub mod transactions;
 pub mod verdict;
 

@@ -293,10 +293,10 @@ mod tests {
                 assert!(checks.len() > 1 || complete.contains(&checks[0].name()), "{model} as {promise}");
                 assert!(find(promise).is_some_and(|promise| promise.checked));
             }
-            let is_checked = crate::model::find(model).unwrap().checked;
+            let is_checked = crate::specification::find(model).unwrap().checked;
             assert_eq!(promises.contains(default), is_checked, "{model} as {default}");
         }
-        let known: Vec<_> = crate::model::catalogue().iter().map(|model| model.name).collect();
+        let known: Vec<_> = crate::specification::catalogue().iter().map(|model| model.name).collect();
         assert_eq!(registry::MODELS.iter().map(|judged| judged.model).collect::<Vec<_>>(), known);
         for promise in CATALOGUE.iter().filter(|promise| promise.checked) {
             assert!(registry::MODELS.iter().any(|judged| judged.promises.contains(&promise.name)));

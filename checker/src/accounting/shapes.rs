@@ -13,7 +13,7 @@ use crate::finding::wording::clipped;
 use crate::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION};
 use crate::invariants::bank::Transfer;
 use crate::linearizability::modelled::VocabularyError;
-use crate::model::Info;
+use crate::specification::Info;
 
 /// Checks one operation. `first` is the history's first one.
 pub(super) fn check(

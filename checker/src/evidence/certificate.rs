@@ -35,7 +35,7 @@ use super::exclusion;
 use crate::anomaly::{DOUBLE_APPLY, NONLINEARIZABLE};
 use crate::collections::parallel::in_parallel;
 use crate::history::{Event, EventType, Key, Operation, Outcome, by_key, pair};
-use crate::model::Model;
+use crate::specification::Model;
 use crate::verdict::{Anomaly, Dropped, Facet};
 
 /// The step budget for one certificate of a register.

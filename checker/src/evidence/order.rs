@@ -16,8 +16,8 @@ use serde_json::Value;
 
 use super::register_semantics::{Effect, recorded};
 use crate::history::{Moment, Operation, Outcome};
-use crate::model::register::{ABSENT, Need, RegisterOp};
-use crate::model::{END, Job, JobId, Model};
+use crate::specification::register::{ABSENT, Need, RegisterOp};
+use crate::specification::{END, Job, JobId, Model};
 
 /// Why an order is not a linearization. Jobs are named by position, and operations of a history by invocation `index`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -46,8 +46,8 @@ use timeline::Timeline;
 
 use crate::collections::ids::numbered;
 use crate::history::Moment;
-use crate::model::Model;
-pub use crate::model::{END, Job, JobId};
+use crate::specification::Model;
+pub use crate::specification::{END, Job, JobId};
 
 /// What an engine may spend on one object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

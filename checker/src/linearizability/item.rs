@@ -42,7 +42,7 @@ use super::general::Exhausted;
 pub use super::general::{END, Job, JobId, Limits};
 use crate::collections::ids::Id;
 use crate::history::Moment;
-use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
+use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 
 /// The result of the item algorithm.
 #[derive(Debug, Clone, PartialEq, Eq)]

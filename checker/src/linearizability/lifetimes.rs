@@ -21,7 +21,7 @@
 use super::general::{Guide, Job, JobId};
 use crate::collections::ids::{IdVec, numbered};
 use crate::history::Moment;
-use crate::model::register::{Need, Register, RegisterOp, Symbol};
+use crate::specification::register::{Need, Register, RegisterOp, Symbol};
 
 /// Which job may replace a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -82,29 +82,19 @@
 //! All three are needed: were either push free to happen at another moment, the pop would be right.
 
 mod certificate;
-mod counter;
-mod drains;
 mod exclude;
 mod explain;
-mod kv;
 mod listing;
-mod multi_register;
-mod mutex;
 mod object_check;
-mod queue;
 mod rollbacks;
 mod semantics;
 mod sensitivity;
-mod set;
 mod symbols;
-mod unordered_queue;
 
 use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 
-pub(crate) use counter::checks::{Bounded, EventualCounter, LinearizableCounter};
-pub(crate) use drains::DrainedQueue;
 pub(crate) use semantics::hold_in_time;
 pub use semantics::{Said, Weak};
 pub use sensitivity::SingleFault;
@@ -116,9 +106,9 @@ use super::merge::{Judged, Span, merge};
 pub use super::precheck::{Fault, Unexplained, find as find_unexplained};
 use super::{HistoryError, in_parallel};
 use crate::history::{self, Event, History, Key, Moment, Operation};
-use crate::model::Model;
-use crate::model::register::Symbol;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::specification::Model;
+use crate::specification::register::Symbol;
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// Maps the operations of a history to those of a model.

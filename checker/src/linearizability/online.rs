@@ -17,7 +17,7 @@ use super::item::window::{SILENT, Window};
 use super::register::object::{Entry, action_of};
 use super::register::problem::as_recorded;
 use crate::history::{Event, EventType, Key, Moment, Operation, Outcome, Process};
-use crate::model::register::{ABSENT, Need, RegisterOp, Symbol, symbol};
+use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol, symbol};
 
 /// A violation that has become certain.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,64 +1,129 @@
-//! A counter that starts at 0, with reads and increments. An increment may return the previous value.
+//! The vocabulary of a counter.
+//!
+//! | call | `ok` | `info` | `fail` |
+//! |---|---|---|---|
+//! | `add` d | d was added, to `observed` if that is there | d may be added | nothing |
+//! | `read` | the sum was the value; null is 0 | nothing | nothing |
+//!
+//! Before any search, [`violation`] refutes what it can, and [`witness`] looks for an order of a counter that only grows.
+//!
+//! # Tightening
+//!
+//! Only reads and increments with an `observed` see the counter. Between them only the sum of the increments matters, not
+//! their order, so [`gaps`] merges the increments of each such gap into one job.
 
-use std::sync::Arc;
+pub(crate) mod checks;
+mod gaps;
+mod mutations;
+mod witness;
 
-use super::Model;
+use serde_json::Value;
 
-/// A call on a counter with its response.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum CounterOp {
-    /// It added `delta`.
-    Add {
-        /// The increment.
-        delta: i128,
-        /// The previous value, if the server reported it.
-        observed: Option<i128>,
-    },
-    /// It added one of these sums, nondeterministically.
-    AddOneOf(Arc<Sums>),
-    /// It returned this sum.
-    Read(i128),
-}
+use crate::anomaly::NONLINEARIZABLE;
+use crate::history::{Event, Moment, Operation, Outcome};
+use crate::linearizability::general::{Answer, Job, Limits};
+use crate::linearizability::modelled::{
+    Fault, Names, Said, SingleFault, Unexplained, Vocabulary, VocabularyError, Weak,
+};
+use crate::provenance::causes::counter::bounds::{Floor, Sweep, by_end, observations};
+use crate::provenance::causes::sums::Sums;
+use crate::specification::counter::{Counter, CounterOp};
 
-/// The possible totals of a group of unobserved increments, and bounds on the resulting value.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Sums {
-    /// The possible totals, ascending.
-    pub sums: Vec<i128>,
-    /// The counter is not below this afterwards.
-    pub low: i128,
-    /// The counter is not above this afterwards.
-    pub high: i128,
-}
+const WHOLE: &str = "an integer";
 
-/// The model of one counter.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Counter;
-
-impl Model for Counter {
-    // Wide enough that no history of 64-bit deltas overflows it.
-    type State = i128;
-    type Op = CounterOp;
-
-    fn initial(&self) -> i128 {
-        0
+impl Vocabulary for Counter {
+    fn name(&self) -> &'static str {
+        "counter"
     }
 
-    fn step(&self, state: &i128, op: &CounterOp) -> impl Iterator<Item = i128> {
-        let state = *state;
-        let (added, low, high) = match op {
-            CounterOp::Add { delta, observed } => {
-                let possible = observed.is_none_or(|sum| sum == state);
-                (if possible { std::slice::from_ref(delta) } else { &[] }, i128::MIN, i128::MAX)
-            }
-            CounterOp::AddOneOf(sums) => (&sums.sums[..], sums.low, sums.high),
-            CounterOp::Read(sum) => (if *sum == state { &[0][..] } else { &[] }, i128::MIN, i128::MAX),
+    fn say<'h>(
+        &self,
+        operation: &Operation<'h>,
+        _: &mut Names<'h>,
+    ) -> Result<Option<Said<CounterOp>>, VocabularyError> {
+        let sum = |value: &Value| {
+            let found = if value.is_null() { Some(0) } else { whole(value) };
+            found.ok_or_else(|| self.shape(operation, WHOLE, value))
         };
-        let first = added.partition_point(|sum| state + sum < low);
-        added[first..].iter().map(move |sum| state + sum).take_while(move |&next| next <= high)
+        Ok(match (operation.f(), operation.outcome()) {
+            ("add", outcome) => {
+                let argument = operation.argument();
+                let delta = whole(argument).ok_or_else(|| self.shape(operation, WHOLE, argument))?;
+                let observed =
+                    operation.observed().filter(|_| outcome == Outcome::Ok).map(sum).transpose()?;
+                let weak = Weak::InTime(CounterOp::Add { delta, observed: None });
+                (outcome != Outcome::Fail).then_some(Said { op: CounterOp::Add { delta, observed }, weak })
+            }
+            ("read", Outcome::Ok) if !operation.is_eventual() => {
+                let read = operation.result().map(sum).transpose()?;
+                read.map(|sum| Said::look(CounterOp::Read(sum)))
+            }
+            ("read", _) => None,
+            _ => return Err(self.unknown(operation)),
+        })
     }
 
-    fn is_read(&self, op: &CounterOp) -> bool {
-        matches!(op, CounterOp::Read(_) | CounterOp::Add { delta: 0, .. })
+    fn unexplained(&self, jobs: &[Job<CounterOp>]) -> Option<Unexplained> {
+        let mut additions: Vec<(Moment, i128)> = Vec::new();
+        for job in jobs {
+            if let CounterOp::Add { delta, .. } = job.op {
+                additions.push((job.call, delta));
+            }
+        }
+        additions.sort_unstable();
+        let (mut sums, none) = (Sums::default(), Sums::default());
+        additions.into_iter().for_each(|(call, delta)| sums.add(call, delta));
+        let odd = jobs.iter().enumerate().filter(|(_, job)| match job.op {
+            CounterOp::Read(sum) | CounterOp::Add { observed: Some(sum), .. } if job.must => {
+                !sums.explain(&none, job.ret, sum)
+            }
+            _ => false,
+        });
+        let Some((job, _)) = odd.min_by_key(|(_, job)| job.ret) else { return violation(jobs) };
+        // Weakened increments keep their intervals, so the response is a proof by itself.
+        Some(Unexplained { job, others: Vec::new(), fault: None })
     }
+
+    fn decide(&self, jobs: &[Job<CounterOp>], limits: Limits) -> (Option<Answer>, u64) {
+        let (is_found, steps) = witness::find(jobs, limits.steps / 2);
+        (is_found.then_some(Answer::Linearizable), steps)
+    }
+
+    fn faults(&self, operations: &[Operation<'_>]) -> Vec<SingleFault> {
+        mutations::places(operations)
+    }
+
+    fn answer(
+        &self,
+        fault: SingleFault,
+        operations: &[Operation<'_>],
+        operation: &Operation<'_>,
+        completion: &mut Event,
+    ) {
+        mutations::answer(fault, operations, operation, completion);
+    }
+
+    fn tighten(&self, jobs: &mut Vec<Job<CounterOp>>) {
+        gaps::fold(jobs);
+    }
+}
+
+/// The first response outside its bounds.
+fn violation(jobs: &[Job<CounterOp>]) -> Option<Unexplained> {
+    let (observations, floors) = (observations(jobs), [1, -1].map(|sign| Floor::new(jobs, sign)));
+    let (mut sweeps, mut ended) = (floors.each_ref().map(Sweep::new), by_end(&observations));
+    observations.iter().find_map(|seen| {
+        while let Some(earlier) = ended.next_if(|earlier| earlier.ret < seen.call) {
+            sweeps.iter_mut().for_each(|sweep| sweep.believe(earlier));
+        }
+        let (floor, shortfall) =
+            sweeps.iter_mut().find_map(|sweep| Some((sweep.floor, sweep.shortfall(seen)?)))?;
+        let fault =
+            Fault { kind: NONLINEARIZABLE, why: "The counter was outside its bounds", denied: seen.job };
+        Some(Unexplained { job: seen.job, others: floor.needed(seen, shortfall), fault: Some(fault) })
+    })
+}
+
+fn whole(value: &Value) -> Option<i128> {
+    value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from))
 }

@@ -1,44 +1,176 @@
-//! One key of a string store, as in Porcupine. It starts empty, `put` replaces it and `append` extends it.
+//! The vocabulary of one key in a store of strings.
+//!
+//! | call | `ok` | `info` | `fail` |
+//! |---|---|---|---|
+//! | `get` | the string was the value; null is the empty one | nothing | nothing |
+//! | `put` s | s is the string | s may become the string | nothing |
+//! | `append` s | s was added at the end | s may be added | nothing |
+//!
+//! `tighten` omits an optional append that occurs in no string that was read: no read can lie between it and the next put.
+//! It also omits an optional put that is a prefix of no string that was read.
+//!
+//! `narrowed` merges all strings that are a prefix of no string that was read, since no `get` returns them or their
+//! extensions. For example, if only "ab" was read, "" and "a" and "ab" stay distinct, while "b" and "ba" are one state.
 
-use super::Model;
+use std::collections::BTreeSet;
 
-/// A call on a string with its response.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum KvOp {
-    /// It returned this string.
-    Get(String),
-    /// It replaced the string by this one.
-    Put(String),
-    /// It added this at the end.
-    Append(String),
-}
+use rustc_hash::FxHashMap;
+use serde_json::Value;
 
-/// The model of one key.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Kv;
+use crate::history::{Operation, Outcome};
+use crate::linearizability::general::Job;
+use crate::linearizability::modelled::{Names, Said, Unexplained, Vocabulary, VocabularyError};
+use crate::provenance::causes::strings::Texts;
+use crate::specification::Model;
+use crate::specification::kv::{Kv, KvOp};
 
-impl Model for Kv {
-    type State = String;
-    type Op = KvOp;
-
-    fn initial(&self) -> String {
-        String::new()
+impl Vocabulary for Kv {
+    fn name(&self) -> &'static str {
+        "kv"
     }
 
-    fn step(&self, state: &String, op: &KvOp) -> impl Iterator<Item = String> {
-        let next = match op {
-            KvOp::Get(value) => (value == state).then(|| state.clone()),
-            KvOp::Put(value) => Some(value.clone()),
-            KvOp::Append(more) => Some([state.as_str(), more].concat()),
+    fn say<'h>(
+        &self,
+        operation: &Operation<'h>,
+        _: &mut Names<'h>,
+    ) -> Result<Option<Said<KvOp>>, VocabularyError> {
+        let text = |value: &Value| match value {
+            Value::String(text) => Ok(text.clone()),
+            other => Err(self.shape(operation, "a string", other)),
         };
-        next.into_iter()
+        let happened = operation.outcome() != Outcome::Fail;
+        Ok(match (operation.f(), operation.outcome()) {
+            ("put", _) => Some(Said::change(KvOp::Put(text(operation.argument())?))).filter(|_| happened),
+            ("append", _) => {
+                Some(Said::change(KvOp::Append(text(operation.argument())?))).filter(|_| happened)
+            }
+            ("get", Outcome::Ok) if !operation.is_eventual() => match operation.result() {
+                None => None,
+                Some(Value::Null) => Some(Said::look(KvOp::Get(String::new()))),
+                Some(value) => Some(Said::look(KvOp::Get(text(value)?))),
+            },
+            ("get", _) => None,
+            _ => return Err(self.unknown(operation)),
+        })
+    }
+
+    fn narrowed<'a>(&'a self, jobs: &[Job<KvOp>]) -> impl Model<Op = KvOp> + 'a {
+        Readable { gets: gets(jobs) }
+    }
+
+    fn unexplained(&self, jobs: &[Job<KvOp>]) -> Option<Unexplained> {
+        let mut texts = Texts::default();
+        for job in jobs {
+            match &job.op {
+                KvOp::Put(text) => texts.add(true, text, job.call, false),
+                KvOp::Append(text) => texts.add(false, text, job.call, false),
+                KvOp::Get(_) => {}
+            }
+        }
+        let gets = jobs.iter().enumerate().filter(|(_, job)| job.must);
+        let odd = gets.filter(|(_, job)| match &job.op {
+            KvOp::Get(text) => !texts.explain(text, job.ret),
+            KvOp::Put(_) | KvOp::Append(_) => false,
+        });
+        let (job, get) = odd.min_by_key(|(_, job)| job.ret)?;
+        let late = |(place, job): (usize, &Job<KvOp>)| {
+            (!matches!(job.op, KvOp::Get(_)) && job.call > get.ret).then_some(place)
+        };
+        let others = jobs.iter().enumerate().filter_map(late).collect();
+        Some(Unexplained { job, others, fault: None })
+    }
+
+    fn tighten(&self, jobs: &mut Vec<Job<KvOp>>) {
+        if jobs.iter().all(|job| job.must) {
+            return;
+        }
+        let gets = gets(jobs);
+        let is_seen = seen_appends(jobs, &gets);
+        for (job, is_seen) in jobs.iter_mut().zip(is_seen).filter(|(job, _)| !job.must) {
+            let seen = match &job.op {
+                KvOp::Put(value) => is_beginning(&gets, value),
+                KvOp::Append(_) => is_seen,
+                KvOp::Get(_) => true,
+            };
+            if !seen {
+                job.leave_out();
+            }
+        }
+    }
+}
+
+/// For each job, whether it is an optional append of something that one of these strings contains.
+fn seen_appends(jobs: &[Job<KvOp>], gets: &[String]) -> Vec<bool> {
+    fn piece(job: &Job<KvOp>) -> Option<&[u8]> {
+        if let (KvOp::Append(more), false) = (&job.op, job.must) { Some(more.as_bytes()) } else { None }
+    }
+    let mut pieces: FxHashMap<&[u8], bool> =
+        jobs.iter().filter_map(piece).map(|more| (more, false)).collect();
+    let lengths: BTreeSet<usize> =
+        pieces.keys().map(|more| more.len()).filter(|&length| length > 0).collect();
+    let mut before: &[u8] = &[];
+    for get in gets.iter().map(String::as_bytes) {
+        // The strings are sorted, and what two have in common need be scanned only once.
+        let common = get.iter().zip(before).take_while(|(one, other)| one == other).count();
+        for &length in &lengths {
+            for window in get[common.saturating_sub(length - 1)..].windows(length) {
+                pieces.get_mut(window).into_iter().for_each(|is_seen| *is_seen = true);
+            }
+        }
+        before = get;
+    }
+    jobs.iter().map(|job| piece(job).is_some_and(|more| pieces[more])).collect()
+}
+
+/// The distinct strings that were read, sorted.
+fn gets(jobs: &[Job<KvOp>]) -> Vec<String> {
+    let read = |job: &Job<KvOp>| match &job.op {
+        KvOp::Get(value) => Some(value.clone()),
+        KvOp::Put(_) | KvOp::Append(_) => None,
+    };
+    let mut gets: Vec<String> = jobs.iter().filter_map(read).collect();
+    gets.sort_unstable();
+    gets.dedup();
+    gets
+}
+
+/// Whether `value` is a prefix of one of the sorted `gets`.
+fn is_beginning(gets: &[String], value: &str) -> bool {
+    // Strings with this prefix sort at it or directly after it.
+    let at = gets.partition_point(|get| get.as_str() < value);
+    gets.get(at).is_some_and(|get| get.starts_with(value))
+}
+
+/// A string model that distinguishes only the prefixes of strings that were read.
+struct Readable {
+    gets: Vec<String>,
+}
+
+impl Model for Readable {
+    /// None stands for every string that is no such prefix.
+    type State = Option<String>;
+    type Op = KvOp;
+
+    fn initial(&self) -> Option<String> {
+        Some(String::new())
+    }
+
+    fn step(&self, state: &Option<String>, op: &KvOp) -> impl Iterator<Item = Option<String>> {
+        let next: Option<Option<String>> = match (op, state) {
+            (KvOp::Put(value), _) => Some(Some(value.clone())),
+            (_, Some(value)) => Kv.step(value, op).next().map(Some),
+            (KvOp::Append(_), None) => Some(None),
+            (KvOp::Get(_), None) => None,
+        };
+        let seen = |value: &String| is_beginning(&self.gets, value);
+        next.map(|value| value.filter(seen)).into_iter()
     }
 
     fn is_read(&self, op: &KvOp) -> bool {
-        matches!(op, KvOp::Get(_))
+        Kv.is_read(op)
     }
 
-    fn bytes(&self, state: &String) -> usize {
-        size_of::<String>() + state.capacity()
+    fn bytes(&self, state: &Option<String>) -> usize {
+        size_of::<Option<String>>() + state.as_ref().map_or(0, String::capacity)
     }
 }

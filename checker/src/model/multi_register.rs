@@ -1,67 +1,228 @@
-//! Several registers in one object. A transaction reads and writes some of them atomically.
+//! The vocabulary of transactions over several registers.
+//!
+//! A `txn` is a list of `["w", k, v]` and `["r", k, v]`. If it is `ok`, it happened atomically, with the reads of its
+//! completion. If `info`, its writes may happen atomically, and its reads are ignored. If `fail`, it had no effect.
+//!
+//! Registers that no transactions connect are separate objects, since linearizability is local. Unique values have a
+//! specialised search (`versions`); repeated values use the general one.
+//!
+//! `tighten` omits an optional transaction none of whose values is read: the previous values last longer, which no read
+//! notices. It also merges all unread values of a register.
 
-use super::Model;
-use super::register::{ABSENT, Symbol};
+mod versions;
 
-/// One step of a transaction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum TxnStep {
-    /// The register (by number) held this value.
-    Read(Symbol, Symbol),
-    /// The register holds this value from then on.
-    Write(Symbol, Symbol),
-}
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-/// A transaction with its results. Its steps run in order, atomically.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Txn(pub Vec<TxnStep>);
+use serde_json::Value;
 
-/// The model of several registers, all absent at first.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct MultiRegister;
+use crate::history::{Operation, Outcome};
+use crate::linearizability::general::{Answer, Job, Limits};
+use crate::linearizability::modelled::{
+    Names, Said, Unexplained, Vocabulary, VocabularyError, Weak, find_unexplained,
+};
+use crate::specification::multi_register::{MultiRegister, Txn, TxnStep};
+use crate::specification::register::{ABSENT, Symbol};
 
-impl Model for MultiRegister {
-    /// The value of each register, without trailing absent ones.
-    type State = Vec<Symbol>;
-    type Op = Txn;
+const STEPS: &str = "a list of [\"r\", register, value] and [\"w\", register, value]";
 
-    fn initial(&self) -> Vec<Symbol> {
-        Vec::new()
+impl Vocabulary for MultiRegister {
+    fn name(&self) -> &'static str {
+        "multi-register"
     }
 
-    fn step(&self, state: &Vec<Symbol>, txn: &Txn) -> impl Iterator<Item = Vec<Symbol>> {
-        let run = || {
-            let mut next = state.clone();
+    fn say<'h>(
+        &self,
+        operation: &Operation<'h>,
+        names: &mut Names<'h>,
+    ) -> Result<Option<Said<Txn>>, VocabularyError> {
+        if operation.f() != "txn" {
+            return Err(self.unknown(operation));
+        }
+        let argument = operation.argument();
+        let asked = steps(argument).ok_or_else(|| self.shape(operation, STEPS, argument))?;
+        let answered = match (operation.outcome(), operation.result()) {
+            (Outcome::Fail, _) => return Ok(None),
+            (Outcome::Ok, Some(result)) => {
+                let answered = steps(result).ok_or_else(|| self.shape(operation, STEPS, result))?;
+                let same = |(one, other): (&MicroOp<'_>, &MicroOp<'_>)| one.0 == other.0 && one.1 == other.1;
+                if answered.len() != asked.len() || !asked.iter().zip(&answered).all(same) {
+                    return Err(self.shape(operation, "a result that matches the invoked steps", result));
+                }
+                Some(answered)
+            }
+            _ => None,
+        };
+        let writes = asked.iter().filter(|step| step.0 == "w");
+        let weak: Vec<TxnStep> = writes.map(|step| named(*step, names)).collect();
+        let is_eventual = operation.is_eventual();
+        let op = match answered {
+            Some(steps) if !is_eventual => steps.into_iter().map(|step| named(step, names)).collect(),
+            _ => weak.clone(),
+        };
+        let deletes = weak.iter().any(|step| matches!(step, TxnStep::Write(_, ABSENT)));
+        let weak = match Txn(weak) {
+            writes if writes.0.is_empty() => Weak::Nothing,
+            writes if deletes => Weak::InTime(writes),
+            writes => Weak::Anytime(writes),
+        };
+        Ok(Some(Said { op: Txn(op), weak }).filter(|said| !said.op.0.is_empty()))
+    }
+
+    /// The parts of a transaction are the registers that it read.
+    fn parts(&self, txn: &Txn, _all: &[&Txn]) -> Vec<Symbol> {
+        let read = txn.0.iter().filter_map(|step| match *step {
+            TxnStep::Read(register, _) => Some(register),
+            TxnStep::Write(..) => None,
+        });
+        read.collect::<BTreeSet<Symbol>>().into_iter().collect()
+    }
+
+    fn without(&self, txn: &Txn, parts: &[Symbol]) -> Txn {
+        let is_left =
+            |step: &&TxnStep| !matches!(step, TxnStep::Read(register, _) if parts.contains(register));
+        Txn(txn.0.iter().filter(is_left).copied().collect())
+    }
+
+    fn split<'h>(&self, operations: Vec<Operation<'h>>) -> Vec<Vec<Operation<'h>>> {
+        let mut components = Components::default();
+        let first_of = |operation: &Operation<'h>| {
+            steps(operation.argument()).and_then(|steps| steps.first().map(|step| step.1))
+        };
+        for operation in &operations {
+            let steps = steps(operation.argument()).unwrap_or_default();
+            for pair in steps.windows(2) {
+                components.join(pair[0].1, pair[1].1);
+            }
+        }
+        let mut groups: BTreeMap<Option<usize>, Vec<Operation<'h>>> = BTreeMap::new();
+        for operation in operations {
+            let component = first_of(&operation).map(|register| {
+                let number = components.number(register);
+                components.root(number)
+            });
+            groups.entry(component).or_default().push(operation);
+        }
+        groups.into_values().collect()
+    }
+
+    fn repeated(&self, calls: &[&Txn]) -> Vec<bool> {
+        let writes = |call: &Txn| {
+            call.0.clone().into_iter().filter_map(|step| match step {
+                TxnStep::Write(register, value) => Some((register, value)),
+                TxnStep::Read(..) => None,
+            })
+        };
+        let mut times: HashMap<(Symbol, Symbol), u32> = HashMap::new();
+        for write in calls.iter().flat_map(|call| writes(call).collect::<HashSet<_>>()) {
+            *times.entry(write).or_default() += 1;
+        }
+        calls.iter().map(|call| writes(call).any(|write| times[&write] > 1)).collect()
+    }
+
+    fn unexplained(&self, jobs: &[Job<Txn>]) -> Option<Unexplained> {
+        let written = |txn: &Txn, each: &mut dyn FnMut((Symbol, Symbol))| {
             for step in &txn.0 {
-                match *step {
-                    TxnStep::Read(register, value) => {
-                        let held = next.get(register as usize).copied().unwrap_or(ABSENT);
-                        if held != value {
-                            return None;
-                        }
-                    }
-                    TxnStep::Write(register, value) => {
-                        let register = register as usize;
-                        if next.len() <= register {
-                            next.resize(register + 1, ABSENT);
-                        }
-                        next[register] = value;
-                    }
+                if let TxnStep::Write(register, value) = *step {
+                    each((register, value));
                 }
             }
-            while next.last() == Some(&ABSENT) {
-                next.pop();
-            }
-            Some(next)
         };
-        run().into_iter()
+        let read = |txn: &Txn, each: &mut dyn FnMut((Symbol, Symbol))| {
+            for step in &txn.0 {
+                if let TxnStep::Read(register, value) = *step
+                    && value != ABSENT
+                {
+                    each((register, value));
+                }
+            }
+        };
+        find_unexplained(jobs, written, read)
     }
 
-    fn is_read(&self, txn: &Txn) -> bool {
-        !txn.0.iter().any(|step| matches!(step, TxnStep::Write(..)))
+    fn decide(&self, jobs: &[Job<Txn>], limits: Limits) -> (Option<Answer>, u64) {
+        let (answer, steps) = versions::Search::new(jobs).map(|search| search.run(limits)).unzip();
+        (answer, steps.unwrap_or_default())
     }
 
-    fn bytes(&self, state: &Vec<Symbol>) -> usize {
-        size_of::<Vec<Symbol>>() + state.capacity() * size_of::<Symbol>()
+    fn tighten(&self, jobs: &mut Vec<Job<Txn>>) {
+        let steps = jobs.iter().flat_map(|job| &job.op.0);
+        let read: HashSet<_> = steps
+            .filter_map(|step| match *step {
+                TxnStep::Read(register, value) => Some((register, value)),
+                TxnStep::Write(..) => None,
+            })
+            .collect();
+        let is_read = |step: &TxnStep| match *step {
+            TxnStep::Write(register, value) => read.contains(&(register, value)),
+            TxnStep::Read(..) => true,
+        };
+        for job in jobs {
+            if !job.must && !job.op.0.iter().any(is_read) {
+                job.leave_out();
+            }
+            for step in &mut job.op.0 {
+                if let TxnStep::Write(register, value) = *step
+                    && !read.contains(&(register, value))
+                {
+                    *step = TxnStep::Write(register, UNREAD);
+                }
+            }
+        }
+    }
+}
+
+/// The value that replaces all unread ones.
+const UNREAD: Symbol = Symbol::MAX;
+
+/// A step as recorded: `r` or `w`, the register, the value.
+type MicroOp<'h> = (&'h str, &'h Value, &'h Value);
+
+/// The steps of a transaction; none if it is malformed.
+fn steps(value: &Value) -> Option<Vec<MicroOp<'_>>> {
+    value.as_array()?.iter().map(step).collect()
+}
+
+fn step(step: &Value) -> Option<MicroOp<'_>> {
+    match step.as_array()?.as_slice() {
+        [Value::String(kind), register, value] if kind == "r" || kind == "w" => Some((kind, register, value)),
+        _ => None,
+    }
+}
+
+fn named<'h>((kind, register, value): MicroOp<'h>, names: &mut Names<'h>) -> TxnStep {
+    let (register, value) = (names.part(register), names.value(value));
+    if kind == "w" { TxnStep::Write(register, value) } else { TxnStep::Read(register, value) }
+}
+
+/// A union-find of the registers that transactions connect.
+#[derive(Default)]
+struct Components<'h> {
+    numbers: HashMap<&'h Value, usize>,
+    /// A register of the same component with a number that is no greater.
+    parents: Vec<usize>,
+}
+
+impl<'h> Components<'h> {
+    fn number(&mut self, register: &'h Value) -> usize {
+        let fresh = self.parents.len();
+        let number = *self.numbers.entry(register).or_insert(fresh);
+        if number == fresh {
+            self.parents.push(fresh);
+        }
+        number
+    }
+
+    fn root(&mut self, mut number: usize) -> usize {
+        while self.parents[number] != number {
+            self.parents[number] = self.parents[self.parents[number]];
+            number = self.parents[number];
+        }
+        number
+    }
+
+    fn join(&mut self, one: &'h Value, other: &'h Value) {
+        let (one, other) = (self.number(one), self.number(other));
+        let (one, other) = (self.root(one), self.root(other));
+        self.parents[one.max(other)] = one.min(other);
     }
 }

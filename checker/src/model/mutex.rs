@@ -1,103 +1,167 @@
-//! A lock, initially free. Each acquisition may have a *fencing token*.
+//! The vocabulary of a lock.
 //!
-//! A numeric token must exceed all earlier ones, which lets the protected resource reject former holders. Other tokens are
-//! only identifiers. A release without a token frees the lock whoever holds it, as in Knossos' model.
+//! | call | `ok` | `info` | `fail` |
+//! |---|---|---|---|
+//! | `acquire` | the lock was free, and is held under the value, its fencing token, if there is one | it may become held, under an unknown token | with `condition-failed`: it was held |
+//! | `release` t | it was held under t (by any holder, if no token is given), and is free | it may become free | nothing |
+//!
+//! The token of a release is its argument, or else its result.
+//!
+//! The injectable fault is `two-holders`: a rejected acquire succeeds instead, with the previous holder's token.
 
-use super::Model;
-use super::register::Symbol;
+use serde_json::Value;
 
-/// A fencing token.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Token {
-    /// Equal tokens have equal names.
-    pub name: Symbol,
-    /// Its value, if it is numeric.
-    pub number: Option<i128>,
-}
+use crate::anomaly::NONLINEARIZABLE;
+use crate::history::{Event, EventType, Moment, Operation, Outcome};
+use crate::linearizability::general::{END, Job};
+use crate::linearizability::modelled::{
+    Fault, Names, Said, SingleFault, Unexplained, Vocabulary, VocabularyError, Weak,
+};
+use crate::specification::mutex::{Attempt, Mutex, MutexOp, Token, TryLock};
 
-/// A call on a lock with its response.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum MutexOp {
-    /// It acquired the lock, with this token if known.
-    Acquire(Option<Token>),
-    /// It released the lock, with this token if any.
-    Release(Option<Token>),
-}
-
-/// The state of a lock.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub struct Lock {
-    /// Whether it is held; under which token, if that is known.
-    pub holder: Option<Option<Symbol>>,
-    /// The greatest number among the tokens so far.
-    pub greatest: Option<i128>,
-}
-
-/// The model of one lock.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Mutex;
-
-impl Model for Mutex {
-    type State = Lock;
-    type Op = MutexOp;
-
-    fn initial(&self) -> Lock {
-        Lock::default()
+impl Vocabulary for Mutex {
+    fn name(&self) -> &'static str {
+        "mutex"
     }
 
-    fn step(&self, state: &Lock, op: &MutexOp) -> impl Iterator<Item = Lock> {
-        let later = |token: &Token| match (token.number, state.greatest) {
-            (Some(number), Some(greatest)) => number > greatest,
-            _ => true,
+    fn say<'h>(
+        &self,
+        operation: &Operation<'h>,
+        names: &mut Names<'h>,
+    ) -> Result<Option<Said<MutexOp>>, VocabularyError> {
+        let answer = operation.result().filter(|_| operation.outcome() == Outcome::Ok);
+        let mut token = |value: Option<&'h Value>| {
+            value.filter(|value| !value.is_null()).map(|value| {
+                let number = value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from));
+                Token { name: names.value(value), number }
+            })
         };
-        let next = match (op, state.holder) {
-            (MutexOp::Acquire(None), None) => Some(Lock { holder: Some(None), ..*state }),
-            (MutexOp::Acquire(Some(token)), None) if later(token) => {
-                Some(Lock { holder: Some(Some(token.name)), greatest: token.number.max(state.greatest) })
+        let said = match operation.f() {
+            "acquire" => {
+                Said { op: MutexOp::Acquire(token(answer)), weak: Weak::InTime(MutexOp::Acquire(None)) }
             }
-            (MutexOp::Release(None), Some(_)) => Some(Lock { holder: None, ..*state }),
-            (MutexOp::Release(Some(token)), Some(Some(name))) if token.name == name => {
-                Some(Lock { holder: None, ..*state })
+            "release" => {
+                let token = token(Some(operation.argument())).or_else(|| token(answer));
+                Said::change_in_time(MutexOp::Release(token))
             }
-            // The token of the holder was not known until now.
-            (MutexOp::Release(Some(token)), Some(None)) if later(token) => {
-                Some(Lock { holder: None, greatest: token.number.max(state.greatest) })
-            }
-            _ => None,
+            _ => return Err(self.unknown(operation)),
         };
-        next.into_iter()
+        Ok(Some(said).filter(|_| operation.outcome() != Outcome::Fail))
+    }
+
+    fn faults(&self, operations: &[Operation<'_>]) -> Vec<SingleFault> {
+        let acquisitions =
+            || operations.iter().enumerate().filter(|(_, operation)| operation.f() == "acquire");
+        let taken = acquisitions().filter(|(_, operation)| operation.outcome() == Outcome::Ok);
+        let mut taken: Vec<(usize, usize)> =
+            taken.filter_map(|(at, holder)| Some((holder.ret?, at))).collect();
+        taken.sort_unstable();
+        let refused = acquisitions().filter(|(_, operation)| operation.condition_failed());
+        let fault = |(at, refused): (usize, &Operation<'_>)| {
+            let before = taken.partition_point(|&(ret, _)| ret < refused.call);
+            let (_, other) = taken[before.checked_sub(1)?];
+            Some(SingleFault { kind: "two-holders", at, other, amid_writes: false })
+        };
+        refused.filter_map(fault).collect()
+    }
+
+    fn answer(
+        &self,
+        fault: SingleFault,
+        operations: &[Operation<'_>],
+        operation: &Operation<'_>,
+        completion: &mut Event,
+    ) {
+        if operation.index == operations[fault.at].index {
+            completion.kind = EventType::Ok;
+            completion.value = operations[fault.other].result().cloned().unwrap_or_default().into();
+            completion.error = None;
+        }
     }
 }
 
-/// A lock whose rejected acquires are observations too.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct TryLock;
+impl Vocabulary for TryLock {
+    fn name(&self) -> &'static str {
+        Mutex.name()
+    }
 
-/// A call on a [`TryLock`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Attempt {
-    Applied(MutexOp),
-    /// An acquire failed its condition, so the lock was held.
-    Rejected,
+    fn say<'h>(
+        &self,
+        operation: &Operation<'h>,
+        names: &mut Names<'h>,
+    ) -> Result<Option<Said<Attempt>>, VocabularyError> {
+        if operation.f() == "acquire" && operation.condition_failed() {
+            return Ok(Some(Said::look(Attempt::Rejected)));
+        }
+        Ok(Mutex.say(operation, names)?.map(|said| said.map(Attempt::Applied)))
+    }
+
+    fn unexplained(&self, jobs: &[Job<Attempt>]) -> Option<Unexplained> {
+        let grants = grants(jobs);
+        let (job, other) = grants.windows(2).find_map(|pair| {
+            let (lower, higher) = (pair[0], pair[1]);
+            let is_late = jobs[lower.job].call > higher.first_end.0;
+            let twice = (lower.number == higher.number).then_some((higher.job, lower.job));
+            twice.or(is_late.then_some((lower.job, higher.first_end.1)))
+        })?;
+        let why = "The lock was granted under a fencing token that was no greater than an earlier one";
+        Some(Unexplained {
+            job,
+            others: vec![other],
+            fault: Some(Fault { kind: NONLINEARIZABLE, why, denied: job }),
+        })
+    }
+
+    /// A token releases nothing once a greater one is granted, so an indeterminate release of it ends then.
+    fn tighten(&self, jobs: &mut Vec<Job<Attempt>>) {
+        let grants = grants(jobs);
+        for job in jobs.iter_mut().filter(|job| !job.must) {
+            if let Attempt::Applied(MutexOp::Release(Some(Token { number: Some(number), .. }))) = job.op
+                && let Some(greater) = grants.get(grants.partition_point(|grant| grant.number <= number))
+            {
+                job.ret = job.ret.min(greater.first_end.0);
+            }
+        }
+    }
+
+    fn faults(&self, operations: &[Operation<'_>]) -> Vec<SingleFault> {
+        Mutex.faults(operations)
+    }
+
+    fn answer(
+        &self,
+        fault: SingleFault,
+        operations: &[Operation<'_>],
+        operation: &Operation<'_>,
+        completion: &mut Event,
+    ) {
+        Mutex.answer(fault, operations, operation, completion);
+    }
 }
 
-impl Model for TryLock {
-    type State = Lock;
-    type Op = Attempt;
+/// An acknowledged acquire whose token is a number.
+#[derive(Clone, Copy)]
+struct Grant {
+    number: i128,
+    job: usize,
+    /// The first response among this grant and those with greater tokens, and its job.
+    first_end: (Moment, usize),
+}
 
-    fn initial(&self) -> Lock {
-        Lock::default()
+/// The grants in order of their tokens.
+fn grants(jobs: &[Job<Attempt>]) -> Vec<Grant> {
+    let grant = |(job, acquire): (usize, &Job<Attempt>)| match acquire.op {
+        Attempt::Applied(MutexOp::Acquire(Some(token))) if acquire.must => {
+            Some(Grant { number: token.number?, job, first_end: (acquire.ret, job) })
+        }
+        _ => None,
+    };
+    let mut grants: Vec<Grant> = jobs.iter().enumerate().filter_map(grant).collect();
+    grants.sort_unstable_by_key(|grant| (grant.number, grant.first_end));
+    let mut first_end = (END, usize::MAX);
+    for grant in grants.iter_mut().rev() {
+        first_end = first_end.min(grant.first_end);
+        grant.first_end = first_end;
     }
-
-    fn step(&self, state: &Lock, op: &Attempt) -> impl Iterator<Item = Lock> {
-        let next = match op {
-            Attempt::Applied(op) => Mutex.step(state, op).next(),
-            Attempt::Rejected => state.holder.map(|_| *state),
-        };
-        next.into_iter()
-    }
-
-    fn is_read(&self, op: &Attempt) -> bool {
-        *op == Attempt::Rejected
-    }
+    grants
 }

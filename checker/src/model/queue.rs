@@ -1,49 +1,251 @@
-//! A FIFO queue, initially empty.
+//! The vocabulary of a FIFO queue.
+//!
+//! | call | `ok` | `info` | `fail` |
+//! |---|---|---|---|
+//! | `enqueue` e (not null) | e was put at the end | e may be put there | nothing |
+//! | `dequeue` | the value was at the front and was taken; null: the queue was empty | what is at the front, if anything, may be taken | nothing |
+//!
+//! The model `queue` also has a `drain`, which `drains` reduces to these.
+//!
+//! Unique elements are decided in O(n log n), as for an unordered queue with one more rule (`occupancy`). A weakened
+//! dequeue then takes its own element, at any moment or never: if it could take any, a counterexample would have to name a
+//! dequeue for every element in the queue.
+//!
+//! Where elements repeat, the same rules refute what they can, and the rest is searched.
+//! A weakened dequeue may then take anything. So an optional enqueue of an element that no dequeue names can be
+//! left out (`tighten`): in a run that has it, only an optional dequeue can have taken the element, and both
+//! can be taken out.
+//!
+//! # Without an order
+//!
+//! If no element is enqueued twice, the search need not guess the order of concurrent enqueues (`narrowed`). It treats the
+//! queue as a bag, from which an element may be taken unless the enqueue of another one in the bag returned before its own
+//! was called. For example, if the enqueues of 1 and 2 overlap and that of 3 follows both, 1 or 2 may leave first, but not
+//! 3.
+//!
+//! *That is exact.* Every run of the queue is one of the bag. Conversely, let elements leave the bag in the
+//! order d1, d2, …. Let each enqueue take effect at the last call among those of d1, …, itself (and after the
+//! last moment before its own dequeue at which the queue was found empty), and those of elements that stay
+//! after all of them, likewise. Then elements enter in the order in which they leave, and each before it
+//! leaves. No enqueue comes too late: if that of x returned before that of some d was called, and d leaves
+//! first, x was in the bag at that time, and d could not be taken. Nor can x have returned before the queue
+//! was found empty and leave later: it would have been in the bag.
+//!
+//! A dequeue without a result never takes an element that another dequeue definitely returned.
 
-use super::Model;
-use super::register::Symbol;
+pub(crate) mod drains;
+pub(crate) mod occupancy;
 
-/// A call on a queue with its response.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum QueueOp {
-    /// It put this element at the end.
-    Enqueue(Symbol),
-    /// It took this element from the front.
-    Dequeue(Symbol),
-    /// It removed the front element, if any. The result is unknown.
-    DequeueAny,
-    /// It found the queue empty.
-    Empty,
+use std::collections::{HashMap, HashSet};
+
+use rustc_hash::FxHashSet;
+use serde_json::Value;
+
+use super::queue::occupancy::Occupancy;
+use crate::history::{Moment, Operation, Outcome};
+use crate::linearizability::general::{Answer, END, Job, Limits};
+use crate::linearizability::modelled::{Names, Said, Unexplained, Vocabulary, VocabularyError, Weak};
+use crate::specification::Model;
+use crate::specification::queue::{Queue, QueueOp};
+use crate::specification::register::Symbol;
+use crate::specification::unordered_queue::UnorderedQueueOp;
+
+impl Vocabulary for Queue {
+    fn name(&self) -> &'static str {
+        "queue"
+    }
+
+    fn say<'h>(
+        &self,
+        operation: &Operation<'h>,
+        names: &mut Names<'h>,
+    ) -> Result<Option<Said<QueueOp>>, VocabularyError> {
+        Ok(match (operation.f(), operation.outcome(), operation.result()) {
+            ("enqueue", outcome, _) => {
+                if operation.argument().is_null() {
+                    return Err(self.shape(operation, "an element", operation.argument()));
+                }
+                let element = names.value(operation.argument());
+                (outcome != Outcome::Fail).then(|| Said::change(QueueOp::Enqueue(element)))
+            }
+            ("dequeue", Outcome::Ok, Some(Value::Null)) => Some(Said::look(QueueOp::Empty)),
+            ("dequeue", Outcome::Ok, Some(element)) => {
+                let op = QueueOp::Dequeue(names.value(element));
+                Some(Said { op, weak: Weak::InTime(QueueOp::DequeueAny) })
+            }
+            ("dequeue", Outcome::Info, _) => Some(Said::change_in_time(QueueOp::DequeueAny)),
+            ("dequeue", ..) => None,
+            _ => return Err(self.unknown(operation)),
+        })
+    }
+
+    fn refine(&self, said: &mut [&mut Said<QueueOp>]) {
+        if are_unique(said.iter().map(|said| said.op)) {
+            for said in said.iter_mut().filter(|said| matches!(said.op, QueueOp::Dequeue(_))) {
+                said.weak = Weak::Anytime(said.op);
+            }
+        }
+    }
+
+    fn unexplained(&self, jobs: &[Job<QueueOp>]) -> Option<Unexplained> {
+        let unordered = |&Job { op, call, ret, must }: &Job<QueueOp>| {
+            let op = match op {
+                QueueOp::Enqueue(element) => UnorderedQueueOp::Enqueue(element),
+                QueueOp::Dequeue(element) => UnorderedQueueOp::dequeue(element),
+                QueueOp::DequeueAny => UnorderedQueueOp::TakeAny { several: false },
+                QueueOp::Empty => UnorderedQueueOp::empty(),
+            };
+            Job { op, call, ret, must }
+        };
+        let jobs: Vec<_> = jobs.iter().map(unordered).collect();
+        let known = Occupancy::of(&jobs);
+        known.taken_too_often().or_else(|| known.overtaken()).or_else(|| known.never_empty())
+    }
+
+    fn decide(&self, jobs: &[Job<QueueOp>], _: Limits) -> (Option<Answer>, u64) {
+        let is_exact =
+            are_unique(jobs.iter().map(|job| job.op)) && jobs.iter().all(|job| job.must || job.ret == END);
+        (is_exact.then_some(Answer::Linearizable), 0)
+    }
+
+    fn narrowed<'a>(&'a self, jobs: &[Job<QueueOp>]) -> impl Model<Op = QueueOp> + 'a {
+        Narrowed::of(jobs)
+    }
+
+    fn tighten(&self, jobs: &mut Vec<Job<QueueOp>>) {
+        let elements = elements(jobs);
+        for job in jobs {
+            let QueueOp::Enqueue(element) = job.op else { continue };
+            match elements[&element] {
+                // It was dequeued, so the enqueue took effect before that dequeue returned.
+                Element { enqueued: 1, taken: Some(ret), .. } => {
+                    job.ret = job.ret.min(ret);
+                    job.must = true;
+                }
+                Element { named: false, .. } if !job.must => job.leave_out(),
+                Element { .. } => {}
+            }
+        }
+    }
 }
 
-/// The model of one queue.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Queue;
+/// Whether no element is enqueued twice.
+pub(crate) fn are_unique(mut ops: impl Iterator<Item = QueueOp>) -> bool {
+    let mut enqueued = FxHashSet::default();
+    ops.all(|op| !matches!(op, QueueOp::Enqueue(element) if !enqueued.insert(element)))
+}
 
-impl Model for Queue {
+/// What is known of one element.
+#[derive(Debug, Default)]
+struct Element {
+    /// The number of its enqueues, required or optional.
+    enqueued: usize,
+    /// Whether any dequeue, required or optional, names it.
+    named: bool,
+    /// The first return of a dequeue that certainly got it.
+    taken: Option<Moment>,
+}
+
+fn elements(jobs: &[Job<QueueOp>]) -> HashMap<Symbol, Element> {
+    let mut elements: HashMap<Symbol, Element> = HashMap::new();
+    for job in jobs {
+        match job.op {
+            QueueOp::Enqueue(element) => elements.entry(element).or_default().enqueued += 1,
+            QueueOp::Dequeue(element) => {
+                let element = elements.entry(element).or_default();
+                element.named = true;
+                if job.must {
+                    element.taken = Some(element.taken.map_or(job.ret, |first| first.min(job.ret)));
+                }
+            }
+            QueueOp::DequeueAny | QueueOp::Empty => {}
+        }
+    }
+    elements
+}
+
+/// The queue model for the search: a list, or a bag if the elements are unique.
+pub(crate) enum Narrowed {
+    List,
+    Bag(Bag),
+}
+
+impl Narrowed {
+    pub(crate) fn of(jobs: &[Job<QueueOp>]) -> Self {
+        let named =
+            elements(jobs).into_iter().filter(|(_, known)| known.enqueued == 1 && known.taken.is_some());
+        let named = named.map(|(element, _)| element).collect();
+        let mut spans = HashMap::new();
+        let mut once = true;
+        for job in jobs.iter().filter(|job| job.must || job.call <= job.ret) {
+            if let QueueOp::Enqueue(element) = job.op {
+                once &= spans.insert(element, (job.call, job.ret)).is_none();
+            }
+        }
+        if once { Self::Bag(Bag { spans, named }) } else { Self::List }
+    }
+}
+
+/// A queue from which any element that may be the oldest can be taken.
+pub(crate) struct Bag {
+    /// The calls and returns of the enqueues.
+    spans: HashMap<Symbol, (Moment, Moment)>,
+    /// The elements that a dequeue certainly got.
+    named: HashSet<Symbol>,
+}
+
+impl Bag {
+    /// Whether no other element in the bag was definitely enqueued before this one.
+    fn may_be_first(&self, all: &[Symbol], element: Symbol) -> bool {
+        let span =
+            |element: &Symbol| self.spans.get(element).copied().unwrap_or((Moment::START, Moment::END));
+        let (call, _) = span(&element);
+        all.iter().all(|other| span(other).1 >= call)
+    }
+
+    /// The possible contents after the operation. Contents are sorted by symbol.
+    fn step(&self, all: &[Symbol], op: QueueOp) -> Vec<Vec<Symbol>> {
+        let without = |at: usize| [&all[..at], &all[at + 1..]].concat();
+        match (op, all) {
+            (QueueOp::Enqueue(element), _) => {
+                let at = all.partition_point(|&other| other < element);
+                vec![[&all[..at], &[element], &all[at..]].concat()]
+            }
+            (QueueOp::Dequeue(element), _) => match all.binary_search(&element) {
+                Ok(at) if self.may_be_first(all, element) => vec![without(at)],
+                _ => Vec::new(),
+            },
+            (QueueOp::DequeueAny | QueueOp::Empty, []) => vec![Vec::new()],
+            (QueueOp::DequeueAny, _) => {
+                let fits = |&at: &usize| !self.named.contains(&all[at]) && self.may_be_first(all, all[at]);
+                (0..all.len()).filter(fits).map(without).collect()
+            }
+            (QueueOp::Empty, _) => Vec::new(),
+        }
+    }
+}
+
+impl Model for Narrowed {
     type State = Vec<Symbol>;
     type Op = QueueOp;
 
     fn initial(&self) -> Vec<Symbol> {
-        Vec::new()
+        Queue.initial()
     }
 
     fn step(&self, state: &Vec<Symbol>, op: &QueueOp) -> impl Iterator<Item = Vec<Symbol>> {
-        let next = match (op, state.as_slice()) {
-            (QueueOp::Enqueue(element), all) => Some([all, &[*element]].concat()),
-            (QueueOp::Dequeue(element), [first, rest @ ..]) if first == element => Some(rest.to_vec()),
-            (QueueOp::DequeueAny, [_, rest @ ..]) => Some(rest.to_vec()),
-            (QueueOp::DequeueAny | QueueOp::Empty, []) => Some(Vec::new()),
-            (QueueOp::Dequeue(_) | QueueOp::Empty, _) => None,
+        let next = match self {
+            Self::List => Queue.step(state, op).collect(),
+            Self::Bag(bag) => bag.step(state, *op),
         };
         next.into_iter()
     }
 
     fn is_read(&self, op: &QueueOp) -> bool {
-        matches!(op, QueueOp::Empty)
+        Queue.is_read(op)
     }
 
     fn bytes(&self, state: &Vec<Symbol>) -> usize {
-        size_of::<Vec<Symbol>>() + state.capacity() * size_of::<Symbol>()
+        Queue.bytes(state)
     }
 }

@@ -1,133 +1,243 @@
-//! A set, initially empty. Elements are added and removed individually, and a read returns all of them.
+//! The vocabulary of a set.
 //!
-//! Elements are interned ([`Symbol`]) and a set is a bitset, so a read compares machine words.
+//! | call | `ok` | `info` | `fail` |
+//! |---|---|---|---|
+//! | `add` e | e was put in | e may be put in | nothing |
+//! | `remove` e | e was taken out | e may be taken out | nothing |
+//! | `read` | the elements were these, in whatever order; null is none | nothing | nothing |
+//!
+//! A read that returns an element twice is impossible in every state.
+//!
+//! A set that only grows is decided without a search (`precedence`). With removes, `removals` refutes what it can first.
+//!
+//! # Tightening
+//!
+//! Once an element that is never removed has been added, every read shows it. So:
+//!
+//! - an optional add of an element that no read shows can be left out: a run with it is a run without it;
+//! - an add takes effect no earlier than the last call among the reads that do not show the element;
+//! - an element that has a single add, and is shown, was added, and no later than the first return among
+//!   the reads that show it;
+//! - a read takes effect no earlier than the first moment at which each element that it shows can be in.
+//!
+//! Elements that are added once, never removed, and shown by the same reads are interchangeable, so the search only counts
+//! them (`groups`).
+//!
+//! Only impossible runs are excluded, so the result is unchanged. But a lost or premature element becomes an empty interval,
+//! and hundreds of indeterminate adds are no longer hundreds of choices.
 
-use super::Model;
-use super::register::Symbol;
+mod groups;
+mod precedence;
+mod removals;
 
-/// A set of numbered elements.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
-pub struct Elements(Vec<u64>);
+use groups::Grouped;
+use precedence::Precedence;
+use serde_json::Value;
 
-impl Elements {
-    /// Whether the element is there.
-    #[must_use]
-    pub fn has(&self, element: Symbol) -> bool {
-        self.0.get(element as usize / 64).is_some_and(|word| word >> (element % 64) & 1 == 1)
+use crate::history::{Moment, Operation, Outcome};
+use crate::linearizability::general::{Answer, END, Job, Limits};
+use crate::linearizability::modelled::{
+    Names, Said, Unexplained, Vocabulary, VocabularyError, find_unexplained,
+};
+use crate::specification::Model;
+use crate::specification::register::Symbol;
+use crate::specification::set::{Elements, Set, SetOp};
+
+impl Vocabulary for Set {
+    fn name(&self) -> &'static str {
+        "set"
     }
 
-    /// Inserts the element and returns whether it was new.
-    pub fn insert(&mut self, element: Symbol) -> bool {
-        let (word, bit) = (element as usize / 64, 1 << (element % 64));
-        if self.0.len() <= word {
-            self.0.resize(word + 1, 0);
-        }
-        let new = self.0[word] & bit == 0;
-        self.0[word] |= bit;
-        new
-    }
-
-    /// Takes the element out.
-    pub fn remove(&mut self, element: Symbol) {
-        if self.has(element) {
-            self.0[element as usize / 64] &= !(1 << (element % 64));
-        }
-        // Equal sets have equal words.
-        while self.0.last() == Some(&0) {
-            self.0.pop();
-        }
-    }
-
-    /// Its heap size in bytes.
-    #[must_use]
-    pub fn bytes_owned(&self) -> usize {
-        self.0.capacity() * size_of::<u64>()
-    }
-
-    /// Whether the two sets are equal, ignoring the elements of `others`.
-    #[must_use]
-    pub fn is_but_for(&self, others: &[&Self], set: &Self) -> bool {
-        let word = |elements: &Self, at: usize| elements.0.get(at).copied().unwrap_or(0);
-        let most = self.0.len().max(set.0.len());
-        (0..most).all(|at| {
-            let known = others.iter().fold(!0, |known, others| known & !word(others, at));
-            (word(self, at) ^ word(set, at)) & known == 0
+    fn say<'h>(
+        &self,
+        operation: &Operation<'h>,
+        names: &mut Names<'h>,
+    ) -> Result<Option<Said<SetOp>>, VocabularyError> {
+        let happened = operation.outcome() != Outcome::Fail;
+        Ok(match (operation.f(), operation.outcome()) {
+            ("add", _) => {
+                let element = names.part(operation.argument());
+                happened.then(|| Said::change(SetOp::Add(element)))
+            }
+            ("remove", _) => {
+                let element = names.part(operation.argument());
+                happened.then(|| Said::change_in_time(SetOp::Remove(element)))
+            }
+            ("read", Outcome::Ok) if !operation.is_eventual() => match operation.result() {
+                None => None,
+                Some(Value::Null) => Some(Said::look(SetOp::read(Elements::default()))),
+                Some(Value::Array(elements)) => {
+                    let mut read = Elements::default();
+                    let once = elements.iter().filter(|element| read.insert(names.part(element))).count();
+                    let twice = once < elements.len();
+                    Some(Said::look(if twice { SetOp::Never } else { SetOp::read(read) }))
+                }
+                Some(other) => return Err(self.shape(operation, "a list of elements", other)),
+            },
+            ("read", _) => None,
+            _ => return Err(self.unknown(operation)),
         })
     }
 
-    /// The elements.
-    pub fn iter(&self) -> impl Iterator<Item = Symbol> {
-        let words = self.0.iter().zip((0..).step_by(64));
-        words.flat_map(|(&word, first)| {
-            (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| first + bit)
-        })
-    }
-}
-
-/// A call on a set with its response.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum SetOp {
-    /// It put this element in, whether it was there or not.
-    Add(Symbol),
-    /// It added one of a group of elements that no observation distinguishes, represented by this one. Only a check that
-    /// found such groups uses it; this model treats it as `Add`.
-    AddLike(Symbol),
-    /// It took this element out, whether it was there or not.
-    Remove(Symbol),
-    /// It returned elements.
-    Read {
-        /// The returned elements.
-        shown: Elements,
-        /// Elements for which it is unknown whether they were returned.
-        open: Elements,
-    },
-    /// It returned an element twice, which no state allows.
-    Never,
-}
-
-impl SetOp {
-    /// A read that returned these elements.
-    #[must_use]
-    pub fn read(shown: Elements) -> Self {
-        Self::Read { shown, open: Elements::default() }
-    }
-}
-
-/// The model of one set.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Set;
-
-impl Model for Set {
-    type State = Elements;
-    type Op = SetOp;
-
-    fn initial(&self) -> Elements {
-        Elements::default()
-    }
-
-    fn step(&self, state: &Elements, op: &SetOp) -> impl Iterator<Item = Elements> {
-        let next = match op {
-            SetOp::Add(element) | SetOp::AddLike(element) => {
-                let mut next = state.clone();
-                next.insert(*element);
-                Some(next)
+    /// A read reports on every element, present or missing. Missing ones are blamed first.
+    fn parts(&self, op: &SetOp, all: &[&SetOp]) -> Vec<Symbol> {
+        let SetOp::Read { shown, open } = op else { return Vec::new() };
+        let mut missing = Elements::default();
+        for op in all {
+            if let SetOp::Add(element) | SetOp::AddLike(element) | SetOp::Remove(element) = op
+                && !shown.has(*element)
+                && !open.has(*element)
+            {
+                missing.insert(*element);
             }
-            SetOp::Remove(element) => {
-                let mut next = state.clone();
-                next.remove(*element);
-                Some(next)
+        }
+        shown.iter().chain(missing.iter()).collect()
+    }
+
+    fn without(&self, op: &SetOp, parts: &[Symbol]) -> SetOp {
+        let mut op = op.clone();
+        if let SetOp::Read { shown, open } = &mut op {
+            for &element in parts {
+                shown.remove(element);
+                open.insert(element);
             }
-            SetOp::Read { shown, open } => state.is_but_for(&[open], shown).then(|| state.clone()),
-            SetOp::Never => None,
+        }
+        op
+    }
+
+    fn unexplained(&self, jobs: &[Job<SetOp>]) -> Option<Unexplained> {
+        let added = |op: &SetOp, each: &mut dyn FnMut(Symbol)| match op {
+            SetOp::Add(element) | SetOp::AddLike(element) => each(*element),
+            SetOp::Remove(_) | SetOp::Read { .. } | SetOp::Never => {}
         };
-        next.into_iter()
+        let shown = |op: &SetOp, each: &mut dyn FnMut(Symbol)| match op {
+            SetOp::Read { shown, .. } => shown.iter().for_each(each),
+            SetOp::Add(_) | SetOp::AddLike(_) | SetOp::Remove(_) | SetOp::Never => {}
+        };
+        let precedence = Precedence::of(jobs);
+        if precedence.has_phantom() {
+            return find_unexplained(jobs, added, shown);
+        }
+        let never = jobs.iter().position(|job| job.must && job.op == SetOp::Never);
+        let never = never.map(|job| Unexplained { job, others: Vec::new(), fault: None });
+        never.or_else(|| precedence.violation()).or_else(|| removals::stale_read(jobs))
     }
 
-    fn is_read(&self, op: &SetOp) -> bool {
-        matches!(op, SetOp::Read { .. } | SetOp::Never)
+    fn decide(&self, jobs: &[Job<SetOp>], _: Limits) -> (Option<Answer>, u64) {
+        let is_plain = |job: &Job<SetOp>| !matches!(job.op, SetOp::Remove(_)) && (job.must || job.ret == END);
+        (jobs.iter().all(is_plain).then_some(Answer::Linearizable), 0)
     }
 
-    fn bytes(&self, state: &Elements) -> usize {
-        size_of::<Elements>() + state.bytes_owned()
+    fn narrowed<'a>(&'a self, jobs: &[Job<SetOp>]) -> impl Model<Op = SetOp> + 'a {
+        Grouped::new(jobs)
+    }
+
+    fn tighten(&self, jobs: &mut Vec<Job<SetOp>>) {
+        let mut known = ElementTable::of(jobs);
+        for job in jobs.iter_mut() {
+            let SetOp::Add(element) = job.op else { continue };
+            let Some(element) = known.elements.get_mut(element as usize) else { continue };
+            if element.removed {
+                continue;
+            }
+            if let Some(first_shown) = element.first_shown {
+                if element.adds == 1 {
+                    job.ret = job.ret.min(first_shown);
+                    job.must = true;
+                }
+            } else if !job.must {
+                job.leave_out();
+                continue;
+            }
+            job.call = job.call.max(element.last_hidden);
+            // An optional add with an empty interval cannot happen.
+            if job.must || job.call <= job.ret {
+                element.earliest = element.earliest.min(job.call);
+            }
+        }
+        for job in jobs.iter_mut().filter(|job| job.must) {
+            match &job.op {
+                SetOp::Read { shown, .. } => {
+                    let earliest = shown.iter().map(|element| known.elements[element as usize].earliest);
+                    job.call = earliest.fold(job.call, Moment::max);
+                }
+                SetOp::Never => job.call = Moment::END,
+                SetOp::Add(_) | SetOp::AddLike(_) | SetOp::Remove(_) => {}
+            }
+        }
+        let once = |element: Symbol| {
+            let known = &known.elements[element as usize];
+            known.adds == 1 && !known.removed && !known.is_open
+        };
+        groups::form(jobs, once);
+    }
+}
+
+/// What is known of one element.
+#[derive(Debug, Clone)]
+struct Element {
+    adds: usize,
+    removed: bool,
+    /// Whether some read leaves its presence unknown.
+    is_open: bool,
+    /// The first return among the reads that show it.
+    first_shown: Option<Moment>,
+    /// The last call among the reads that do not.
+    last_hidden: Moment,
+    /// The earliest moment at which it can be present.
+    earliest: Moment,
+}
+
+struct ElementTable {
+    elements: Vec<Element>,
+}
+
+impl ElementTable {
+    fn of(jobs: &[Job<SetOp>]) -> Self {
+        let nothing = Element {
+            adds: 0,
+            removed: false,
+            is_open: false,
+            first_shown: None,
+            last_hidden: Moment::START,
+            earliest: Moment::END,
+        };
+        let mut elements: Vec<Element> = Vec::new();
+        let grow = |elements: &mut Vec<Element>, at: usize| {
+            elements.resize(elements.len().max(at + 1), nothing.clone());
+        };
+        for job in jobs {
+            match &job.op {
+                SetOp::Add(element) | SetOp::AddLike(element) => {
+                    grow(&mut elements, *element as usize);
+                    elements[*element as usize].adds += 1;
+                }
+                SetOp::Remove(element) => {
+                    grow(&mut elements, *element as usize);
+                    let element = &mut elements[*element as usize];
+                    (element.removed, element.earliest) = (true, Moment::START);
+                }
+                SetOp::Read { shown, open } => {
+                    shown.iter().for_each(|element| grow(&mut elements, element as usize));
+                    open.iter().for_each(|element| {
+                        grow(&mut elements, element as usize);
+                        elements[element as usize].is_open = true;
+                    });
+                }
+                SetOp::Never => {}
+            }
+        }
+        for job in jobs.iter().filter(|job| job.must) {
+            let SetOp::Read { shown, open } = &job.op else { continue };
+            for (at, element) in (0..).zip(&mut elements) {
+                if shown.has(at) {
+                    let first = element.first_shown.get_or_insert(job.ret);
+                    *first = job.ret.min(*first);
+                } else if !open.has(at) {
+                    element.last_hidden = element.last_hidden.max(job.call);
+                }
+            }
+        }
+        Self { elements }
     }
 }

@@ -1,111 +1,130 @@
-//! An unordered queue, initially empty. A dequeue may return any element.
+//! The vocabulary of an unordered queue.
 //!
-//! It is a multiset: an element that was put in twice can be taken twice.
+//! | call | `ok` | `info` | `fail` |
+//! |---|---|---|---|
+//! | `enqueue` e (not null) | e was put in | e may be put in | nothing |
+//! | `dequeue` | the value was taken; null: the queue was empty | anything that is there may be taken | nothing |
+//! | `drain` | these were taken, and then the queue was empty; null: it was empty | whatever is there may be taken | nothing |
+//!
+//! As in Jepsen, a `drain` is not atomic: the client dequeues until it finds nothing. It counts as one dequeue per element
+//! and one empty dequeue, in any order within its interval. An acknowledged element that is never dequeued is a violation
+//! only if the queue is later found empty, as by a final drain.
+//!
+//! Elements are independent except at the moments when the queue was empty, so unique elements need no search (`occupancy`).
+//!
+//! A weakened dequeue takes its own element, at any moment or never. If it could take any, the proof of a lost element would
+//! need every dequeue. A drain that is wrong about one element, or about the empty queue, is still trusted for the rest.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::Model;
-use super::register::Symbol;
+use super::queue::occupancy::Occupancy;
+use rustc_hash::FxHashMap;
+use serde_json::Value;
 
-/// A call on an unordered queue with its response.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum UnorderedQueueOp {
-    /// It put this element in.
-    Enqueue(Symbol),
-    /// It removed elements in turn: one for a dequeue, all for a drain.
-    Take {
-        /// The removed elements.
-        taken: Arc<[Symbol]>,
-        /// Whether it finally found the queue empty.
-        emptied: bool,
-    },
-    /// It removed elements, if there were any. The result is unknown.
-    TakeAny {
-        /// Whether it may have taken several elements.
-        several: bool,
-    },
-}
+use crate::history::{Operation, Outcome};
+use crate::linearizability::general::Job;
+use crate::linearizability::modelled::{Names, Said, Unexplained, Vocabulary, VocabularyError, Weak};
+use crate::specification::register::Symbol;
+use crate::specification::unordered_queue::{UnorderedQueue, UnorderedQueueOp};
 
-impl UnorderedQueueOp {
-    /// It took this element.
-    #[must_use]
-    pub fn dequeue(element: Symbol) -> Self {
-        Self::Take { taken: [element].into(), emptied: false }
+/// The part of a result that reports the queue empty. Its name is null, which no element has.
+const NOTHING: Symbol = 0;
+
+impl Vocabulary for UnorderedQueue {
+    fn name(&self) -> &'static str {
+        "unordered-queue"
     }
 
-    /// It found the queue empty.
-    #[must_use]
-    pub fn empty() -> Self {
-        Self::Take { taken: [].into(), emptied: true }
-    }
-
-    /// Splits it into single dequeues, since a drain need not be atomic.
-    #[must_use]
-    pub fn dequeues(&self) -> Vec<Self> {
-        match self {
-            Self::Take { taken, emptied } => {
-                let found_nothing = emptied.then(Self::empty);
-                taken.iter().copied().map(Self::dequeue).chain(found_nothing).collect()
+    fn say<'h>(
+        &self,
+        operation: &Operation<'h>,
+        names: &mut Names<'h>,
+    ) -> Result<Option<Said<UnorderedQueueOp>>, VocabularyError> {
+        // Null is interned first, so that it has the number 0.
+        names.part(&Value::Null);
+        Ok(match (operation.f(), operation.outcome(), operation.result()) {
+            ("enqueue", ..) if operation.argument().is_null() => {
+                return Err(self.shape(operation, "an element", operation.argument()));
             }
-            single => vec![single.clone()],
+            ("enqueue", outcome, _) => {
+                let element = names.part(operation.argument());
+                (outcome != Outcome::Fail).then(|| Said::change(UnorderedQueueOp::Enqueue(element)))
+            }
+            ("dequeue" | "drain", Outcome::Ok, Some(Value::Null)) => {
+                Some(Said::look(UnorderedQueueOp::empty()))
+            }
+            ("dequeue", Outcome::Ok, Some(element)) => {
+                Some(Said::change(UnorderedQueueOp::dequeue(names.part(element))))
+            }
+            ("drain", Outcome::Ok, Some(Value::Array(all))) if !all.contains(&Value::Null) => {
+                Some(drained(all.iter().map(|element| names.part(element)).collect()))
+            }
+            ("drain", Outcome::Ok, Some(other)) => {
+                return Err(self.shape(operation, "a list of the dequeued elements", other));
+            }
+            (f @ ("dequeue" | "drain"), Outcome::Info, _) => {
+                Some(Said::change_in_time(UnorderedQueueOp::TakeAny { several: f == "drain" }))
+            }
+            ("dequeue" | "drain", ..) => None,
+            _ => return Err(self.unknown(operation)),
+        })
+    }
+
+    /// Only enqueues of the same element have the same effect.
+    fn repeated(&self, calls: &[&UnorderedQueueOp]) -> Vec<bool> {
+        let mut times: FxHashMap<Symbol, u32> = HashMap::default();
+        let element = |call: &UnorderedQueueOp| match call {
+            UnorderedQueueOp::Enqueue(element) => Some(*element),
+            UnorderedQueueOp::Take { .. } | UnorderedQueueOp::TakeAny { .. } => None,
+        };
+        calls.iter().filter_map(|call| element(call)).for_each(|put| *times.entry(put).or_default() += 1);
+        calls.iter().map(|call| element(call).is_some_and(|put| times[&put] > 1)).collect()
+    }
+
+    fn parts(&self, op: &UnorderedQueueOp, _all: &[&UnorderedQueueOp]) -> Vec<Symbol> {
+        match op {
+            UnorderedQueueOp::Take { taken, emptied: true } if !taken.is_empty() => {
+                std::iter::once(NOTHING).chain(taken.iter().copied()).collect()
+            }
+            _ => Vec::new(),
         }
     }
-}
 
-/// The model of one unordered queue.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct UnorderedQueue;
-
-impl Model for UnorderedQueue {
-    /// The elements, sorted.
-    type State = Vec<Symbol>;
-    type Op = UnorderedQueueOp;
-
-    fn initial(&self) -> Vec<Symbol> {
-        Vec::new()
-    }
-
-    fn step(&self, state: &Vec<Symbol>, op: &UnorderedQueueOp) -> impl Iterator<Item = Vec<Symbol>> {
-        let next = match op {
-            UnorderedQueueOp::Enqueue(element) => {
-                let mut next = state.clone();
-                next.insert(next.partition_point(|other| other < element), *element);
-                vec![next]
+    /// Each occurrence in `parts` removes one occurrence of the element.
+    fn without(&self, op: &UnorderedQueueOp, parts: &[Symbol]) -> UnorderedQueueOp {
+        let UnorderedQueueOp::Take { taken, emptied } = op else { return op.clone() };
+        let mut gone: FxHashMap<Symbol, u32> = HashMap::default();
+        parts.iter().for_each(|&part| *gone.entry(part).or_default() += 1);
+        let emptied = *emptied && !gone.contains_key(&NOTHING);
+        let mut is_left = |element: &Symbol| match gone.get_mut(element) {
+            Some(times) if *times > 0 => {
+                *times -= 1;
+                false
             }
-            UnorderedQueueOp::Take { taken, emptied } => {
-                let left = taken.iter().try_fold(state.clone(), |mut left, element| {
-                    left.remove(left.binary_search(element).ok()?);
-                    Some(left)
-                });
-                left.filter(|left| !emptied || left.is_empty()).into_iter().collect()
-            }
-            UnorderedQueueOp::TakeAny { several } => {
-                let mut ways = one_less(state);
-                let mut at = 0;
-                while *several && at < ways.len() {
-                    let fewer = one_less(&ways[at]);
-                    ways.extend(fewer);
-                    at += 1;
-                }
-                ways.sort_unstable();
-                ways.dedup();
-                ways
-            }
+            _ => true,
         };
-        next.into_iter()
+        UnorderedQueueOp::Take {
+            taken: taken.iter().copied().filter(|element| is_left(element)).collect(),
+            emptied,
+        }
     }
 
-    fn is_read(&self, op: &UnorderedQueueOp) -> bool {
-        matches!(op, UnorderedQueueOp::Take { taken, .. } if taken.is_empty())
+    fn unexplained(&self, jobs: &[Job<UnorderedQueueOp>]) -> Option<Unexplained> {
+        let known = Occupancy::of(jobs);
+        known.taken_too_often().or_else(|| known.never_empty())
     }
 
-    fn bytes(&self, state: &Vec<Symbol>) -> usize {
-        size_of::<Vec<Symbol>>() + state.capacity() * size_of::<Symbol>()
+    fn tighten(&self, jobs: &mut Vec<Job<UnorderedQueueOp>>) {
+        *jobs = Occupancy::of(jobs).undecided();
     }
 }
 
-/// The distinct states after removing one element. Empty if the queue is.
-fn one_less(state: &[Symbol]) -> Vec<Vec<Symbol>> {
-    let is_first = |&at: &usize| at == 0 || state[at - 1] != state[at];
-    (0..state.len()).filter(is_first).map(|at| [&state[..at], &state[at + 1..]].concat()).collect()
+/// The meaning of a drain that returned these elements.
+fn drained(taken: Arc<[Symbol]>) -> Said<UnorderedQueueOp> {
+    let weak = match taken.len() {
+        0 => Weak::Nothing,
+        _ => Weak::Anytime(UnorderedQueueOp::Take { taken: taken.clone(), emptied: false }),
+    };
+    Said { op: UnorderedQueueOp::Take { taken, emptied: true }, weak }
 }

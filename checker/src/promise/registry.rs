@@ -1,6 +1,6 @@
 //! The checks of each model, one entry per model.
 //!
-//! To add a model, write its specification and entry in [`crate::model`] (the docs of [`Modelled`] have a full example),
+//! To add a model, write its specification and entry in [`crate::specification`] (the docs of [`Modelled`] have a full example),
 //! its mapping from history events (`linearizability/modelled/`), and an entry here. Tests then require its provenance
 //! rules (`provenance/semantics.rs`) and initial values (`initial.rs`). Its violations stay unconfirmed until the verifier
 //! has its own semantics for it (`evidence/certificate/semantics/`, `evidence/provenance.rs`).
@@ -16,12 +16,12 @@ use crate::linearizability::modelled::{
     Bounded, DrainedQueue, EventualCounter, LinearizableCounter, Modelled, Vocabulary, VocabularyError,
 };
 use crate::linearizability::{HistoryError, Linearizable};
-use crate::model::counter::Counter;
-use crate::model::kv::Kv;
-use crate::model::multi_register::MultiRegister;
-use crate::model::mutex::TryLock;
-use crate::model::set::Set;
-use crate::model::unordered_queue::UnorderedQueue;
+use crate::specification::counter::Counter;
+use crate::specification::kv::Kv;
+use crate::specification::multi_register::MultiRegister;
+use crate::specification::mutex::TryLock;
+use crate::specification::set::Set;
+use crate::specification::unordered_queue::UnorderedQueue;
 use crate::transactions::{self, Isolation, LEVELS, Objects};
 use crate::verdict::Check;
 

@@ -34,7 +34,7 @@ use serde_json::Value;
 use super::strength::Strength;
 use super::symbols::{Symbol, Symbols};
 use crate::history::{Moment, Operation, Outcome};
-use crate::model::{END, Job};
+use crate::specification::{END, Job};
 use crate::verdict::{Dropped, Facet};
 
 /// An operation's full and weak forms.

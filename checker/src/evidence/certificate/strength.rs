@@ -2,7 +2,7 @@
 
 use super::CertificateFault;
 use super::search::Exhausted;
-use crate::model::Job;
+use crate::specification::Job;
 
 /// A certificate's total budget, in budgets of one search. Most searches take very few steps.
 const LONG_SEARCHES: u64 = 4;

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use rustc_hash::{FxBuildHasher, FxHashMap};
 use serde_json::Value;
 
-pub(super) use crate::model::register::{ABSENT, Symbol};
+pub(crate) use crate::specification::register::{ABSENT, Symbol};
 
 /// The numbers of values. JSON null is [`ABSENT`].
 #[derive(Debug)]

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::*;
 use crate::history::{HistoryBuilder, pair};
-use crate::model::register::{Register, Symbol};
+use crate::specification::register::{Register, Symbol};
 
 fn write(value: Symbol, call: u32, ret: u32) -> Job<RegisterOp> {
     let op = RegisterOp { need: Need::Any, set: Some(value) };

@@ -20,7 +20,7 @@ use crate::history::Moment;
 use crate::linearizability::general::{Answer, END, Limits};
 use crate::linearizability::register::object::{Entry, Object};
 use crate::linearizability::register::solve::{Engine, Solution};
-use crate::model::register::Symbol;
+use crate::specification::register::Symbol;
 
 /// The earliest violation is sought among this many times as many operations as first sufficed.
 const NEIGHBOURHOOD: usize = 8;

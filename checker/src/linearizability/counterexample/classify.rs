@@ -53,7 +53,7 @@ use crate::history::Outcome;
 use crate::linearizability::general::END;
 use crate::linearizability::register::buckets::Buckets;
 use crate::linearizability::register::object::{Action, Entry, Object};
-use crate::model::register::{ABSENT, Symbol};
+use crate::specification::register::{ABSENT, Symbol};
 use crate::verdict::{Dropped, Facet};
 
 /// The pattern that a certificate shows, with the roles of its operations (as entry indexes).

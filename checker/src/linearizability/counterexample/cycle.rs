@@ -15,7 +15,7 @@ use petgraph::unionfind::UnionFind;
 
 use crate::linearizability::register::buckets::Buckets;
 use crate::linearizability::register::object::{Action, Object};
-use crate::model::register::{ABSENT, Symbol};
+use crate::specification::register::{ABSENT, Symbol};
 use crate::verdict::Precedence;
 
 /// The values that a certificate's members wrote or saw, grouped into blocks.

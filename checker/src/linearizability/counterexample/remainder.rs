@@ -16,7 +16,7 @@ use crate::history::Moment;
 use crate::linearizability::general::END;
 use crate::linearizability::register::exclusion::without;
 use crate::linearizability::register::object::{Action, Entry, Object};
-use crate::model::register::ABSENT;
+use crate::specification::register::ABSENT;
 use crate::verdict::{Dropped, Facet};
 
 /// How many findings of one item and facet are searched for individually in each round.

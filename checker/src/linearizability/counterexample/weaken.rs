@@ -30,7 +30,7 @@ use crate::linearizability::register::buckets::Buckets;
 use crate::linearizability::register::exclusion::without;
 use crate::linearizability::register::object::{Action, Entry, Object};
 use crate::linearizability::register::problem::{Problem, as_recorded, bare};
-use crate::model::register::{ABSENT, Need, RegisterOp, Symbol, symbol};
+use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol, symbol};
 use crate::verdict::Facet;
 
 /// An object's history, ready to be weakened.

@@ -9,7 +9,7 @@ use super::states::{Next, States};
 use super::timeline::{JobEvent, Timeline, is_endless};
 use super::{Answer, END, Exhausted, Guide, Job, JobId, Limits, Moment, Outcome};
 use crate::collections::ids::{Id, IdVec};
-use crate::model::Model;
+use crate::specification::Model;
 
 /// How many states are named as clues where a search gets stuck.
 const CLUES: usize = 16;

@@ -7,7 +7,7 @@ use std::hash::{Hash, Hasher};
 
 use super::configuration;
 use super::hash::{Index, Mixer, finish, mix};
-use crate::model::Model;
+use crate::specification::Model;
 
 /// Where an operation leads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use super::*;
 use crate::collections::ids::Id;
 use crate::linearizability::register::problem::Problem;
 use crate::linearizability::register::reduce::{Manner, Reduced};
-use crate::model::register::{ABSENT, Need, Register, RegisterOp};
+use crate::specification::register::{ABSENT, Need, Register, RegisterOp};
 
 /// A set of digits, from which `Take` removes whichever it gets.
 struct Bag;

@@ -6,7 +6,7 @@ use std::hash::BuildHasherDefault;
 use super::hash::Mixer;
 use super::{END, Job, JobId, Moment};
 use crate::collections::ids::{Id, IdVec, numbered};
-use crate::model::Model;
+use crate::specification::Model;
 
 /// What happens at a moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -22,7 +22,7 @@ use super::facts::Facts;
 use crate::collections::ids::{IdVec, ids, numbered};
 use crate::history::Moment;
 use crate::linearizability::general::{END, JobId};
-use crate::model::register::{ABSENT, Need, Symbol};
+use crate::specification::register::{ABSENT, Need, Symbol};
 
 ids! {
     /// The number of a block, in the order of their first writers.

@@ -22,7 +22,7 @@ use super::Conflict;
 use crate::collections::ids::{Id, IdVec, numbered};
 use crate::history::Moment;
 use crate::linearizability::general::{END, Job, JobId};
-use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
+use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 
 /// What is known of one value.
 #[derive(Debug, Clone, Copy)]

@@ -16,7 +16,7 @@ use super::{Conflict, repair};
 use crate::collections::ids::{Id, numbered};
 use crate::history::Moment;
 use crate::linearizability::general::{END, Job, JobId, Limits};
-use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
+use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 
 /// Inserts all opaque refusals into the order. Returns `None` if no place was found for one of them.
 ///

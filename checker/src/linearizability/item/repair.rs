@@ -25,8 +25,8 @@ use crate::collections::ids::{Id, IdVec, numbered};
 use crate::history::Moment;
 use crate::linearizability::general::{self, END, Job, JobId, Limits};
 use crate::linearizability::lifetimes::Lifetimes;
-use crate::model::Model;
-use crate::model::register::{ABSENT, Need, Register, RegisterOp, Symbol, symbol};
+use crate::specification::Model;
+use crate::specification::register::{ABSENT, Need, Register, RegisterOp, Symbol, symbol};
 
 /// How many jobs on each side of a refusal are reordered, in successive attempts.
 const REACHES: [usize; 5] = [6, 16, 40, 100, 250];

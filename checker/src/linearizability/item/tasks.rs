@@ -29,7 +29,7 @@ use super::{Conflict, Reads};
 use crate::collections::ids::{Id, IdVec, ids, numbered};
 use crate::history::Moment;
 use crate::linearizability::general::{END, Job, JobId};
-use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
+use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 
 ids! {
     /// The number of a task.

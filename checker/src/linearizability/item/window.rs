@@ -36,7 +36,7 @@ use super::zones::{self, Zones};
 use crate::collections::ids::{Id, IdVec, numbered};
 use crate::history::Moment;
 use crate::linearizability::general::{END, Job, JobId, Limits};
-use crate::model::register::{ABSENT, Need, RegisterOp};
+use crate::specification::register::{ABSENT, Need, RegisterOp};
 
 /// One possible state of the sweep at the start of a window.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,16 +12,16 @@ use crate::finding::facts::object::{ObjectFacts, Proof};
 use crate::finding::{Finding, Op};
 use crate::history::{Operation, Outcome};
 use crate::linearizability::counterexample::minimise::Core;
-use crate::model;
+use crate::specification;
 
 impl<O> Object<'_, O> {
     /// The indexes of a certificate's operations.
-    pub(super) fn indexes(&self, certificate: &Core) -> Vec<u64> {
+    pub(crate) fn indexes(&self, certificate: &Core) -> Vec<u64> {
         certificate.members.iter().map(|&at| self.operation(at).index).collect()
     }
 
     /// The finding that a certificate proves. `fault` is the diagnosis, if known, and `about` the wrong parts of a response.
-    pub(super) fn finding(
+    pub(crate) fn finding(
         &self,
         model: &str,
         certificate: &Core,
@@ -49,7 +49,9 @@ impl<O> Object<'_, O> {
         let culprit = self.operation(denied);
         let op = Op::from(culprit);
         let (facts, also_fits) = match (model, kind) {
-            _ if model::find(model).is_none() => (ObjectFacts::Custom { why: why.to_owned(), proof }, None),
+            _ if specification::find(model).is_none() => {
+                (ObjectFacts::Custom { why: why.to_owned(), proof }, None)
+            }
             (_, DOUBLE_DEQUEUE) => (ObjectFacts::DoubleDequeue { dequeue: op, proof }, Some(DOUBLE_APPLY)),
             (_, LOST_ENQUEUE) => {
                 let is_left = |enqueue: &&&Operation<'_>| {
@@ -92,7 +94,7 @@ fn are_two_holders(proof: &[&Operation<'_>]) -> bool {
 
 /// Whether the proof of a lock's violation shows only a further effect of the `earlier` one: another acquire that was
 /// rejected after the same release, or the end of two holders' time. Both are given as places in `operations`.
-pub(super) fn is_same_lock_fault(operations: &[Operation<'_>], earlier: &[usize], proof: &[usize]) -> bool {
+pub(crate) fn is_same_lock_fault(operations: &[Operation<'_>], earlier: &[usize], proof: &[usize]) -> bool {
     let is_rejected = |place: usize| operations[place].condition_failed();
     let holders: Vec<&Operation<'_>> = earlier.iter().map(|&place| &operations[place]).collect();
     if !are_two_holders(&holders) {

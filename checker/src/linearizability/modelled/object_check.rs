@@ -27,9 +27,9 @@ use crate::history::Moment;
 use crate::linearizability::counterexample::minimise::{Core, Minimiser};
 use crate::linearizability::precheck::Unexplained;
 use crate::linearizability::register_check::{Course, undecided};
-use crate::model::register::Symbol;
 use crate::provenance;
 use crate::provenance::causes::{self, Cause, Exclusion};
+use crate::specification::register::Symbol;
 use crate::verdict::{Dropped, Facet};
 
 /// The budget for each cause's certificate after the first: steps per operation, and a minimum.
@@ -51,7 +51,7 @@ struct ObjectCheck<'a, V> {
 
 impl<V: Vocabulary> Modelled<V> {
     /// Checks one object.
-    pub(super) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> (ObjectReport, Tally) {
+    pub(crate) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> (ObjectReport, Tally) {
         let course = Course::new(limits, object.entries.len());
         let mut inquiry = ObjectCheck {
             check: self,

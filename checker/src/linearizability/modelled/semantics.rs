@@ -44,7 +44,7 @@ impl<O: Clone> Said<O> {
 
 impl<O: Eq> Said<O> {
     /// The same in terms of a model that has more calls.
-    pub(super) fn map<P>(self, wrap: fn(O) -> P) -> Said<P> {
+    pub(crate) fn map<P>(self, wrap: fn(O) -> P) -> Said<P> {
         let weak = match self.weak {
             Weak::Nothing => Weak::Nothing,
             Weak::Anytime(op) => Weak::Anytime(wrap(op)),

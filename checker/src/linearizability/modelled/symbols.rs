@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde_json::Value;
 
 use crate::history::ValueKey;
-use crate::model::register::{Symbol, symbol};
+use crate::specification::register::{Symbol, symbol};
 
 static NULL: Value = Value::Null;
 

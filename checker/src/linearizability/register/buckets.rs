@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::model::register::Symbol;
+use crate::specification::register::Symbol;
 
 /// Indices grouped by value, ascending within each group.
 #[derive(Debug)]

@@ -11,7 +11,7 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use crate::history::{Key, Moment, Operation, Outcome, REPLICA_READ};
-use crate::model::register::{ABSENT, Symbol, symbol};
+use crate::specification::register::{ABSENT, Symbol, symbol};
 
 /// An operation together with its response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

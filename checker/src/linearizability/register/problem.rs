@@ -6,7 +6,7 @@ use super::exclusion::without;
 use super::object::{Action, Entry, Object};
 use crate::collections::ids::{IdVec, numbered};
 use crate::linearizability::general::{END, Job, JobId};
-use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
+use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 use crate::verdict::Facet;
 
 /// The input of a search for an order.

@@ -24,7 +24,7 @@ use crate::collections::ids::{IdVec, numbered};
 use crate::history::Moment;
 use crate::linearizability::general::{END, Job, JobId};
 use crate::linearizability::lifetimes::Lifetimes;
-use crate::model::register::{ABSENT, Need, RegisterOp, Symbol, symbol};
+use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol, symbol};
 
 /// How to treat jobs that need a value *not* to be current.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

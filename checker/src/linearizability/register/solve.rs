@@ -14,7 +14,7 @@ use crate::collections::ids::Id;
 use crate::linearizability::general::{self, Answer, JobId, Limits, Outcome};
 use crate::linearizability::item::{self, Doubt};
 use crate::linearizability::precheck::{self, Unexplained};
-use crate::model::register::{ABSENT, Need, Register, RegisterOp, Symbol};
+use crate::specification::register::{ABSENT, Need, Register, RegisterOp, Symbol};
 
 /// Which algorithm runs the check.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

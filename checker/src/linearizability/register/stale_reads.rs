@@ -9,7 +9,7 @@ use super::object::{Action, Entry, Object};
 use super::problem::{Problem, as_recorded};
 use crate::history::Moment;
 use crate::linearizability::general::Job;
-use crate::model::register::{ABSENT, RegisterOp};
+use crate::specification::register::{ABSENT, RegisterOp};
 use crate::verdict::Facet;
 
 /// Stale reads explain the history if one of these problems has an order.

@@ -12,8 +12,8 @@ use super::witness::{Position, Witness};
 use crate::collections::ids::Id;
 use crate::history::{Operation, Outcome, Overlaps};
 use crate::linearizability::register::object::{Action, Entry, Object};
-use crate::model::register::{ABSENT, Symbol};
 use crate::sensitivity::{AMID_WRITES, Dice};
+use crate::specification::register::{ABSENT, Symbol};
 
 /// What the store gets wrong. The table is in [`super`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -10,8 +10,8 @@ use crate::collections::ids::Id;
 use crate::history::{Event, History, HistoryBuilder};
 use crate::linearizability::general::{Job, JobId, Limits};
 use crate::linearizability::{Linearizable, Problem};
-use crate::model::register::{ABSENT, Need, RegisterOp, Symbol};
 use crate::sensitivity::{Dice, Sensitivity, SensitivityPlan};
+use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 use crate::verdict::{Budget, Check, Validity};
 
 const LIMITS: Limits = Limits { steps: 1_000_000, bytes: 1 << 26 };

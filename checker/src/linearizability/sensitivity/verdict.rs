@@ -16,10 +16,10 @@ use crate::collections::ids::{Id, IdVec};
 use crate::history::Moment;
 use crate::linearizability::register::object::{Action, Entry};
 use crate::linearizability::register::problem::{Problem, as_recorded};
-use crate::model::register::RegisterOp;
 use crate::sensitivity::{
     CONCURRENT, INDETERMINATE, INDISTINGUISHABLE, NEXT_WRITE_IS_BLIND, NO_LATER_READ, Reason, UNDECIDED,
 };
+use crate::specification::register::RegisterOp;
 
 /// The budget for one mutated history. The item algorithm needs far less; this is for histories that it cannot decide.
 const LIMITS: Limits = Limits { steps: 200_000, bytes: 64 << 20 };

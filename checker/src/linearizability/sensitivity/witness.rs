@@ -9,7 +9,7 @@ use super::super::general::JobId;
 use crate::collections::ids::{Id, ids};
 use crate::history::Moment;
 use crate::linearizability::register::object::Entry;
-use crate::model::register::{ABSENT, Symbol};
+use crate::specification::register::{ABSENT, Symbol};
 
 ids! {
     /// A position in a witness's order.

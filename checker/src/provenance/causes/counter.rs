@@ -21,8 +21,8 @@ use super::{Cause, Causes, Exclusion, call, cite, end, strong_result};
 use crate::finding::Facts;
 use crate::finding::facts::object::{CounterFault, ObjectFacts, number};
 use crate::history::{Moment, Operation, Outcome};
-use crate::model::Job;
-use crate::model::counter::CounterOp;
+use crate::specification::Job;
+use crate::specification::counter::CounterOp;
 
 /// Violations of one fault that get a proof, which may have all increments. Only the first few are listed.
 const MOST_PROOFS: usize = 128;

@@ -10,8 +10,8 @@ use super::{Cause, Exclusion, call, cite, end, strong_result};
 use crate::anomaly::{DOUBLE_APPLY, NONLINEARIZABLE};
 use crate::finding::facts::object::ObjectFacts;
 use crate::history::{Event, Moment, Operation, Outcome, ValueKey};
-use crate::model::register::{Symbol, symbol};
-use crate::model::set::Elements;
+use crate::specification::register::{Symbol, symbol};
+use crate::specification::set::Elements;
 
 /// The adds of one element, or its removes.
 #[derive(Default)]

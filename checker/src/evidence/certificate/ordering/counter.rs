@@ -19,7 +19,7 @@ use super::sums::Sums;
 use super::visited::{Used, using};
 use crate::evidence::certificate::semantics::counter::Count;
 use crate::history::Moment;
-use crate::model::{END, Job};
+use crate::specification::{END, Job};
 
 /// Up to this many looks, every pair is tested for a sum out of bounds.
 const FEW_LOOKS: usize = 4;

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::hash::Hash;
 
 use crate::history::Moment;
-use crate::model::{END, Job};
+use crate::specification::{END, Job};
 
 /// Weak operations that differ in their intervals alone.
 #[derive(Debug, Default)]

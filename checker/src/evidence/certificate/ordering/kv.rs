@@ -5,8 +5,8 @@
 
 use super::super::search::Exhausted;
 use super::model;
-use crate::model::kv::KvOp;
-use crate::model::{Job, Model};
+use crate::specification::kv::KvOp;
+use crate::specification::{Job, Model};
 
 /// Whether the strong operations can be ordered, with any of the weak ones between them.
 pub(in super::super) fn can_be_ordered(

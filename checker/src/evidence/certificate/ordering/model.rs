@@ -12,7 +12,7 @@ use super::super::search::Exhausted;
 use super::equivalent::{EquivalenceClass, sorted};
 use super::visited::{Used, Visited, using};
 use crate::history::Moment;
-use crate::model::{Job, Model};
+use crate::specification::{Job, Model};
 
 /// Whether the strong operations can be ordered, with any of the weak ones between them.
 pub(in super::super) fn can_be_ordered<M: Model>(

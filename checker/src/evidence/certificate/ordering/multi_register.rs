@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::super::search::Exhausted;
 use super::super::symbols::Symbol;
 use super::model;
-use crate::model::Job;
-use crate::model::multi_register::{MultiRegister, Txn, TxnStep};
+use crate::specification::Job;
+use crate::specification::multi_register::{MultiRegister, Txn, TxnStep};
 
 /// Represents all values that no member read.
 const UNREAD: Symbol = Symbol::MAX;

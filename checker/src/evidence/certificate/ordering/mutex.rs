@@ -2,8 +2,8 @@
 
 use super::super::search::Exhausted;
 use super::model;
-use crate::model::Job;
-use crate::model::mutex::{Attempt, MutexOp, TryLock};
+use crate::specification::Job;
+use crate::specification::mutex::{Attempt, MutexOp, TryLock};
 
 /// Whether the strong operations can be ordered, with any of the weak ones between them.
 pub(in super::super) fn can_be_ordered(

@@ -24,8 +24,8 @@ use super::model::spend;
 use super::visited::{Used, Visited, using};
 use crate::evidence::certificate::semantics::queue::Act;
 use crate::history::Moment;
-use crate::model::Job;
-use crate::model::queue::QueueOp;
+use crate::specification::Job;
+use crate::specification::queue::QueueOp;
 
 /// Whether the strong operations can be ordered, with any of the weak ones between them.
 pub(in super::super) fn can_be_ordered(

@@ -11,7 +11,7 @@ use super::super::symbols::Symbol;
 use super::model;
 use crate::evidence::certificate::semantics::set::SetOp;
 use crate::history::Moment;
-use crate::model::{Job, Model};
+use crate::specification::{Job, Model};
 
 /// Up to this many members, each element is first tested alone.
 const FEW_MEMBERS: usize = 8;

@@ -22,8 +22,8 @@ use super::equivalent::{EquivalenceClass, Taken, sorted};
 use super::model::spend;
 use super::visited::{Used, Visited, using};
 use crate::history::Moment;
-use crate::model::unordered_queue::UnorderedQueueOp;
-use crate::model::{END, Job};
+use crate::specification::unordered_queue::UnorderedQueueOp;
+use crate::specification::{END, Job};
 
 type Call = Job<UnorderedQueueOp>;
 

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::{Interpretation, Symbols, answer};
 use crate::history::Operation;
-use crate::model::kv::KvOp;
+use crate::specification::kv::KvOp;
 
 pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,

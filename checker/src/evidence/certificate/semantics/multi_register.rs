@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use super::{Interpretation, Symbols, Weak, answer};
 use crate::history::Operation;
-use crate::model::multi_register::{Txn, TxnStep};
-use crate::model::register::ABSENT;
+use crate::specification::multi_register::{Txn, TxnStep};
+use crate::specification::register::ABSENT;
 
 pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,

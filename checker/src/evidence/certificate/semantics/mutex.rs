@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::{Interpretation, Symbols, answer, whole};
 use crate::history::Operation;
-use crate::model::mutex::{Attempt, MutexOp, Token};
+use crate::specification::mutex::{Attempt, MutexOp, Token};
 
 pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,

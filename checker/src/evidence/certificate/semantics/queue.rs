@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::{Interpretation, Symbol, Symbols, Weak};
 use crate::history::{Operation, Outcome};
-use crate::model::queue::QueueOp;
+use crate::specification::queue::QueueOp;
 
 /// What an operation did to a queue.
 #[derive(Debug, Clone, PartialEq, Eq)]

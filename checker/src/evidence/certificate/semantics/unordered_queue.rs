@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::{Interpretation, Symbol, Symbols, Weak};
 use crate::history::{Operation, Outcome};
-use crate::model::unordered_queue::UnorderedQueueOp;
+use crate::specification::unordered_queue::UnorderedQueueOp;
 
 pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,

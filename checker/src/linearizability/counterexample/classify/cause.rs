@@ -4,7 +4,7 @@ use super::missed_write::losses;
 use super::{Case, Denied, Origin, Reappearance, Rivals, Shape, Undone, Unwritten};
 use crate::anomaly::CONDITION_ACCEPTED;
 use crate::linearizability::register::object::{Action, Entry};
-use crate::model::register::ABSENT;
+use crate::specification::register::ABSENT;
 use crate::verdict::Facet;
 
 impl Case<'_, '_> {

@@ -15,7 +15,7 @@ use super::{Case, Shape};
 use crate::history::Moment;
 use crate::linearizability::general::END;
 use crate::linearizability::register::object::Action;
-use crate::model::register::{ABSENT, Symbol};
+use crate::specification::register::{ABSENT, Symbol};
 
 /// The most heirs of one value for which a matching is attempted.
 const MOST: usize = 64;

@@ -6,7 +6,7 @@ use super::{Case, Denied, Origin, Past, Reappearance, Rivals, Shape, Unwritten};
 use crate::finding::Op;
 use crate::finding::facts::register::{Missed, Order, RegisterFacts, Response, Source};
 use crate::linearizability::register::object::Action;
-use crate::model::register::{ABSENT, Symbol};
+use crate::specification::register::{ABSENT, Symbol};
 use crate::verdict::Facet;
 
 fn response(facet: Facet) -> Response {

@@ -4,7 +4,7 @@ use super::missed_write::DOUBTFUL;
 use super::{Case, Reappearance};
 use crate::history::Moment;
 use crate::linearizability::register::object::{Action, Entry};
-use crate::model::register::{ABSENT, Symbol};
+use crate::specification::register::{ABSENT, Symbol};
 
 impl Case<'_, '_> {
     /// A failed write (operation, not entry) of the old value that would explain its return at `first`, had it been applied

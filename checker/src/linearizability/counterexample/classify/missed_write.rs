@@ -15,7 +15,7 @@ use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, RESURRECTED};
 use crate::history::Moment;
 use crate::linearizability::general::END;
 use crate::linearizability::register::object::{Action, Entry};
-use crate::model::register::{ABSENT, Symbol};
+use crate::specification::register::{ABSENT, Symbol};
 use crate::verdict::Facet;
 
 /// How many responses are examined individually after the first that a repeated write of their value may explain.

@@ -17,7 +17,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::Case;
 use crate::linearizability::register::object::{Action, Entry};
-use crate::model::register::{ABSENT, Symbol};
+use crate::specification::register::{ABSENT, Symbol};
 
 /// The origin of an impossible value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

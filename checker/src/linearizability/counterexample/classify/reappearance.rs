@@ -20,7 +20,7 @@ use rustc_hash::FxHashSet;
 
 use super::super::cycle::Blocks;
 use super::{COMPARED, Case, Rivals, Shape};
-use crate::model::register::{ABSENT, Symbol};
+use crate::specification::register::{ABSENT, Symbol};
 
 /// Why the old value was gone when the newer one was current.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -18,7 +18,7 @@ use crate::linearizability::general::END;
 use crate::linearizability::register::buckets::Buckets;
 use crate::linearizability::register::object::{Entry, Object};
 use crate::linearizability::register::problem::bare;
-use crate::model::register::{ABSENT, Need, Symbol};
+use crate::specification::register::{ABSENT, Need, Symbol};
 
 /// The timed writes of an object.
 #[derive(Debug)]

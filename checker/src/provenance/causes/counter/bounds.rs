@@ -10,8 +10,8 @@ use std::iter::Peekable;
 use std::slice;
 
 use crate::history::Moment;
-use crate::model::Job;
-use crate::model::counter::CounterOp;
+use crate::specification::Job;
+use crate::specification::counter::CounterOp;
 
 /// A response that shows the sum, or an increment.
 #[derive(Debug, Clone, Copy)]

@@ -22,14 +22,24 @@
 //!
 //! This is exact if no element is enqueued twice, or the queue was never found empty. Otherwise it is sound but incomplete,
 //! and the search gets the repeated elements and those that stay while the queue may have been found empty.
+//!
+//! **Overtaken.** A FIFO queue adds one rule: no element overtakes another. For example, in the sequence enqueue 1,
+//! enqueue 2, dequeue 2, dequeue 1, element 2 overtakes 1.
+//!
+//! An element overtakes if its enqueue was invoked while another element stayed in the queue, and its dequeue returned
+//! before that stay ended. Indeterminate dequeues may have removed elements that nobody returned, one each, oldest first.
+//!
+//! For unique elements there is no other way to be wrong (Henzinger, Sezgin and Vafeiadis, "Aspect-oriented
+//! linearizability proofs", 2013; Bouajjani, Emmi, Enea and Hamza, "On reducing linearizability to state reachability",
+//! 2015). Real time orders enqueues and dequeues as two interval orders, and their union has a cycle only if it has one of
+//! two elements.
 
-mod fifo;
-
-use super::super::super::general::{self, END};
-use super::super::Fault;
-use super::{Symbol, Unexplained, UnorderedQueueOp};
 use crate::anomaly;
 use crate::history::Moment;
+use crate::linearizability::general::{self, END};
+use crate::linearizability::modelled::{Fault, Unexplained};
+use crate::specification::register::Symbol;
+use crate::specification::unordered_queue::UnorderedQueueOp;
 
 type Job = general::Job<UnorderedQueueOp>;
 
@@ -56,7 +66,7 @@ struct Stay {
 }
 
 /// The elements of a queue, and when they were inside.
-pub(in super::super) struct Occupancy<'j> {
+pub(crate) struct Occupancy<'j> {
     jobs: &'j [Job],
     /// All enqueues, required or optional.
     puts: Vec<Mark>,
@@ -71,7 +81,7 @@ pub(in super::super) struct Occupancy<'j> {
 }
 
 impl<'j> Occupancy<'j> {
-    pub(in super::super) fn of(jobs: &'j [Job]) -> Self {
+    pub(crate) fn of(jobs: &'j [Job]) -> Self {
         let (puts, takes, is_free) = (Vec::new(), Vec::new(), Vec::new());
         let mut known = Self { jobs, puts, takes, is_free, found_empty: Vec::new(), takers: Vec::new() };
         for (job, Job { op, call, ret, must }) in jobs.iter().enumerate() {
@@ -113,7 +123,7 @@ impl<'j> Occupancy<'j> {
     }
 
     /// The first dequeue to end for which no enqueue of its element is left.
-    pub(in super::super) fn taken_too_often(&self) -> Option<Unexplained> {
+    pub(crate) fn taken_too_often(&self) -> Option<Unexplained> {
         let too_much = |(puts, takes): (&'_ [Mark], &'_ [Mark])| {
             let is_explained = |nth: usize| puts.get(nth).is_some_and(|put| put.at <= takes[nth].at);
             let nth = (0..takes.len()).find(|&nth| !is_explained(nth))?;
@@ -152,7 +162,7 @@ impl<'j> Occupancy<'j> {
     }
 
     /// The first job that found the queue empty when it cannot have been.
-    pub(in super::super) fn never_empty(&self) -> Option<Unexplained> {
+    pub(crate) fn never_empty(&self) -> Option<Unexplained> {
         if self.found_empty.is_empty() {
             return None;
         }
@@ -259,7 +269,7 @@ impl<'j> Occupancy<'j> {
     }
 
     /// The jobs that still need a search when no violation was found.
-    pub(super) fn undecided(&self) -> Vec<Job> {
+    pub(crate) fn undecided(&self) -> Vec<Job> {
         let is_repeated = |puts: &[Mark]| puts.len() > 1;
         if self.found_empty.is_empty() || !self.elements().any(|(puts, _)| is_repeated(puts)) {
             return Vec::new();
@@ -310,4 +320,42 @@ fn own<'m>(marks: &mut &'m [Mark], element: Symbol) -> &'m [Mark] {
     let (own, rest) = marks.split_at(count);
     *marks = rest;
     own
+}
+
+impl Occupancy<'_> {
+    /// The first dequeue to return an element that overtook another.
+    pub(crate) fn overtaken(&self) -> Option<Unexplained> {
+        let (mut taken, left): (Vec<Stay>, Vec<Stay>) =
+            self.stays().into_iter().partition(|stay| stay.taken.is_some());
+        // Keeps the stays that end later than all before them.
+        taken.dedup_by(|next, before| next.to <= before.to);
+        let overtakes = self.elements().filter_map(|(puts, takes)| {
+            let (&[put], &[take]) = (puts, takes) else { return None };
+            let before = |stays: &[Stay]| stays.partition_point(|stay| stay.from < put.at);
+            let passed = taken[..before(&taken)].last().filter(|stay| stay.to > take.at);
+            let removed = self.takers.partition_point(|&(call, _)| call <= take.at);
+            (passed.is_some() || before(&left) > removed).then_some((put, take, passed, removed))
+        });
+        let (put, take, passed, removed) = overtakes.min_by_key(|(_, take, ..)| take.at)?;
+        let mut others = vec![put.job];
+        let fault = if let Some(&Stay { put, taken: Some(late), .. }) = passed {
+            others.extend([put, late]);
+            // A delayed element is overtaken by many, and is still one finding.
+            let is_hasty = taken
+                .iter()
+                .any(|stay| stay.put != put && stay.from < self.jobs[others[0]].call && stay.to > take.at);
+            let why = "An element was dequeued before one that had been enqueued earlier";
+            Fault { kind: anomaly::OUT_OF_ORDER_DEQUEUE, why, denied: if is_hasty { take.job } else { late } }
+        } else {
+            others.extend(left[..=removed].iter().map(|stay| stay.put));
+            let why = if removed == 0 {
+                "An element was skipped: it was never dequeued, although a later one was"
+            } else {
+                "An element was skipped: more were never dequeued than indeterminate dequeues can have removed \
+                 before a later one was"
+            };
+            Fault { kind: anomaly::LOST_ENQUEUE, why, denied: left[removed].put }
+        };
+        Some(Unexplained { job: take.job, others, fault: Some(fault) })
+    }
 }

@@ -17,14 +17,14 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::super::general::{Answer, END, Job, Limits};
-use super::queue::{Narrowed, are_unique};
-use super::{Fault, Names, Said, Unexplained, Vocabulary, VocabularyError, Weak};
+use super::{Narrowed, are_unique};
 use crate::anomaly::OUT_OF_ORDER_DEQUEUE;
 use crate::history::{Moment, Operation, Outcome};
-use crate::model::Model;
-use crate::model::queue::{Queue, QueueOp};
-use crate::model::register::Symbol;
+use crate::linearizability::general::{Answer, END, Job, Limits};
+use crate::linearizability::modelled::{Fault, Names, Said, Unexplained, Vocabulary, VocabularyError, Weak};
+use crate::specification::Model;
+use crate::specification::queue::{Queue, QueueOp};
+use crate::specification::register::Symbol;
 
 /// The part of a drain's result that reports the queue empty. Its name is null, which no element has.
 const EMPTY: Symbol = 0;

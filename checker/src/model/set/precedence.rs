@@ -10,12 +10,12 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use super::super::super::general::{END, Job};
-use super::super::{Fault, Unexplained};
 use crate::anomaly::NONLINEARIZABLE;
 use crate::history::Moment;
-use crate::model::register::Symbol;
-use crate::model::set::{Elements, SetOp};
+use crate::linearizability::general::{END, Job};
+use crate::linearizability::modelled::{Fault, Unexplained};
+use crate::specification::register::Symbol;
+use crate::specification::set::{Elements, SetOp};
 
 const NO_ORDER: &str = "No order of the adds explains what was read";
 

@@ -11,10 +11,10 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use rustc_hash::FxHashSet;
 use smallvec::SmallVec;
 
-use super::super::super::general::{END, Job};
 use crate::history::Moment;
-use crate::model::counter::CounterOp;
+use crate::linearizability::general::{END, Job};
 use crate::provenance::causes::counter::bounds::{Span, observations};
+use crate::specification::counter::CounterOp;
 
 /// The steps that the search may take for each operation.
 const STEPS_EACH: u64 = 60;

@@ -2,18 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::{Modelled, Object};
 use super::gaps::can_sum_to;
 use super::whole;
 use crate::convergence::final_reads::{FinalReads, Quiet, SETTLE, Timing, superseded};
 use crate::finding::Op;
 use crate::finding::facts::object::{CounterCause, ObjectFacts, number};
 use crate::history::{History, Key, Operation, Outcome};
-use crate::model::counter::{Counter, CounterOp};
+use crate::linearizability::modelled::{Modelled, Object};
 use crate::provenance::causes::Causes;
 use crate::provenance::causes::counter::bounds::{Floor, observations};
 use crate::provenance::causes::counter::naming::{Namer, Rule, WrongSum};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::specification::counter::{Counter, CounterOp};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
 

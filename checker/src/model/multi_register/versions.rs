@@ -11,10 +11,10 @@ use std::collections::BTreeSet;
 use rustc_hash::{FxHashMap, FxHashSet};
 use smallvec::SmallVec;
 
-use super::super::super::general::{Answer, END, Exhausted, Job, Limits};
 use crate::history::Moment;
-use crate::model::multi_register::{Txn, TxnStep};
-use crate::model::register::{ABSENT, Symbol};
+use crate::linearizability::general::{Answer, END, Exhausted, Job, Limits};
+use crate::specification::multi_register::{Txn, TxnStep};
+use crate::specification::register::{ABSENT, Symbol};
 
 /// The approximate size of one memoised dead end.
 const BYTES_EACH: u64 = 200;

@@ -7,10 +7,10 @@
 
 use serde_json::Value;
 
-use super::super::SingleFault;
 use super::whole;
 use crate::anomaly::{LOST_WRITE, STALE_READ};
 use crate::history::{Event, Operation, Outcome};
+use crate::linearizability::modelled::SingleFault;
 
 /// All faults that can be injected into a counter's history.
 pub(super) fn places(operations: &[Operation<'_>]) -> Vec<SingleFault> {
@@ -79,8 +79,8 @@ fn delta(operation: &Operation<'_>) -> i128 {
 mod tests {
     use crate::history::{History, HistoryBuilder};
     use crate::linearizability::modelled::Modelled;
-    use crate::model::counter::Counter;
     use crate::sensitivity::SensitivityPlan;
+    use crate::specification::counter::Counter;
     use crate::verdict::Check;
 
     #[test]

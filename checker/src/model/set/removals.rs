@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::super::super::general::Job;
-use super::super::{Fault, Unexplained};
 use crate::anomaly::NONLINEARIZABLE;
 use crate::history::Moment;
-use crate::model::register::Symbol;
-use crate::model::set::SetOp;
+use crate::linearizability::general::Job;
+use crate::linearizability::modelled::{Fault, Unexplained};
+use crate::specification::register::Symbol;
+use crate::specification::set::SetOp;
 
 /// The adds of one element, or its removes.
 #[derive(Default)]

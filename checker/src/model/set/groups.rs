@@ -9,10 +9,10 @@
 
 use std::collections::HashMap;
 
-use super::super::super::general::Job;
-use crate::model::Model;
-use crate::model::register::Symbol;
-use crate::model::set::{Elements, Set, SetOp};
+use crate::linearizability::general::Job;
+use crate::specification::Model;
+use crate::specification::register::Symbol;
+use crate::specification::set::{Elements, Set, SetOp};
 
 /// Relabels each add of an element that is added `once` with the first element of its group.
 pub(super) fn form(jobs: &mut [Job<SetOp>], once: impl Fn(Symbol) -> bool) {

@@ -15,9 +15,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::super::super::general::Job;
 use crate::history::Moment;
-use crate::model::counter::{CounterOp, Sums};
+use crate::linearizability::general::Job;
+use crate::specification::counter::{CounterOp, Sums};
 
 /// The maximum range of one gap's sums, in units of the greatest common divisor of its deltas.
 const REACH: usize = 1 << 22;
