@@ -16,7 +16,7 @@ pub use instance::{Anomaly, Dependency, DependencyKind, Dropped, Facet, Preceden
 use serde::Serialize;
 
 #[allow(deprecated)]
-pub use crate::deprecated::Kind;
+pub use crate::compat::Kind;
 
 families!(linearizability, service, bank, eventual, isolation);
 

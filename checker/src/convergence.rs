@@ -36,7 +36,7 @@ mod stats;
 use crate::history::version_index::{Book, Moment, Place};
 
 #[allow(deprecated)]
-pub use crate::deprecated::order;
+pub use crate::compat::order;
 
 /// The invocations and completions of a history with `events` events, in order. Each item is the operation and whether this
 /// is its completion. Indeterminate completions are omitted.

@@ -9,7 +9,7 @@ mod completions;
 mod event;
 pub(crate) mod fields;
 mod identifiers;
-mod json_line;
+pub(crate) mod json_line;
 mod memory_limit;
 mod moment;
 mod operation;

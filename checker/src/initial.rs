@@ -5,17 +5,18 @@
 //! at 4, `write 4` becomes events 0 and 1, and all other indexes grow by 2. Findings are mapped back to the original
 //! history.
 
-mod bank;
 mod inference;
 pub(crate) mod registers;
 
 pub use inference::held_at_first;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::anomaly::Anomaly;
 use crate::collections::ids::Id;
 use crate::finding::Op;
 use crate::history::{Event, EventType, Key, Objects, Operation, Process};
+use crate::model::built_in;
+use crate::model::descriptor::{Calls, Initial};
 use crate::verdict::Report;
 
 /// The `node` of the read that states a bank's initial balances.
@@ -78,18 +79,8 @@ impl Begun {
         }
         let mut calls = Vec::new();
         for (&key, of_key) in objects.into_keys().iter().zip(of_objects) {
-            if model == "bank" {
-                let refused = |wanted| InitialError::Value {
-                    model: model.to_owned(),
-                    value: initial.to_string(),
-                    wanted,
-                };
-                calls.push((key.cloned(), "read", bank::balances(initial, events).map_err(refused)?));
-                continue;
-            }
-            for (f, value) in puts(model, &named(initial, key), of_key.into_iter())? {
-                calls.push((key.cloned(), f, value));
-            }
+            let of_key = initial_calls(model, initial, key, &of_key, events)?;
+            calls.extend(of_key.into_iter().map(|(f, value)| (key.cloned(), f, value)));
         }
         let processes = events.iter().filter_map(|event| match event.process {
             Process::Client(process) => Some(process),
@@ -103,7 +94,7 @@ impl Begun {
             first,
             shift: 2 * calls.len() as u64,
             keys: calls.iter().map(|(key, ..)| key.clone()).collect(),
-            swapped: (model == "rw-register").then(|| initial.clone()),
+            swapped: matches!(rule_of(model), Initial::SwappedWithNull).then(|| initial.clone()),
         };
         for (key, f, value) in calls {
             for kind in [EventType::Invoke, EventType::Ok] {
@@ -168,58 +159,43 @@ impl Begun {
     }
 }
 
-/// The initial value of this key; null if none is given.
-fn named(initial: &Value, key: Option<&Key>) -> Value {
-    match (initial, key) {
-        (Value::Object(by_key), Some(key)) => by_key.get(&key.to_string()).cloned().unwrap_or_default(),
-        _ => initial.clone(),
-    }
+/// A custom model defines its own initial state, so it accepts no other.
+fn rule_of(model: &str) -> &'static Initial {
+    built_in(model).map_or(&Initial::Empty, |model| &model.initial)
 }
 
-/// The operations that establish an initial value, as functions and arguments.
-fn puts<'h>(
+/// The operations that establish the initial value of one object. `own` are its events, and `all` the history's.
+fn initial_calls(
     model: &str,
-    value: &Value,
-    events: impl Iterator<Item = &'h Event>,
-) -> Result<Vec<(&'static str, Value)>, InitialError> {
-    let refused = |wanted| {
-        let (model, value) = (model.to_owned(), value.to_string());
-        Err(InitialError::Value { model, value, wanted })
+    initial: &Value,
+    key: Option<&Key>,
+    own: &[&Event],
+    all: &[Event],
+) -> Result<Calls, InitialError> {
+    let value = match (initial, key) {
+        (Value::Object(by_key), Some(key)) => by_key.get(&key.to_string()).unwrap_or(&Value::Null),
+        _ => initial,
     };
-    let each = |f: &'static str| match value {
-        Value::Array(elements) => Ok(elements.iter().map(|element| (f, element.clone())).collect()),
-        _ => refused("a list of its elements, such as [1, 2]"),
+    let rejected = |value: &Value, wanted| InitialError::Value {
+        model: model.to_owned(),
+        value: value.to_string(),
+        wanted,
     };
-    match (model, value) {
-        ("mutex" | "list-append", _) => Err(InitialError::Model { model: model.to_owned() }),
-        ("rw-register", _) | (_, Value::Null) => Ok(Vec::new()),
-        ("register" | "cas-register", value) => Ok(vec![("write", value.clone())]),
-        ("counter", Value::Number(number)) if !number.is_f64() => Ok(vec![("add", value.clone())]),
-        ("counter", _) => refused("an integer"),
-        ("set" | "cart", _) => each("add"),
-        ("queue" | "unordered-queue", _) => each("enqueue"),
-        ("kv", Value::String(_)) => Ok(vec![("put", value.clone())]),
-        ("kv", _) => refused("a string"),
-        ("multi-register", value) => Ok(vec![("txn", registers(value, events))]),
-        _ => Err(InitialError::Model { model: model.to_owned() }),
-    }
-}
-
-/// Steps that write the initial value of each register that the transactions name.
-fn registers<'h>(value: &Value, events: impl Iterator<Item = &'h Event>) -> Value {
-    let mut names: Vec<&Value> = Vec::new();
-    for step in events.filter_map(|event| event.value.as_array()).flatten() {
-        if let Some(name) = step.get(1)
-            && !names.contains(&name)
-        {
-            names.push(name);
+    match rule_of(model) {
+        Initial::SwappedWithNull => Ok(Vec::new()),
+        Initial::Empty | Initial::Written { .. } if value.is_null() => Ok(Vec::new()),
+        Initial::Empty | Initial::Unsupported => Err(InitialError::Model { model: model.to_owned() }),
+        Initial::Written { calls, .. } => calls(value, own).map_err(|wanted| rejected(value, wanted)),
+        Initial::Snapshot(result) => {
+            Ok(vec![("read", result(initial, all).map_err(|wanted| rejected(initial, wanted))?)])
         }
     }
-    names.into_iter().filter_map(|name| Some(json!(["w", name, registers::value_of(name, value)?]))).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::history::HistoryBuilder;
     use crate::promise::checks_for;

@@ -9,8 +9,8 @@
 pub mod accounting;
 pub mod anomaly;
 mod collections;
+mod compat;
 pub mod convergence;
-mod deprecated;
 pub mod dynamodb;
 mod evaluation;
 pub mod evidence;
@@ -37,5 +37,7 @@ pub mod internal {
     pub use crate::dynamodb::diagnosis::diagnose_findings;
     pub use crate::evaluation::{Finished, Plan, Progress};
     pub use crate::finding::{Op, facts};
+    pub use crate::history::json_line::numbers::{as_given, unmarked};
+    pub use crate::model::descriptor::instead_of_staleness;
     pub use crate::verdict::Report;
 }

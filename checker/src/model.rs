@@ -31,11 +31,91 @@
 //! assert_eq!(Counter.step(&2, &Op::Read(3)).count(), 0);
 //! ```
 
-pub(crate) mod counter;
-pub(crate) mod inference;
-pub(crate) mod kv;
-pub(crate) mod multi_register;
-pub(crate) mod mutex;
-pub(crate) mod queue;
-pub(crate) mod set;
-pub(crate) mod unordered_queue;
+mod bank;
+mod cart;
+pub mod counter;
+pub(crate) mod descriptor;
+mod global_table;
+mod inference;
+pub mod kv;
+pub mod multi_register;
+pub mod mutex;
+pub mod queue;
+pub mod register;
+mod restore;
+pub mod set;
+mod stream;
+mod transactions;
+pub mod unordered_queue;
+
+use std::sync::LazyLock;
+
+use descriptor::Descriptor;
+pub use inference::{InferError, infer_model};
+use serde::Serialize;
+
+use crate::history::{INDEX_READ, INDEX_STATUS, REPLICA_READ};
+pub use crate::specification::{END, Job, JobId, Model};
+
+/// Every built-in model, in the order of the catalogue.
+pub(crate) static MODELS: &[Descriptor] = &[
+    register::REGISTER,
+    register::CAS_REGISTER,
+    multi_register::DESCRIPTOR,
+    counter::DESCRIPTOR,
+    set::DESCRIPTOR,
+    cart::DESCRIPTOR,
+    queue::DESCRIPTOR,
+    unordered_queue::DESCRIPTOR,
+    kv::DESCRIPTOR,
+    bank::DESCRIPTOR,
+    mutex::DESCRIPTOR,
+    transactions::LIST_APPEND,
+    transactions::RW_REGISTER,
+    stream::DESCRIPTOR,
+    global_table::DESCRIPTOR,
+    restore::DESCRIPTOR,
+];
+
+/// The built-in model of this name. None for a custom model, whose operations only its own check understands.
+pub(crate) fn built_in(name: &str) -> Option<&'static Descriptor> {
+    MODELS.iter().find(|model| model.name == name)
+}
+
+/// Whether a function inspects a replica or an index, and so is no operation on a model's object.
+pub(crate) fn is_auxiliary(function: &str) -> bool {
+    matches!(function, REPLICA_READ | INDEX_READ | INDEX_STATUS)
+}
+
+/// One model, as `growler list models` shows it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct Info {
+    /// Its name after `--model`.
+    pub name: &'static str,
+    /// The object and its functions, in one line.
+    pub about: &'static str,
+    /// The functions in its histories, except `replica-read`.
+    pub functions: &'static [&'static str],
+    /// Whether this version has a check for it.
+    pub checked: bool,
+}
+
+/// Every built-in model.
+#[must_use]
+pub fn catalogue() -> &'static [Info] {
+    static CATALOGUE: LazyLock<Vec<Info>> = LazyLock::new(|| {
+        let info = |model: &Descriptor| {
+            let names = model.functions.iter().map(|function| function.name);
+            let functions = names.filter(|name| !is_auxiliary(name)).collect::<Vec<_>>().leak();
+            Info { name: model.name, about: model.about, functions, checked: true }
+        };
+        MODELS.iter().map(info).collect()
+    });
+    &CATALOGUE
+}
+
+/// The catalogue's entry of this name.
+#[must_use]
+pub fn find(name: &str) -> Option<&'static Info> {
+    catalogue().iter().find(|model| model.name == name)
+}

@@ -4,13 +4,8 @@
 //! [`checks_for`] maps the pair to checks. An unsupported pair is an error that lists the supported promises; it is never
 //! silently skipped.
 
-mod aliases;
-mod registry;
-
 use std::time::Duration;
 
-pub use aliases::canonical;
-use registry::ModelChecks;
 use serde::Serialize;
 
 use crate::convergence::availability::{Availability, Floor};
@@ -25,6 +20,8 @@ use crate::convergence::staleness::Staleness;
 use crate::dynamodb::indexes::WithIndexEntries;
 use crate::history::{History, Rules};
 use crate::linearizability::HistoryError;
+use crate::model::built_in;
+use crate::model::descriptor::{self, Descriptor, Replicated};
 use crate::provenance::Provenance;
 use crate::verdict::Check;
 
@@ -122,6 +119,64 @@ pub fn find(name: &str) -> Option<&'static Info> {
     CATALOGUE.iter().find(|promise| promise.name == name)
 }
 
+/// Each isolation level, and Elle's names that mean the same for histories without predicate reads.
+const ALIASES: &[(&str, &[&str])] = &[
+    ("read-uncommitted", &["PL-1"]),
+    ("strong-session-read-uncommitted", &["strong-session-PL-1"]),
+    ("strong-read-uncommitted", &["strong-PL-1"]),
+    ("read-committed", &["PL-2"]),
+    ("strong-session-read-committed", &["strong-session-PL-2"]),
+    ("strong-read-committed", &["strong-PL-2"]),
+    ("causal", &["causal-cerone"]),
+    ("snapshot-isolation", &["PL-SI"]),
+    (
+        "serializable",
+        &["PL-3", "conflict-serializable", "view-serializable", "1SR", "repeatable-read", "PL-2.99"],
+    ),
+    ("strong-session-serializable", &["session-serializable"]),
+    ("strict-serializable", &["PL-SS", "strong-serializable", "strict-1SR"]),
+];
+
+/// Levels that growler does not decide, after the nearest weaker and stronger levels that it does.
+const BETWEEN: &[(&str, &str, &[&str])] = &[
+    ("read-committed", "read-atomic", &["monotonic-atomic-view"]),
+    (
+        "read-committed",
+        "snapshot-isolation",
+        &["cursor-stability", "PL-CS", "monotonic-view", "PL-2L", "monotonic-snapshot-read", "PL-MSR"],
+    ),
+    (
+        "read-atomic",
+        "snapshot-isolation",
+        &[
+            "consistent-view",
+            "PL-2+",
+            "forward-consistent-view",
+            "PL-FCV",
+            "update-atomic",
+            "parallel-snapshot-isolation",
+            "prefix",
+        ],
+    ),
+    ("read-atomic", "serializable", &["update-serializable", "PL-3U"]),
+];
+
+/// Growler's name for a promise that may be written as in Elle. Other names are returned unchanged.
+///
+/// # Errors
+///
+/// For a level of Elle's that growler does not decide, a message that names the nearest ones.
+pub fn canonical(name: &str) -> Result<String, String> {
+    let name = name.strip_prefix(':').unwrap_or(name);
+    let is_among = |names: &[&str]| names.iter().any(|alias| alias.eq_ignore_ascii_case(name));
+    if let Some((weaker, stronger, _)) = BETWEEN.iter().find(|(.., names)| is_among(names)) {
+        return Err(format!(
+            "growler does not decide this level; it is violated if `{weaker}` fails, and holds if `{stronger}` passes"
+        ));
+    }
+    Ok(ALIASES.iter().find(|(_, names)| is_among(names)).map_or(name, |(level, _)| level).to_owned())
+}
+
 /// Why there are no checks for a model and a promise.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PromiseError {
@@ -163,10 +218,11 @@ pub fn checks_for(model: &str, promise: &str) -> Result<Vec<Box<dyn Check>>, Pro
 }
 
 /// Whether staleness is defined for this model's reads. It is not for a set: each element is a separate item, and
-/// `set-full` reports how long each was missing. Global tables and restores have their own bounds.
+/// `set-full` reports how long each was missing. Global tables and restores have their own bounds. True for an unknown
+/// model, which [`checks_on_terms`] rejects.
 #[must_use]
 pub fn can_be_stale(model: &str) -> bool {
-    !matches!(model, "set" | "global-table" | "restore")
+    descriptor::instead_of_staleness(model).is_none()
 }
 
 /// Known properties of a store, and requirements beyond its promise.
@@ -193,22 +249,24 @@ pub fn checks_on_terms(
     promise: &str,
     terms: &Terms,
 ) -> Result<Vec<Box<dyn Check>>, PromiseError> {
-    let Some(judged) = registry::find(model) else {
-        return Err(PromiseError::UnknownModel { model: model.to_owned() });
-    };
+    let model = built_in(model).ok_or_else(|| PromiseError::UnknownModel { model: model.to_owned() })?;
     if find(promise).is_none() {
         return Err(PromiseError::UnknownPromise { promise: promise.to_owned() });
     }
-    if !judged.promises.contains(&promise) {
-        return Err(not_checked(judged, promise));
+    if !model.promises.contains(&promise) {
+        let checkable: Vec<_> = model.promises.iter().map(|promise| format!("`{promise}`")).collect();
+        return Err(PromiseError::NotChecked {
+            model: model.name.to_owned(),
+            promise: promise.to_owned(),
+            checkable: checkable.join(", "),
+        });
     }
-    if EVENTUAL.contains(&promise) && !judged.is_transactional() && model != "counter" {
+    if model.replicated.is_some() && EVENTUAL.contains(&promise) {
         return Ok(weak_checks(model, promise, terms));
     }
-    let mut checks = (judged.checks)(promise);
+    let mut checks = (model.checks)(promise);
     checks.extend(provenance(model));
-    if terms.max_staleness.is_some() && can_be_stale(model) && !judged.is_transactional() && model != "stream"
-    {
+    if terms.max_staleness.is_some() && model.staleness == descriptor::Staleness::Checked {
         checks.push(Box::new(WithIndexEntries(Staleness::new(terms.rules, terms.max_staleness))));
     }
     if terms.floor.is_some_and(|floor| floor.share > 0.0) {
@@ -217,34 +275,28 @@ pub fn checks_on_terms(
     Ok(checks)
 }
 
-/// The error for a promise that the model does not support.
-fn not_checked(judged: &ModelChecks, promise: &str) -> PromiseError {
-    let model = judged.model.to_owned();
-    let checkable: Vec<_> = judged.promises.iter().map(|promise| format!("`{promise}`")).collect();
-    PromiseError::NotChecked { model, promise: promise.to_owned(), checkable: checkable.join(", ") }
-}
-
 /// The check that is part of every promise.
-fn provenance(model: &str) -> Option<Box<dyn Check>> {
-    Provenance::of(model).map(|check| Box::new(check) as Box<dyn Check>)
+fn provenance(model: &Descriptor) -> Option<Box<dyn Check>> {
+    model.provenance.map(|kind| Box::new(Provenance::new(kind)) as Box<dyn Check>)
 }
 
 /// The checks of `eventual`, `sessions` and `causal`, each of which includes the one before. Availability is always
 /// measured, and so is staleness where it is defined.
-fn weak_checks(model: &str, promise: &str, terms: &Terms) -> Vec<Box<dyn Check>> {
+fn weak_checks(model: &Descriptor, promise: &str, terms: &Terms) -> Vec<Box<dyn Check>> {
     let rules = terms.rules;
+    let is_set = model.replicated == Some(Replicated::Set);
     let mut checks: Vec<Box<dyn Check>> = vec![
-        Box::new(Convergence::new(rules).of_model(model)),
-        Box::new(Resurrection::new(rules).of_model(model)),
+        Box::new(Convergence::new(rules).with_peers(is_set)),
+        Box::new(Resurrection::new(rules).of_sets(is_set)),
     ];
     checks.extend(provenance(model));
-    if model == "set" {
+    if is_set {
         checks.push(Box::new(SetFull::eventual()));
     }
     if rules.lww {
         checks.push(Box::new(Lww::default()));
     } else {
-        checks.push(Box::new(Siblings::default().of_model(model)));
+        checks.push(Box::new(Siblings::default().of_carts(model.replicated == Some(Replicated::Cart))));
     }
     if promise != "eventual" {
         checks.push(Box::new(SessionGuarantees::new(rules)));
@@ -252,37 +304,39 @@ fn weak_checks(model: &str, promise: &str, terms: &Terms) -> Vec<Box<dyn Check>>
     if promise == "causal" {
         checks.push(Box::new(Causal::new(rules)));
     }
-    if can_be_stale(model) {
+    if model.staleness == descriptor::Staleness::Checked {
         checks.push(Box::new(Staleness::new(rules, terms.max_staleness)));
     }
     checks.push(Box::new(Availability { floor: terms.floor }));
     checks
 }
 
-/// The default promise for a recorded history: the strongest that a DynamoDB-like store makes for this model. An unknown
-/// model gets `linearizable`, and is rejected later.
+/// The default promise for a recorded history: the strongest that a DynamoDB-like store makes for this model. Any other
+/// model gets `linearizable`, the only promise that a custom model can be checked against.
 #[must_use]
 pub fn default_promise(model: &str) -> &'static str {
-    registry::find(model).map_or("linearizable", |judged| judged.default)
+    built_in(model).map_or("linearizable", |model| model.default_promise)
 }
 
 /// Validates that a history fits this model. A check returns *unknown* for one that does not. Call this after such a result
-/// to report the mistake in the input file; after any other result it is unnecessary.
+/// to report the mistake in the input file; after any other result it is unnecessary. A custom model is not validated here:
+/// use [`Modelled::validate`](crate::linearizability::modelled::Modelled::validate).
 ///
 /// # Errors
 ///
 /// What is wrong, and at which event.
 pub fn validate(model: &str, history: &History<'_>) -> Result<(), HistoryError> {
-    registry::find(model).map_or(Ok(()), |judged| (judged.validate)(history))
+    built_in(model).map_or(Ok(()), |model| (model.validate)(history))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::MODELS;
 
     #[test]
     fn every_pair_has_a_check_and_is_marked_as_checked() {
-        for ModelChecks { model, promises, default, .. } in registry::MODELS {
+        for Descriptor { name: model, promises, default_promise: default, .. } in MODELS {
             for promise in *promises {
                 let checks = checks_for(model, promise).unwrap();
                 // These checks cover provenance themselves.
@@ -293,13 +347,13 @@ mod tests {
                 assert!(checks.len() > 1 || complete.contains(&checks[0].name()), "{model} as {promise}");
                 assert!(find(promise).is_some_and(|promise| promise.checked));
             }
-            let is_checked = crate::specification::find(model).unwrap().checked;
+            let is_checked = crate::model::find(model).unwrap().checked;
             assert_eq!(promises.contains(default), is_checked, "{model} as {default}");
         }
-        let known: Vec<_> = crate::specification::catalogue().iter().map(|model| model.name).collect();
-        assert_eq!(registry::MODELS.iter().map(|judged| judged.model).collect::<Vec<_>>(), known);
+        let known: Vec<_> = crate::model::catalogue().iter().map(|model| model.name).collect();
+        assert_eq!(MODELS.iter().map(|model| model.name).collect::<Vec<_>>(), known);
         for promise in CATALOGUE.iter().filter(|promise| promise.checked) {
-            assert!(registry::MODELS.iter().any(|judged| judged.promises.contains(&promise.name)));
+            assert!(MODELS.iter().any(|model| model.promises.contains(&promise.name)));
         }
     }
 
@@ -356,5 +410,19 @@ mod tests {
         assert!(error("list-append", "linearizable").unwrap().contains("`strict-serializable`"));
         assert!(error("nothing", "linearizable").unwrap().contains("list models"));
         assert!(error("register", "nothing").unwrap().contains("list promises"));
+    }
+
+    #[test]
+    fn elles_names_resolve_to_levels() {
+        for (name, level) in [
+            (":strong-serializable", "strict-serializable"),
+            ("pl-2", "read-committed"),
+            ("eventual", "eventual"),
+        ] {
+            assert_eq!(canonical(name).as_deref(), Ok(level));
+        }
+        assert!(canonical("monotonic-atomic-view").unwrap_err().contains("`read-atomic` passes"));
+        let mut levels = ALIASES.iter().map(|row| row.0).chain(BETWEEN.iter().flat_map(|row| [row.0, row.1]));
+        assert!(levels.all(|level| crate::transactions::find(level).is_some()));
     }
 }

@@ -31,7 +31,7 @@ mod values;
 mod versions;
 
 use report::Report;
-use semantics::ObjectKind;
+pub(crate) use semantics::ObjectKind;
 
 use crate::collections::ids::IdVec;
 use crate::finding::Op;
@@ -52,10 +52,8 @@ pub struct Provenance {
 }
 
 impl Provenance {
-    /// The check for objects of this model; none if the model is not supported.
-    #[must_use]
-    pub fn of(model: &str) -> Option<Self> {
-        Some(Self { kind: ObjectKind::of(model)?, initial: None })
+    pub(crate) fn new(kind: ObjectKind) -> Self {
+        Self { kind, initial: None }
     }
 
     /// The check for a bank that started with these balances.
@@ -63,25 +61,27 @@ impl Provenance {
     pub fn of_bank(initial: Balances) -> Self {
         Self { kind: ObjectKind::Bank, initial: Some(initial) }
     }
-}
 
-impl Provenance {
-    fn hold<'o, 'h>(&self, operations: &'o [Operation<'h>]) -> Report<'o, 'h> {
+    fn trace<'o, 'h>(&self, operations: &'o [Operation<'h>]) -> Report<'o, 'h> {
         let mut report = Report::new(self.kind, operations);
         match self.kind {
             ObjectKind::Counter => counters(&mut report),
             ObjectKind::Text => texts(&mut report),
             // Balances have their own report.
             ObjectKind::Bank => {}
-            _ => values::judge(self.kind, &mut report),
+            ObjectKind::Register
+            | ObjectKind::Elements
+            | ObjectKind::Queue
+            | ObjectKind::Registers
+            | ObjectKind::Lock => values::judge(self.kind, &mut report),
         }
         report
     }
 }
 
 /// The causes of the values without an origin in one object.
-pub(crate) fn causes<'h>(model: &str, operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
-    Provenance::of(model).map_or_else(Vec::new, |check| check.hold(operations).into_causes())
+pub(crate) fn causes<'h>(kind: ObjectKind, operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
+    Provenance::new(kind).trace(operations).into_causes()
 }
 
 impl Check for Provenance {
@@ -96,7 +96,7 @@ impl Check for Provenance {
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> verdict::Report {
         match self.kind {
             ObjectKind::Bank => balances::examine(history.operations(), self.initial.as_ref()),
-            _ => self.hold(history.operations()).finish(),
+            _ => self.trace(history.operations()).finish(),
         }
     }
 }

@@ -18,6 +18,7 @@ pub use facets::{Facets, Share};
 pub use reach::Reach;
 #[doc(hidden)]
 pub use report::Report;
+pub(crate) use report::Usage;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -1,10 +1,11 @@
 //! The role of each operation in each check. The names of the rules appear in `stats` and in `docs/checks.md#accounting`.
 
-use crate::dynamodb::global_table::FINAL_READ;
 use crate::dynamodb::pagination::is_paged;
 use crate::dynamodb::restore::{RESTORE, RESTORE_STEP};
 use crate::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION, objects_of};
 use crate::initial::is_initial;
+use crate::model::descriptor::{Access, Descriptor};
+use crate::model::{MODELS, is_auxiliary};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
@@ -26,79 +27,79 @@ const INDEX: Role = Ignored("index_operations");
 const OTHER: Role = Ignored("other_requests");
 
 /// The function that assigns roles for a check. An unlisted check uses every response except those of index operations.
-pub(super) fn of(check: &str, model: &str) -> fn(&Operation<'_>) -> Role {
+pub(super) fn of(check: &str) -> fn(&Operation<'_>, Access) -> Role {
     match check {
-        // These models do not use what a write observed.
-        "linearizable" if matches!(model, "set" | "kv" | "queue" | "unordered-queue") => {
-            |op| match strong(op) {
-                Examined if !is_read(op) && !is_removal(op) => Context,
-                role => role,
-            }
+        "linearizable" => |op, access| match strong(op, access) {
+            Examined if access == Access::BlindWrite => Context,
+            role => role,
+        },
+        "transfers" => strong,
+        "bank" | "sessions" | "causal" => {
+            |op, access| if op.is_replica_read() { REPLICA } else { data(op, access) }
         }
-        "linearizable" | "transfers" => strong,
-        "bank" | "sessions" | "causal" => |op| if op.is_replica_read() { REPLICA } else { data(op) },
-        "staleness" => |op| match op.f() {
+        "staleness" => |op, access| match op.f() {
             REPLICA_READ => REPLICA,
-            INDEX_READ if op.is_eventual() => any(op),
-            _ => data(op),
+            INDEX_READ if op.is_eventual() => any(op, access),
+            _ => data(op, access),
         },
         "provenance" | "set-full" | "global-table" => with_failed_writes,
-        "isolation" => |op| match with_failed_writes(op) {
+        "isolation" => |op, access| match with_failed_writes(op, access) {
             Examined if op.is_eventual() => eventual_transaction(op),
             role => role,
         },
-        "indexes" => |op| match op.f() {
-            INDEX_READ => any(op),
+        "indexes" => |op, access| match op.f() {
+            INDEX_READ => any(op, access),
             _ if op.outcome() == Outcome::Fail => FAILED,
             _ => Context,
         },
         // A poll that failed still lists records.
-        "stream" => |op| if op.f() == POLL && op.result().is_some() { Examined } else { Context },
-        "restore" => |op| match (op.f(), op.outcome()) {
+        "stream" => |op, _| if op.f() == POLL && op.result().is_some() { Examined } else { Context },
+        "restore" => |op, _| match (op.f(), op.outcome()) {
             (RESTORE, Outcome::Ok) => Examined,
             (RESTORE, Outcome::Fail) => FAILED,
             (RESTORE, Outcome::Info) => UNANSWERED,
             ("read" | RESTORE_STEP, _) => OTHER,
             _ => Context,
         },
-        "availability" => |op| if op.is_replica_read() { REPLICA } else { Examined },
-        "responses" | "ttl" => |op| if op.api().is_some() { Examined } else { OTHER },
-        "pagination" => |op| if is_paged(op) { Examined } else { Context },
+        "availability" => |op, _| if op.is_replica_read() { REPLICA } else { Examined },
+        "responses" | "ttl" => |op, _| if op.api().is_some() { Examined } else { OTHER },
+        "pagination" => |op, _| if is_paged(op) { Examined } else { Context },
         _ => data,
     }
 }
 
-fn is_read(operation: &Operation<'_>) -> bool {
-    matches!(operation.f(), "read" | "get" | FINAL_READ | REPLICA_READ | INDEX_READ)
-}
-
-fn is_removal(operation: &Operation<'_>) -> bool {
-    matches!(operation.f(), "dequeue" | "drain")
-}
-
-fn any(operation: &Operation<'_>) -> Role {
-    let is_conditional = || {
-        operation.observed().is_some() || matches!(operation.f(), "cas" | "acquire" | "release" | TRANSACTION)
+/// What a function does in a model, which is `None` if it is a custom one.
+pub(super) fn access(model: Option<&Descriptor>, f: &str) -> Access {
+    let Some(model) = model else {
+        // Any response of a custom model may depend on the state.
+        return if is_auxiliary(f) { Access::Read } else { Access::Conditional };
     };
-    let shows_state = || is_read(operation) || is_removal(operation) || is_conditional();
+    // Other tools name a transaction after its steps, such as `read`. That means what it does in other models.
+    let function = model.function(f).or_else(|| MODELS.iter().find_map(|other| other.function(f)));
+    function.map_or(Access::Write, |function| function.access)
+}
+
+fn any(operation: &Operation<'_>, access: Access) -> Role {
+    let is_conditional = || access == Access::Conditional || operation.observed().is_some();
+    let shows_state = || matches!(access, Access::Read | Access::Removal) || is_conditional();
     match operation.outcome() {
         Outcome::Ok if shows_state() && !is_initial(operation) => Examined,
         Outcome::Fail if operation.condition_failed() && is_conditional() => Examined,
         Outcome::Fail => FAILED,
-        Outcome::Info if is_read(operation) => UNANSWERED,
+        Outcome::Info if access == Access::Read => UNANSWERED,
         Outcome::Ok | Outcome::Info => Context,
     }
 }
 
 /// For checks of a model's objects.
-fn data(operation: &Operation<'_>) -> Role {
-    if operation.is_on_index() { INDEX } else { any(operation) }
+fn data(operation: &Operation<'_>, access: Access) -> Role {
+    if operation.is_on_index() { INDEX } else { any(operation, access) }
 }
 
 /// Keeps failed writes as context: a value that only a failed write wrote is an aborted read.
-fn with_failed_writes(operation: &Operation<'_>) -> Role {
-    match data(operation) {
-        FAILED if !is_read(operation) => Context,
+fn with_failed_writes(operation: &Operation<'_>, access: Access) -> Role {
+    match data(operation, access) {
+        FAILED if access != Access::Read => Context,
         role => role,
     }
 }
@@ -109,10 +110,10 @@ fn eventual_transaction(operation: &Operation<'_>) -> Role {
 }
 
 /// For checks of strongly consistent operations.
-fn strong(operation: &Operation<'_>) -> Role {
-    match data(operation) {
+fn strong(operation: &Operation<'_>, access: Access) -> Role {
+    match data(operation, access) {
         Examined if operation.is_replica_read() => REPLICA,
-        Examined if is_read(operation) && operation.is_eventual() => EVENTUAL,
+        Examined if access == Access::Read && operation.is_eventual() => EVENTUAL,
         Examined if operation.f() == TRANSACTION && operation.is_eventual() => {
             eventual_transaction(operation)
         }

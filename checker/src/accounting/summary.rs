@@ -1,10 +1,9 @@
 //! The coverage of a valid result: whether the check could have failed at all, and its blind spots.
 
-use std::collections::BTreeSet;
-
 use serde_json::Value;
 
 use crate::history::{History, Operation, Outcome, TRANSACTION, Version, objects_of};
+use crate::model::descriptor::{Descriptor, Replicated};
 use crate::verdict::Report;
 
 fn count(result: &Report, name: &str) -> Option<u64> {
@@ -15,18 +14,10 @@ fn version<'h>(operation: &Operation<'h>) -> Option<&'h Version> {
     operation.completion?.extra().version.as_ref()
 }
 
-/// Whether two acquires of one lock got a response. Mutual exclusion cannot be violated with fewer.
-fn has_second_acquire(history: &History<'_>) -> bool {
-    let mut locks = BTreeSet::new();
-    let mut answered =
-        history.operations().iter().filter(|op| op.f() == "acquire" && op.outcome() != Outcome::Info);
-    answered.any(|acquire| !locks.insert(acquire.key()))
-}
-
 /// Why a check had nothing to examine although the history has responses.
 pub(super) fn why_unchecked(
     check: &str,
-    model: &str,
+    model: Option<&Descriptor>,
     history: &History<'_>,
     result: &Report,
 ) -> Option<&'static str> {
@@ -58,25 +49,25 @@ pub(super) fn why_unchecked(
         "transfers" if is_zero("balances_compared") => {
             "no account was read twice, and its initial balance is unknown"
         }
+        // The steps of a custom model's `txn` may mean anything.
+        "linearizable" if model.is_none() => return None,
         "isolation" | "linearizable" if is_transactional() && none(reads) => {
             "no committed transaction read anything"
         }
-        "linearizable" if model == "mutex" && !has_second_acquire(history) => {
-            "no lock had two acquires that got a response"
-        }
+        "linearizable" => (model?.why_vacuous)(history)?,
         _ => return None,
     })
 }
 
 /// What a check could not see, as sentences.
-pub(super) fn blind_spots(check: &str, model: &str, result: &Report) -> Vec<String> {
+pub(super) fn blind_spots(check: &str, model: Option<&Descriptor>, result: &Report) -> Vec<String> {
     let counted =
         |name, what| count(result, name).filter(|&count| count > 0).map(|count| format!("{what}: {count}"));
     let spots = match check {
         "convergence" => vec![
             counted("keys_unread", "keys without a final read are not checked for convergence"),
             counted("keys_unversioned", "keys without versions are not checked for lost writes")
-                .filter(|_| model.ends_with("register")),
+                .filter(|_| model.is_some_and(|model| model.replicated == Some(Replicated::Register))),
             (result.stats.get("replica_coverage").and_then(Value::as_str) == Some("unknown")).then(|| {
                 "the final state comes from ordinary reads; a replica that they did not reach may differ"
                     .to_owned()

@@ -93,9 +93,9 @@ impl Convergence {
         Self { rules, settle: SETTLE, peers: Peers::None }
     }
 
-    /// The same check, run beside the other checks of this model.
-    pub(crate) fn of_model(self, model: &str) -> Self {
-        Self { peers: if model == "set" { Peers::Sets } else { Peers::Versions }, ..self }
+    /// The same check, run beside the other checks of eventual consistency, which for sets include `set-full`.
+    pub(crate) fn with_peers(self, is_set: bool) -> Self {
+        Self { peers: if is_set { Peers::Sets } else { Peers::Versions }, ..self }
     }
 
     /// The same check, but ordinary reads count only this long after the last write and the last heal (default:

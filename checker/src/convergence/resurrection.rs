@@ -66,8 +66,8 @@ impl Resurrection {
     }
 
     /// The same check, which also looks for removed elements if the objects are sets.
-    pub(crate) fn of_model(self, model: &str) -> Self {
-        Self { is_set: model == "set", ..self }
+    pub(crate) fn of_sets(self, is_set: bool) -> Self {
+        Self { is_set, ..self }
     }
 
     /// The same check, but ordinary reads count as final only this long after the last write and the last heal.

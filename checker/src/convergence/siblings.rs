@@ -69,8 +69,8 @@ impl Siblings {
     }
 
     /// The same check, which also looks for lost elements if the objects are carts. For sets, `set-full` does.
-    pub(crate) fn of_model(self, model: &str) -> Self {
-        Self { is_cart: model == "cart", ..self }
+    pub(crate) fn of_carts(self, is_cart: bool) -> Self {
+        Self { is_cart, ..self }
     }
 }
 

@@ -5,8 +5,8 @@ use serde_json::Value;
 use crate::dynamodb::add_checks;
 use crate::history::History;
 use crate::initial::{Begun, InitialError};
+use crate::model::{InferError, infer_model};
 use crate::promise::{PromiseError, Terms, checks_on_terms, default_promise};
-use crate::specification::{InferError, infer_model};
 use crate::verdict::{Budget, Check};
 
 /// What a history is checked against. The default infers it.

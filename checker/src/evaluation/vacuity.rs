@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::model::built_in;
 use crate::promise::checks_for;
 use crate::verdict::Report;
 
@@ -38,11 +39,7 @@ impl Vacuity {
         let ignored_reads = ignored.filter_map(|name| report.stats.get(name)?.as_u64()).sum();
         let promise =
             Some("eventual").filter(|promise| ignored_reads > 0 && checks_for(model, promise).is_ok());
-        let needs = match model {
-            "mutex" => "clients that compete for a lock",
-            "queue" | "unordered-queue" => "enqueues, and dequeues that succeed",
-            _ => "writes, and reads that succeed",
-        };
+        let needs = built_in(model).map_or("operations that succeed", |model| model.test_needs);
         Some(Self { check: main.to_owned(), reason, ignored_reads, promise, needs })
     }
 }

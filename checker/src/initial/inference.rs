@@ -8,7 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
+use super::rule_of;
 use crate::history::{Event, EventType, Process};
+use crate::model::descriptor::{Initial, Mention};
 
 /// The state of the inference for one object.
 #[derive(Default)]
@@ -21,29 +23,24 @@ struct Object {
     replaced: bool,
 }
 
-/// A value that an event observes or writes.
-enum Access<'e> {
-    Shown(&'e Value),
-    Written(&'e Value),
-}
-
 /// The apparent initial values: one value for all objects, or a JSON object with a value per key. None if no value was
-/// observed before it could have been written.
+/// observed before it could have been written, or if the model has no rule for this.
 #[must_use]
 pub fn held_at_first(model: &str, events: &[Event]) -> Option<Value> {
+    let Initial::Written { values: Some(mentions), .. } = rule_of(model) else { return None };
     let mut objects: BTreeMap<String, Object> = BTreeMap::new();
     for event in events.iter().filter(|event| event.process != Process::Nemesis) {
-        for (name, told) in told(model, event) {
-            let object = objects.entry(name).or_default();
+        for Mention { register, value, is_written } in mentions(event) {
+            let object = objects.entry(register).or_default();
             if object.first.is_some() || object.replaced {
                 continue;
             }
-            match (event.kind, told) {
-                (EventType::Invoke, Access::Written(value)) => {
+            match (event.kind, is_written) {
+                (EventType::Invoke, true) => {
                     object.tried.insert(value.to_string());
                 }
-                (EventType::Ok, Access::Written(_)) => object.replaced = true,
-                (EventType::Ok, Access::Shown(value)) if !object.tried.contains(&value.to_string()) => {
+                (EventType::Ok, true) => object.replaced = true,
+                (EventType::Ok, false) if !object.tried.contains(&value.to_string()) => {
                     object.first = Some(value.clone());
                 }
                 _ => {}
@@ -58,32 +55,6 @@ pub fn held_at_first(model: &str, events: &[Event]) -> Option<Value> {
     }
     let held = shown.into_iter().filter(|(_, value)| !value.is_null());
     Some(Value::Object(held.collect::<Map<_, _>>()))
-}
-
-/// The event's accesses, each with the name of its object.
-fn told<'e>(model: &str, event: &'e Event) -> Vec<(String, Access<'e>)> {
-    let name = || event.key.as_ref().map_or_else(String::new, ToString::to_string);
-    match (model, event.f.as_str()) {
-        ("register" | "cas-register", "read") => vec![(name(), Access::Shown(&event.value))],
-        ("register" | "cas-register", "write") => vec![(name(), Access::Written(&event.value))],
-        ("cas-register", "cas") => match event.value.as_array().map(Vec::as_slice) {
-            Some([old, new]) => vec![(name(), Access::Shown(old)), (name(), Access::Written(new))],
-            _ => Vec::new(),
-        },
-        ("multi-register", "txn") => {
-            let steps = event.value.as_array().into_iter().flatten().filter_map(Value::as_array);
-            let told = steps.filter_map(|step| match step.as_slice() {
-                [f, register, value] => {
-                    let name = register.as_str().map_or_else(|| register.to_string(), str::to_owned);
-                    let told = if f == "r" { Access::Shown(value) } else { Access::Written(value) };
-                    Some((name, told))
-                }
-                _ => None,
-            });
-            told.collect()
-        }
-        _ => Vec::new(),
-    }
 }
 
 #[cfg(test)]

@@ -8,10 +8,11 @@ use serde_json::Value;
 use crate::anomaly::{Anomaly, Dependency};
 use crate::finding::{Facts, Finding};
 use crate::history::{Event, EventType, Process};
+use crate::model::descriptor::initial_value;
 
 /// Swaps a register's initial value and null. `initial` is one value for all registers, or an object with one for each.
 fn swap(key: &Value, value: &mut Value, initial: &Value) {
-    match value_of(key, initial) {
+    match initial_value(key, initial) {
         Some(initial) if value == initial => *value = Value::Null,
         Some(initial) if value.is_null() => value.clone_from(initial),
         _ => {}
@@ -43,10 +44,4 @@ pub(crate) fn swap_dependencies(anomaly: &mut Anomaly, initial: &Value) {
     for Dependency { key, values, .. } in &mut anomaly.dependencies {
         key.iter().for_each(|key| values.iter_mut().for_each(|value| swap(key, value, initial)));
     }
-}
-
-/// The initial value of one register.
-pub(crate) fn value_of<'v>(key: &Value, initial: &'v Value) -> Option<&'v Value> {
-    let Value::Object(by_key) = initial else { return Some(initial) };
-    by_key.get(&key.as_str().map_or_else(|| key.to_string(), str::to_owned))
 }

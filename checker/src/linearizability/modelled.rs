@@ -106,13 +106,19 @@ use super::merge::{Judged, Span, merge};
 pub use super::precheck::{Fault, Unexplained, find as find_unexplained};
 use super::{HistoryError, in_parallel};
 use crate::history::{self, Event, History, Key, Moment, Operation};
+use crate::provenance::ObjectKind;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::specification::Model;
 use crate::specification::register::Symbol;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, CheckResult, Report, Usage};
 
 /// Maps the operations of a history to those of a model.
 pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
+    /// What the objects of a built-in model are, which selects the rules that trace a violation to its cause. A custom
+    /// model has none, whatever its name: its findings are named only by [`Vocabulary::unexplained`].
+    #[doc(hidden)]
+    const OBJECT_KIND: Option<ObjectKind> = None;
+
     /// The model's name.
     fn name(&self) -> &'static str;
 
@@ -247,9 +253,9 @@ pub struct Modelled<V> {
 
 /// An operation that constrains the order.
 #[derive(Debug, Clone)]
-struct Entry<O> {
+pub(crate) struct Entry<O> {
     /// An index into [`Object::ops`].
-    op: usize,
+    pub(crate) op: usize,
     call: Moment,
     /// When it was completed; [`END`] where it is indeterminate.
     ret: Moment,
@@ -259,10 +265,10 @@ struct Entry<O> {
 
 /// The history of one object.
 #[derive(Clone)]
-struct Object<'h, O> {
+pub(crate) struct Object<'h, O> {
     key: Option<&'h Key>,
-    ops: Vec<Operation<'h>>,
-    entries: Vec<Entry<O>>,
+    pub(crate) ops: Vec<Operation<'h>>,
+    pub(crate) entries: Vec<Entry<O>>,
     /// The names of its parts.
     parts: Vec<&'h Value>,
 }
@@ -283,7 +289,7 @@ impl<V: Vocabulary> Modelled<V> {
         self.objects(history).map(|_| ())
     }
 
-    fn objects<'h>(&self, history: &History<'h>) -> Result<Vec<Object<'h, V::Op>>, HistoryError> {
+    pub(crate) fn objects<'h>(&self, history: &History<'h>) -> Result<Vec<Object<'h, V::Op>>, HistoryError> {
         let mut objects = Vec::new();
         for (key, operations) in history.by_key() {
             for ops in self.vocabulary.split(operations) {
@@ -370,6 +376,11 @@ impl<V: Vocabulary> Check for Modelled<V> {
         let (reports, tallies): (Vec<_>, Vec<_>) = judged.into_iter().unzip();
         let mut report = merge(&objects, reports);
         tallies.into_iter().for_each(|tally| tally.add_to(&mut report));
+        if V::OBJECT_KIND.is_none() {
+            let entries = || objects.iter().flat_map(|object| &object.entries);
+            let examined = entries().filter(|entry| entry.must).count() as u64;
+            report.usage = Some(Usage { examined, context: entries().count() as u64 - examined });
+        }
         report
     }
 
@@ -416,7 +427,7 @@ impl<O: Clone> Entry<O> {
 
 impl<'h, O> Object<'h, O> {
     /// All operations as they were recorded.
-    fn jobs(&self) -> Vec<Job<O>>
+    pub(crate) fn jobs(&self) -> Vec<Job<O>>
     where
         O: Clone,
     {

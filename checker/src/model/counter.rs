@@ -1,4 +1,4 @@
-//! The vocabulary of a counter.
+//! The model `counter`: an integer that starts at 0, with reads and increments.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
@@ -12,28 +12,69 @@
 //! Only reads and increments with an `observed` see the counter. Between them only the sum of the increments matters, not
 //! their order, so [`gaps`] merges the increments of each such gap into one job.
 
-pub(crate) mod checks;
+mod checks;
 mod gaps;
 mod mutations;
 mod witness;
 
 use serde_json::Value;
 
+use super::descriptor::{
+    ANY, Access, Descriptor, Function, Initial, READS_AND_WRITES, Shape, Staleness, one, replica_read,
+};
 use crate::anomaly::NONLINEARIZABLE;
 use crate::history::{Event, Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, Job, Limits};
 use crate::linearizability::modelled::{
-    Fault, Names, Said, SingleFault, Unexplained, Vocabulary, VocabularyError, Weak,
+    Fault, Modelled, Names, Said, SingleFault, Unexplained, Vocabulary, VocabularyError, Weak,
 };
+use crate::provenance::ObjectKind;
 use crate::provenance::causes::counter::bounds::{Floor, Sweep, by_end, observations};
-use crate::provenance::causes::sums::Sums;
-use crate::specification::counter::{Counter, CounterOp};
+use crate::provenance::causes::sums;
+pub use crate::specification::counter::{Counter, CounterOp, Sums};
 
 const WHOLE: &str = "an integer";
+const INCREMENT: Shape = Shape { expected: WHOLE, fits: |_, value| is_integer(value) };
+const SUM: Shape = Shape { expected: WHOLE, fits: |_, value| value.is_null() || is_integer(value) };
+
+pub(super) const DESCRIPTOR: Descriptor = Descriptor {
+    name: "counter",
+    about: "an integer: `add` d, `read` n",
+    functions: &[
+        Function { name: "add", access: Access::Write, argument: INCREMENT, result: ANY },
+        Function { name: "read", access: Access::Read, argument: ANY, result: SUM },
+        replica_read(SUM),
+    ],
+    single_key: None,
+    is_inferred: |_| true,
+    initial: Initial::Written {
+        calls: |value, _| is_integer(value).then(|| vec![("add", value.clone())]).ok_or(WHOLE),
+        values: None,
+    },
+    validate: |history| Modelled::new(Counter).validate(history),
+    promises: &["linearizable", "dynamodb-region", "bounded", "eventual"],
+    default_promise: "linearizable",
+    checks: |promise| match promise {
+        "bounded" => one(checks::Bounded),
+        "eventual" => one(checks::EventualCounter),
+        _ => one(checks::LinearizableCounter),
+    },
+    replicated: None,
+    provenance: Some(ObjectKind::Counter),
+    staleness: Staleness::Checked,
+    why_vacuous: |_| None,
+    test_needs: READS_AND_WRITES,
+};
+
+fn is_integer(value: &Value) -> bool {
+    value.is_i64() || value.is_u64()
+}
 
 impl Vocabulary for Counter {
+    const OBJECT_KIND: Option<ObjectKind> = DESCRIPTOR.provenance;
+
     fn name(&self) -> &'static str {
-        "counter"
+        DESCRIPTOR.name
     }
 
     fn say<'h>(
@@ -71,7 +112,7 @@ impl Vocabulary for Counter {
             }
         }
         additions.sort_unstable();
-        let (mut sums, none) = (Sums::default(), Sums::default());
+        let (mut sums, none) = (sums::Sums::default(), sums::Sums::default());
         additions.into_iter().for_each(|(call, delta)| sums.add(call, delta));
         let odd = jobs.iter().enumerate().filter(|(_, job)| match job.op {
             CounterOp::Read(sum) | CounterOp::Add { observed: Some(sum), .. } if job.must => {

@@ -1,137 +1,12 @@
-//! The models of `docs/contract.md#functions-and-values`, and how to infer the model of a history.
+//! Infers the data model of a history.
 
 use std::collections::BTreeSet;
 
-use serde::Serialize;
 use serde_json::Value;
 
+use super::{MODELS, is_auxiliary};
 use crate::finding::wording::clipped;
-use crate::history::{Event, EventType, INDEX_READ, INDEX_STATUS, POLL, Process, REPLICA_READ};
-
-/// One model, as `growler list models` shows it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Info {
-    /// Its name after `--model`.
-    pub name: &'static str,
-    /// The object and its functions, in one line.
-    pub about: &'static str,
-    /// The functions in its histories, except `replica-read`.
-    pub functions: &'static [&'static str],
-    /// Whether this version has a check for it.
-    pub checked: bool,
-}
-
-/// Every model.
-#[must_use]
-pub fn catalogue() -> &'static [Info] {
-    CATALOGUE
-}
-
-const CATALOGUE: &[Info] = &[
-    Info {
-        name: "register",
-        about: "one item per key: `write` v (null deletes), `read`",
-        functions: &["read", "write"],
-        checked: true,
-    },
-    Info {
-        name: "cas-register",
-        about: "a register with conditional writes: `cas` [old, new]",
-        functions: &["read", "write", "cas"],
-        checked: true,
-    },
-    Info {
-        name: "multi-register",
-        about: "several registers in one object: `txn` of `[\"r\", k, v]` and `[\"w\", k, v]`",
-        functions: &["txn"],
-        checked: true,
-    },
-    Info {
-        name: "counter",
-        about: "an integer: `add` d, `read` n",
-        functions: &["add", "read"],
-        checked: true,
-    },
-    Info {
-        name: "set",
-        about: "a set of elements: `add` e, `remove` e, `read` [e, …]",
-        functions: &["add", "remove", "read"],
-        checked: true,
-    },
-    Info {
-        name: "cart",
-        about: "a set whose siblings are merged on read: `add` e, `remove` e, `read` [e, …]",
-        functions: &["add", "remove", "read"],
-        checked: true,
-    },
-    Info {
-        name: "queue",
-        about: "a FIFO queue: `enqueue` e, `dequeue` (null if empty), `drain` [e, …] (dequeue until empty)",
-        functions: &["enqueue", "dequeue", "drain"],
-        checked: true,
-    },
-    Info {
-        name: "unordered-queue",
-        about: "a queue that may return any element next: `enqueue` e, `dequeue` (null if empty), `drain` \
-             [e, …] (dequeue until empty)",
-        functions: &["enqueue", "dequeue", "drain"],
-        checked: true,
-    },
-    Info {
-        name: "kv",
-        about: "one string per key, initially empty: `get`, `put`, `append`",
-        functions: &["get", "put", "append"],
-        checked: true,
-    },
-    Info {
-        name: "bank",
-        about: "accounts with a constant total: `transfer` {from, to, amount}, `read` {account: balance}",
-        functions: &["transfer", "read"],
-        checked: true,
-    },
-    Info {
-        name: "mutex",
-        about: "a lock: `acquire`, `release`, with the holder's fencing token",
-        functions: &["acquire", "release"],
-        checked: true,
-    },
-    Info {
-        name: "list-append",
-        about: "transactions that append to and read lists: `txn`, as in Elle",
-        functions: &["txn"],
-        checked: true,
-    },
-    Info {
-        name: "rw-register",
-        about: "transactions that write and read registers: `txn`, as in Elle",
-        functions: &["txn"],
-        checked: true,
-    },
-    Info {
-        name: "stream",
-        about: "items and their change stream: `write` v, `cas` [v, null], `poll` [record, …]",
-        functions: &["write", "cas", POLL],
-        checked: true,
-    },
-    Info {
-        name: "global-table",
-        about: "items in several regions, where the last writer wins: `write` v (null deletes), `read`, `final-read`",
-        functions: &["write", "read", "final-read"],
-        checked: true,
-    },
-    Info {
-        name: "restore",
-        about: "items and their restored copies: `write` v, `txn` of `[\"w\", k, v]`, `backup` n, `restore`",
-        functions: &["write", "txn", "read", "backup", "restore", "restore-step"],
-        checked: true,
-    },
-];
-
-/// The catalogue's entry of this name.
-#[must_use]
-pub fn find(name: &str) -> Option<&'static Info> {
-    CATALOGUE.iter().find(|model| model.name == name)
-}
+use crate::history::{Event, EventType, Process};
 
 /// Why the model cannot be inferred from a history.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -174,12 +49,7 @@ pub enum InferError {
 /// An [`InferError`] where they fit no model, or more than one.
 pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
     let is_call = |event: &&Event| event.kind == EventType::Invoke && event.process != Process::Nemesis;
-    let calls = || {
-        events
-            .iter()
-            .filter(is_call)
-            .filter(|event| ![REPLICA_READ, INDEX_READ, INDEX_STATUS].contains(&event.f.as_str()))
-    };
+    let calls = || events.iter().filter(is_call).filter(|event| !is_auxiliary(event.f.as_str()));
     // `collect` would sort a million names first.
     let mut functions = BTreeSet::new();
     functions.extend(calls().map(|event| event.f.as_str()));
@@ -190,21 +60,10 @@ pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
     let mut fitting: Vec<&'static str> = if calls().all(is_txn) {
         transactional(calls())
     } else {
-        let fits = |known: &[&str]| functions.iter().all(|f| known.contains(f));
-        // A cart has the functions of a set, so it must be named explicitly.
-        let told = CATALOGUE.iter().filter(|model| model.name != "cart" && fits(model.functions));
-        told.map(|model| model.name).collect()
+        let inferred = MODELS.iter().filter(|model| (model.is_inferred)(&functions));
+        let fitting = inferred.filter(|model| functions.iter().all(|f| model.function(f).is_some()));
+        fitting.map(|model| model.name).collect()
     };
-    for (model, mark) in [("stream", POLL), ("global-table", "final-read"), ("restore", "restore")] {
-        fitting.retain(|&name| name != model || functions.contains(mark));
-    }
-    // If both fit, prefer the register: a cas-register gives the same result.
-    if fitting.starts_with(&["register", "cas-register"]) && functions.contains("write") {
-        fitting.truncate(1);
-    }
-    // A queue is taken to be FIFO unless the history drains it.
-    let other_queue = if functions.contains("drain") { "queue" } else { "unordered-queue" };
-    fitting.retain(|&name| name != other_queue);
     // A counter's reads return numbers and a set's return lists. Failing that, adding a number twice suggests a counter.
     if fitting.starts_with(&["counter", "set"]) {
         let is_read = |event: &&Event| event.kind == EventType::Ok && event.f == "read";

@@ -1,4 +1,4 @@
-//! The vocabulary of one key in a store of strings.
+//! The model `kv`: one key of a string store, as in Porcupine. It starts empty.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
@@ -17,16 +17,51 @@ use std::collections::BTreeSet;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
+use super::descriptor::{
+    ANY, Access, Descriptor, Function, Initial, READS_AND_WRITES, Shape, Staleness, one, replica_read,
+};
 use crate::history::{Operation, Outcome};
 use crate::linearizability::general::Job;
-use crate::linearizability::modelled::{Names, Said, Unexplained, Vocabulary, VocabularyError};
+use crate::linearizability::modelled::{Modelled, Names, Said, Unexplained, Vocabulary, VocabularyError};
+use crate::provenance::ObjectKind;
 use crate::provenance::causes::strings::Texts;
 use crate::specification::Model;
-use crate::specification::kv::{Kv, KvOp};
+pub use crate::specification::kv::{Kv, KvOp};
+
+const PIECE: Shape = Shape { expected: "a string", fits: |_, value| value.is_string() };
+const TEXT: Shape = Shape { expected: "a string", fits: |_, value| value.is_null() || value.is_string() };
+
+pub(super) const DESCRIPTOR: Descriptor = Descriptor {
+    name: "kv",
+    about: "one string per key, initially empty: `get`, `put`, `append`",
+    functions: &[
+        Function { name: "get", access: Access::Read, argument: ANY, result: TEXT },
+        Function { name: "put", access: Access::BlindWrite, argument: PIECE, result: ANY },
+        Function { name: "append", access: Access::BlindWrite, argument: PIECE, result: ANY },
+        replica_read(TEXT),
+    ],
+    single_key: None,
+    is_inferred: |_| true,
+    initial: Initial::Written {
+        calls: |value, _| value.is_string().then(|| vec![("put", value.clone())]).ok_or(PIECE.expected),
+        values: None,
+    },
+    validate: |history| Modelled::new(Kv).validate(history),
+    promises: &["linearizable"],
+    default_promise: "linearizable",
+    checks: |_| one(Modelled::new(Kv)),
+    replicated: None,
+    provenance: Some(ObjectKind::Text),
+    staleness: Staleness::Checked,
+    why_vacuous: |_| None,
+    test_needs: READS_AND_WRITES,
+};
 
 impl Vocabulary for Kv {
+    const OBJECT_KIND: Option<ObjectKind> = DESCRIPTOR.provenance;
+
     fn name(&self) -> &'static str {
-        "kv"
+        DESCRIPTOR.name
     }
 
     fn say<'h>(

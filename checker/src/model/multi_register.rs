@@ -1,4 +1,4 @@
-//! The vocabulary of transactions over several registers.
+//! The model `multi-register`: several registers in one object, which a transaction reads and writes atomically.
 //!
 //! A `txn` is a list of `["w", k, v]` and `["r", k, v]`. If it is `ok`, it happened atomically, with the reads of its
 //! completion. If `info`, its writes may happen atomically, and its reads are ignored. If `fail`, it had no effect.
@@ -13,21 +13,68 @@ mod versions;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::history::{Operation, Outcome};
+use super::descriptor::{
+    Calls, Descriptor, Initial, Mention, READS_AND_WRITES, Staleness, TXN, initial_value, json_key, one,
+};
+use crate::history::{Event, Operation, Outcome, TRANSACTION};
 use crate::linearizability::general::{Answer, Job, Limits};
 use crate::linearizability::modelled::{
-    Names, Said, Unexplained, Vocabulary, VocabularyError, Weak, find_unexplained,
+    Modelled, Names, Said, Unexplained, Vocabulary, VocabularyError, Weak, find_unexplained,
 };
-use crate::specification::multi_register::{MultiRegister, Txn, TxnStep};
+use crate::provenance::ObjectKind;
+pub use crate::specification::multi_register::{MultiRegister, Txn, TxnStep};
 use crate::specification::register::{ABSENT, Symbol};
 
 const STEPS: &str = "a list of [\"r\", register, value] and [\"w\", register, value]";
 
+pub(super) const DESCRIPTOR: Descriptor = Descriptor {
+    name: "multi-register",
+    about: "several registers in one object: `txn` of `[\"r\", k, v]` and `[\"w\", k, v]`",
+    functions: &[TXN],
+    single_key: None,
+    is_inferred: |_| true,
+    initial: Initial::Written { calls: initial_writes, values: Some(mentions) },
+    validate: |history| Modelled::new(MultiRegister).validate(history),
+    promises: &["linearizable"],
+    default_promise: "linearizable",
+    checks: |_| one(Modelled::new(MultiRegister)),
+    replicated: None,
+    provenance: Some(ObjectKind::Registers),
+    staleness: Staleness::Checked,
+    why_vacuous: |_| None,
+    test_needs: READS_AND_WRITES,
+};
+
+/// One transaction that writes the initial value of each register that the events name.
+fn initial_writes(initial: &Value, events: &[&Event]) -> Result<Calls, &'static str> {
+    let mut names: Vec<&Value> = Vec::new();
+    for step in events.iter().filter_map(|event| event.value.as_array()).flatten() {
+        if let Some(name) = step.get(1)
+            && !names.contains(&name)
+        {
+            names.push(name);
+        }
+    }
+    let writes = names.into_iter().filter_map(|name| Some(json!(["w", name, initial_value(name, initial)?])));
+    Ok(vec![(TRANSACTION, writes.collect())])
+}
+
+fn mentions(event: &Event) -> Vec<Mention<'_>> {
+    let steps = event.value.as_array().filter(|_| event.f == TRANSACTION).into_iter().flatten();
+    let mentions = steps.filter_map(|step| match step.as_array()?.as_slice() {
+        [f, register, value] => Some(Mention { register: json_key(register), value, is_written: f != "r" }),
+        _ => None,
+    });
+    mentions.collect()
+}
+
 impl Vocabulary for MultiRegister {
+    const OBJECT_KIND: Option<ObjectKind> = DESCRIPTOR.provenance;
+
     fn name(&self) -> &'static str {
-        "multi-register"
+        DESCRIPTOR.name
     }
 
     fn say<'h>(

@@ -1,4 +1,4 @@
-//! The vocabulary of a lock.
+//! The model `mutex`: a lock, initially free. A numeric *fencing token* must exceed all earlier ones.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
@@ -9,19 +9,58 @@
 //!
 //! The injectable fault is `two-holders`: a rejected acquire succeeds instead, with the previous holder's token.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
+use super::descriptor::{ANY, Access, Descriptor, Function, Initial, Staleness, one, replica_read};
 use crate::anomaly::NONLINEARIZABLE;
-use crate::history::{Event, EventType, Moment, Operation, Outcome};
+use crate::history::{Event, EventType, History, Moment, Operation, Outcome};
 use crate::linearizability::general::{END, Job};
 use crate::linearizability::modelled::{
-    Fault, Names, Said, SingleFault, Unexplained, Vocabulary, VocabularyError, Weak,
+    Fault, Modelled, Names, Said, SingleFault, Unexplained, Vocabulary, VocabularyError, Weak,
 };
-use crate::specification::mutex::{Attempt, Mutex, MutexOp, Token, TryLock};
+use crate::provenance::ObjectKind;
+use crate::specification::mutex::{Attempt, TryLock};
+pub use crate::specification::mutex::{Lock, Mutex, MutexOp, Token};
+
+pub(super) const DESCRIPTOR: Descriptor = Descriptor {
+    name: "mutex",
+    about: "a lock: `acquire`, `release`, with the holder's fencing token",
+    functions: &[
+        Function { name: "acquire", access: Access::Conditional, argument: ANY, result: ANY },
+        Function { name: "release", access: Access::Conditional, argument: ANY, result: ANY },
+        replica_read(ANY),
+    ],
+    single_key: None,
+    is_inferred: |_| true,
+    initial: Initial::Unsupported,
+    validate: |history| Modelled::new(TryLock).validate(history),
+    promises: &["linearizable", "dynamodb-region"],
+    default_promise: "linearizable",
+    checks: |_| one(Modelled::new(TryLock)),
+    replicated: None,
+    provenance: Some(ObjectKind::Lock),
+    staleness: Staleness::Checked,
+    why_vacuous: |history| {
+        (!has_second_acquire(history)).then_some("no lock had two acquires that got a response")
+    },
+    test_needs: "clients that compete for a lock",
+};
+
+/// Whether two acquires of one lock got a response. Mutual exclusion cannot be violated with fewer.
+fn has_second_acquire(history: &History<'_>) -> bool {
+    let mut locks = BTreeSet::new();
+    let mut answered =
+        history.operations().iter().filter(|op| op.f() == "acquire" && op.outcome() != Outcome::Info);
+    answered.any(|acquire| !locks.insert(acquire.key()))
+}
 
 impl Vocabulary for Mutex {
+    const OBJECT_KIND: Option<ObjectKind> = DESCRIPTOR.provenance;
+
     fn name(&self) -> &'static str {
-        "mutex"
+        DESCRIPTOR.name
     }
 
     fn say<'h>(
@@ -81,6 +120,8 @@ impl Vocabulary for Mutex {
 }
 
 impl Vocabulary for TryLock {
+    const OBJECT_KIND: Option<ObjectKind> = DESCRIPTOR.provenance;
+
     fn name(&self) -> &'static str {
         Mutex.name()
     }

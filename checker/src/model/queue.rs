@@ -1,4 +1,4 @@
-//! The vocabulary of a FIFO queue.
+//! The model `queue`: a FIFO queue, initially empty.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
@@ -33,26 +33,61 @@
 //!
 //! A dequeue without a result never takes an element that another dequeue definitely returned.
 
-pub(crate) mod drains;
-pub(crate) mod occupancy;
+mod drains;
+pub(super) mod occupancy;
 
 use std::collections::{HashMap, HashSet};
 
+use drains::DrainedQueue;
+use occupancy::Occupancy;
 use rustc_hash::FxHashSet;
 use serde_json::Value;
 
-use super::queue::occupancy::Occupancy;
+use super::descriptor::{
+    ANY, Access, Descriptor, ELEMENTS, Function, Initial, Staleness, for_each_element, one, replica_read,
+};
 use crate::history::{Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, END, Job, Limits};
-use crate::linearizability::modelled::{Names, Said, Unexplained, Vocabulary, VocabularyError, Weak};
+use crate::linearizability::modelled::{
+    Modelled, Names, Said, Unexplained, Vocabulary, VocabularyError, Weak,
+};
+use crate::provenance::ObjectKind;
 use crate::specification::Model;
-use crate::specification::queue::{Queue, QueueOp};
+pub use crate::specification::queue::{Queue, QueueOp};
 use crate::specification::register::Symbol;
 use crate::specification::unordered_queue::UnorderedQueueOp;
 
+pub(super) const FUNCTIONS: &[Function] = &[
+    Function { name: "enqueue", access: Access::BlindWrite, argument: ANY, result: ANY },
+    Function { name: "dequeue", access: Access::Removal, argument: ANY, result: ANY },
+    Function { name: "drain", access: Access::Removal, argument: ANY, result: ELEMENTS },
+    replica_read(ELEMENTS),
+];
+
+pub(super) const DESCRIPTOR: Descriptor = Descriptor {
+    name: "queue",
+    about: "a FIFO queue: `enqueue` e, `dequeue` (null if empty), `drain` [e, …] (dequeue until empty)",
+    functions: FUNCTIONS,
+    single_key: None,
+    // A queue is taken to be FIFO unless the history drains it.
+    is_inferred: |used| !used.contains("drain"),
+    initial: Initial::Written { calls: |list, _| for_each_element("enqueue", list), values: None },
+    validate: |history| Modelled::new(DrainedQueue).validate(history),
+    promises: &["linearizable"],
+    default_promise: "linearizable",
+    checks: |_| one(Modelled::new(DrainedQueue)),
+    replicated: None,
+    provenance: Some(ObjectKind::Queue),
+    staleness: Staleness::Checked,
+    why_vacuous: |_| None,
+    test_needs: "enqueues, and dequeues that succeed",
+};
+
 impl Vocabulary for Queue {
+    const OBJECT_KIND: Option<ObjectKind> = DESCRIPTOR.provenance;
+
     fn name(&self) -> &'static str {
-        "queue"
+        DESCRIPTOR.name
     }
 
     fn say<'h>(
@@ -130,7 +165,7 @@ impl Vocabulary for Queue {
 }
 
 /// Whether no element is enqueued twice.
-pub(crate) fn are_unique(mut ops: impl Iterator<Item = QueueOp>) -> bool {
+fn are_unique(mut ops: impl Iterator<Item = QueueOp>) -> bool {
     let mut enqueued = FxHashSet::default();
     ops.all(|op| !matches!(op, QueueOp::Enqueue(element) if !enqueued.insert(element)))
 }
@@ -165,13 +200,13 @@ fn elements(jobs: &[Job<QueueOp>]) -> HashMap<Symbol, Element> {
 }
 
 /// The queue model for the search: a list, or a bag if the elements are unique.
-pub(crate) enum Narrowed {
+enum Narrowed {
     List,
     Bag(Bag),
 }
 
 impl Narrowed {
-    pub(crate) fn of(jobs: &[Job<QueueOp>]) -> Self {
+    fn of(jobs: &[Job<QueueOp>]) -> Self {
         let named =
             elements(jobs).into_iter().filter(|(_, known)| known.enqueued == 1 && known.taken.is_some());
         let named = named.map(|(element, _)| element).collect();
@@ -187,7 +222,7 @@ impl Narrowed {
 }
 
 /// A queue from which any element that may be the oldest can be taken.
-pub(crate) struct Bag {
+struct Bag {
     /// The calls and returns of the enqueues.
     spans: HashMap<Symbol, (Moment, Moment)>,
     /// The elements that a dequeue certainly got.

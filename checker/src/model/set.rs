@@ -1,4 +1,4 @@
-//! The vocabulary of a set.
+//! The model `set`: a set, initially empty. Elements are added and removed individually, and a read returns all of them.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
@@ -34,18 +34,50 @@ use groups::Grouped;
 use precedence::Precedence;
 use serde_json::Value;
 
+use super::descriptor::{
+    ANY, Access, Descriptor, ELEMENTS, Function, Initial, READS_AND_WRITES, Replicated, Staleness,
+    for_each_element, one, replica_read,
+};
 use crate::history::{Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, END, Job, Limits};
 use crate::linearizability::modelled::{
-    Names, Said, Unexplained, Vocabulary, VocabularyError, find_unexplained,
+    Modelled, Names, Said, Unexplained, Vocabulary, VocabularyError, find_unexplained,
 };
+use crate::provenance::ObjectKind;
 use crate::specification::Model;
 use crate::specification::register::Symbol;
-use crate::specification::set::{Elements, Set, SetOp};
+pub use crate::specification::set::{Elements, Set, SetOp};
+
+pub(super) const FUNCTIONS: &[Function] = &[
+    Function { name: "add", access: Access::BlindWrite, argument: ANY, result: ANY },
+    Function { name: "remove", access: Access::BlindWrite, argument: ANY, result: ANY },
+    Function { name: "read", access: Access::Read, argument: ANY, result: ELEMENTS },
+    replica_read(ELEMENTS),
+];
+
+pub(super) const DESCRIPTOR: Descriptor = Descriptor {
+    name: "set",
+    about: "a set of elements: `add` e, `remove` e, `read` [e, …]",
+    functions: FUNCTIONS,
+    single_key: None,
+    is_inferred: |_| true,
+    initial: Initial::Written { calls: |list, _| for_each_element("add", list), values: None },
+    validate: |history| Modelled::new(Set).validate(history),
+    promises: &["linearizable", "eventual", "sessions", "causal"],
+    default_promise: "linearizable",
+    checks: |_| one(Modelled::new(Set)),
+    replicated: Some(Replicated::Set),
+    provenance: Some(ObjectKind::Elements),
+    staleness: Staleness::Undefined("the set-full check reports how long each element was missing"),
+    why_vacuous: |_| None,
+    test_needs: READS_AND_WRITES,
+};
 
 impl Vocabulary for Set {
+    const OBJECT_KIND: Option<ObjectKind> = DESCRIPTOR.provenance;
+
     fn name(&self) -> &'static str {
-        "set"
+        DESCRIPTOR.name
     }
 
     fn say<'h>(

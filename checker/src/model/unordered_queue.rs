@@ -1,4 +1,4 @@
-//! The vocabulary of an unordered queue.
+//! The model `unordered-queue`: a multiset, initially empty, from which a dequeue may return any element.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
@@ -18,22 +18,48 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use super::queue;
 use super::queue::occupancy::Occupancy;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
+use super::descriptor::{Descriptor, Initial, Staleness, for_each_element, one};
 use crate::history::{Operation, Outcome};
 use crate::linearizability::general::Job;
-use crate::linearizability::modelled::{Names, Said, Unexplained, Vocabulary, VocabularyError, Weak};
+use crate::linearizability::modelled::{
+    Modelled, Names, Said, Unexplained, Vocabulary, VocabularyError, Weak,
+};
+use crate::provenance::ObjectKind;
 use crate::specification::register::Symbol;
-use crate::specification::unordered_queue::{UnorderedQueue, UnorderedQueueOp};
+pub use crate::specification::unordered_queue::{UnorderedQueue, UnorderedQueueOp};
 
 /// The part of a result that reports the queue empty. Its name is null, which no element has.
 const NOTHING: Symbol = 0;
 
+pub(super) const DESCRIPTOR: Descriptor = Descriptor {
+    name: "unordered-queue",
+    about: "a queue that may return any element next: `enqueue` e, `dequeue` (null if empty), `drain` \
+             [e, …] (dequeue until empty)",
+    functions: queue::FUNCTIONS,
+    single_key: None,
+    is_inferred: |used| used.contains("drain"),
+    initial: Initial::Written { calls: |list, _| for_each_element("enqueue", list), values: None },
+    validate: |history| Modelled::new(UnorderedQueue).validate(history),
+    promises: &["linearizable"],
+    default_promise: "linearizable",
+    checks: |_| one(Modelled::new(UnorderedQueue)),
+    replicated: None,
+    provenance: Some(ObjectKind::Queue),
+    staleness: Staleness::Checked,
+    why_vacuous: |_| None,
+    test_needs: "enqueues, and dequeues that succeed",
+};
+
 impl Vocabulary for UnorderedQueue {
+    const OBJECT_KIND: Option<ObjectKind> = DESCRIPTOR.provenance;
+
     fn name(&self) -> &'static str {
-        "unordered-queue"
+        DESCRIPTOR.name
     }
 
     fn say<'h>(

@@ -20,6 +20,7 @@ use std::collections::hash_map::Entry;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
+use super::semantics::ObjectKind;
 use crate::finding::{Facts, Finding, Op};
 use crate::history::{Event, Moment, Operation, Outcome};
 
@@ -118,14 +119,14 @@ impl<'h> Causes<'h> {
 
 /// The causes in the strongly consistent operations of one object, in the order in which they can be proved. Except for
 /// counters, values without an origin are left to the check of provenance.
-pub(crate) fn scan<'h>(model: &str, operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
-    match model {
-        "counter" => counter::scan(operations),
-        "set" => set::scan(operations),
-        "queue" | "unordered-queue" => queue::scan(operations),
-        "kv" => overwrites::of_string(operations),
-        "multi-register" => overwrites::of_registers(operations),
-        _ => Vec::new(),
+pub(crate) fn scan<'h>(kind: ObjectKind, operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
+    match kind {
+        ObjectKind::Counter => counter::scan(operations),
+        ObjectKind::Elements => set::scan(operations),
+        ObjectKind::Queue => queue::scan(operations),
+        ObjectKind::Text => overwrites::of_string(operations),
+        ObjectKind::Registers => overwrites::of_registers(operations),
+        ObjectKind::Register | ObjectKind::Lock | ObjectKind::Bank => Vec::new(),
     }
 }
 

@@ -15,9 +15,9 @@ use serde_json::Value;
 
 use crate::history::{Operation, Outcome, REPLICA_READ};
 
-/// The kinds of objects that provenance distinguishes.
+/// The kinds of objects that provenance distinguishes. Several models may share one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ObjectKind {
+pub enum ObjectKind {
     /// One value at a time, optionally with versions.
     Register,
     /// A set or a cart.
@@ -34,23 +34,6 @@ pub(super) enum ObjectKind {
     Text,
     /// Account balances.
     Bank,
-}
-
-impl ObjectKind {
-    /// The kind of a model's objects.
-    pub(super) fn of(model: &str) -> Option<Self> {
-        Some(match model {
-            "register" | "cas-register" => Self::Register,
-            "set" | "cart" => Self::Elements,
-            "queue" | "unordered-queue" => Self::Queue,
-            "multi-register" => Self::Registers,
-            "mutex" => Self::Lock,
-            "counter" => Self::Counter,
-            "kv" => Self::Text,
-            "bank" => Self::Bank,
-            _ => return None,
-        })
-    }
 }
 
 /// The part of a response that observes a value.

@@ -31,6 +31,17 @@ pub struct Report {
     pub facets: Option<Facets>,
     /// How far each invalid object can be linearized.
     pub reach: Vec<Reach>,
+    /// The check's own count of the operations that it used. Only the check of a custom model knows what they mean.
+    pub usage: Option<Usage>,
+}
+
+/// How many operations a check used.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Usage {
+    /// Those whose response could fail it.
+    pub examined: u64,
+    /// Those that may explain the responses of others.
+    pub context: u64,
 }
 
 impl Report {
@@ -102,6 +113,7 @@ impl From<CheckResult> for Report {
             stats,
             facets,
             reach,
+            usage: None,
         }
     }
 }

@@ -23,7 +23,7 @@ const SAMPLE: usize = 4;
 /// Finds a certificate among entries with these intervals, and returns it with the steps used. The engine got stuck `at`
 /// this moment. `suspects` are entries known to be a proof, if any. `prove` checks a set of members with all others
 /// weakened, and also returns its cost in steps.
-pub(crate) fn find(
+pub(super) fn find(
     spans: &[(Moment, Moment)],
     at: Moment,
     suspects: &[usize],
@@ -41,7 +41,7 @@ pub(crate) fn find(
 }
 
 /// Finds a certificate among these suspects alone. `entries` is the object's size.
-pub(crate) fn among(
+pub(super) fn among(
     suspects: &[usize],
     entries: usize,
     limits: Limits,

@@ -14,7 +14,7 @@ use crate::specification::register::Symbol;
 use crate::verdict::{Dropped, Facet};
 
 /// The completions of the failed operations that causes exclude, made indeterminate.
-pub(crate) fn indeterminate(operations: &[Operation<'_>], causes: &[Cause<'_>]) -> BTreeMap<usize, Event> {
+pub(super) fn indeterminate(operations: &[Operation<'_>], causes: &[Cause<'_>]) -> BTreeMap<usize, Event> {
     let mut completions = BTreeMap::new();
     for exclusion in causes.iter().flat_map(|cause| &cause.exclusions) {
         if let &Exclusion::Failure(place) = exclusion
@@ -27,7 +27,7 @@ pub(crate) fn indeterminate(operations: &[Operation<'_>], causes: &[Cause<'_>]) 
 }
 
 /// An object from which causes are excluded, in batches.
-pub(crate) struct Remainder<'c, O> {
+pub(super) struct Remainder<'c, O> {
     object: Object<'c, O>,
     completions: &'c BTreeMap<usize, Event>,
     exclusions: Vec<&'c Exclusion<'c>>,
@@ -36,12 +36,12 @@ pub(crate) struct Remainder<'c, O> {
 }
 
 impl<'c, O: Clone + Eq> Remainder<'c, O> {
-    pub(crate) fn new(object: Object<'c, O>, completions: &'c BTreeMap<usize, Event>) -> Self {
+    pub(super) fn new(object: Object<'c, O>, completions: &'c BTreeMap<usize, Event>) -> Self {
         Self { object, completions, exclusions: Vec::new(), applied: 0 }
     }
 
     /// Excludes what a cause explains, and returns that as a finding states it.
-    pub(crate) fn exclude(&mut self, cause: &'c Cause<'c>, original: &Object<'_, O>) -> Vec<Dropped> {
+    pub(super) fn exclude(&mut self, cause: &'c Cause<'c>, original: &Object<'_, O>) -> Vec<Dropped> {
         let mut dropped: BTreeMap<usize, Dropped> = BTreeMap::new();
         for exclusion in &cause.exclusions {
             let (place, facet) = match *exclusion {
@@ -62,7 +62,7 @@ impl<'c, O: Clone + Eq> Remainder<'c, O> {
         dropped.into_values().collect()
     }
 
-    pub(crate) fn object<V: Vocabulary<Op = O>>(&mut self, check: &Modelled<V>) -> &mut Object<'c, O> {
+    pub(super) fn object<V: Vocabulary<Op = O>>(&mut self, check: &Modelled<V>) -> &mut Object<'c, O> {
         let mut rewritten = None::<Vec<Operation<'c>>>;
         for &exclusion in &self.exclusions[self.applied..] {
             let (place, completion) = match exclusion {
@@ -114,20 +114,20 @@ fn apply<V: Vocabulary>(vocabulary: &V, object: &mut Object<'_, V::Op>, exclusio
 
 impl<O: Clone + Eq> Object<'_, O> {
     /// The entry of the operation at this index, if it has one.
-    pub(crate) fn entry_of(&self, place: usize) -> Option<usize> {
+    pub(super) fn entry_of(&self, place: usize) -> Option<usize> {
         let at = self.entries.partition_point(|entry| entry.op < place);
         self.entries.get(at).filter(|entry| entry.op == place).map(|_| at)
     }
 
     /// Whether the operation at this place has a response that this check examines.
-    pub(crate) fn examines(&self, place: usize) -> bool {
+    pub(super) fn examines(&self, place: usize) -> bool {
         self.entry_of(place).is_some()
             && self.ops[place].outcome() == Outcome::Ok
             && !self.ops[place].is_eventual()
     }
 
     /// Weakens entries permanently.
-    pub(crate) fn set_aside(&mut self, is_aside: impl Fn(usize, &Entry<O>) -> bool) {
+    pub(super) fn set_aside(&mut self, is_aside: impl Fn(usize, &Entry<O>) -> bool) {
         let entries = std::mem::take(&mut self.entries).into_iter().enumerate();
         let left = |(at, entry): (usize, Entry<O>)| {
             if is_aside(at, &entry) { entry.weakened() } else { Some(entry) }

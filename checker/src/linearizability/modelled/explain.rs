@@ -12,18 +12,18 @@ use crate::finding::facts::object::{ObjectFacts, Proof};
 use crate::finding::{Finding, Op};
 use crate::history::{Operation, Outcome};
 use crate::linearizability::counterexample::minimise::Core;
-use crate::specification;
+use crate::provenance::ObjectKind;
 
 impl<O> Object<'_, O> {
     /// The indexes of a certificate's operations.
-    pub(crate) fn indexes(&self, certificate: &Core) -> Vec<u64> {
+    pub(super) fn indexes(&self, certificate: &Core) -> Vec<u64> {
         certificate.members.iter().map(|&at| self.operation(at).index).collect()
     }
 
     /// The finding that a certificate proves. `fault` is the diagnosis, if known, and `about` the wrong parts of a response.
-    pub(crate) fn finding(
+    pub(super) fn finding(
         &self,
-        model: &str,
+        objects: Option<ObjectKind>,
         certificate: &Core,
         fault: Option<Fault>,
         about: Vec<Value>,
@@ -31,14 +31,15 @@ impl<O> Object<'_, O> {
         let indexes = self.indexes(certificate);
         let members: Vec<&Operation<'_>> = certificate.members.iter().map(|&at| self.operation(at)).collect();
         let mut proof = Proof::new(&indexes, about);
-        if matches!(model, "queue" | "unordered-queue") {
+        if objects == Some(ObjectKind::Queue) {
             let element =
                 |op: &&Operation<'_>| if op.f() == "enqueue" { op.argument().clone() } else { Value::Null };
             proof.enqueued = members[proof.omitted..].iter().map(element).collect();
         }
         let Some(Fault { kind, why, denied }) = fault else {
             // The diagnosis of API calls gives the same name, and also says which call is at fault.
-            if model == "mutex" && are_two_holders(&members) && members.iter().all(|op| op.api().is_none()) {
+            let is_lock = objects == Some(ObjectKind::Lock);
+            if is_lock && are_two_holders(&members) && members.iter().all(|op| op.api().is_none()) {
                 let mut finding =
                     Finding::new(NONLINEARIZABLE, self.key, indexes, ObjectFacts::TwoHolders { proof });
                 finding.specialise(LOCK_HELD_TWICE);
@@ -48,10 +49,8 @@ impl<O> Object<'_, O> {
         };
         let culprit = self.operation(denied);
         let op = Op::from(culprit);
-        let (facts, also_fits) = match (model, kind) {
-            _ if specification::find(model).is_none() => {
-                (ObjectFacts::Custom { why: why.to_owned(), proof }, None)
-            }
+        let (facts, also_fits) = match (objects, kind) {
+            (None, _) => (ObjectFacts::Custom { why: why.to_owned(), proof }, None),
             (_, DOUBLE_DEQUEUE) => (ObjectFacts::DoubleDequeue { dequeue: op, proof }, Some(DOUBLE_APPLY)),
             (_, LOST_ENQUEUE) => {
                 let is_left = |enqueue: &&&Operation<'_>| {
@@ -78,7 +77,9 @@ impl<O> Object<'_, O> {
             }
             (_, OUT_OF_ORDER_DEQUEUE) => (ObjectFacts::OutOfOrderDequeue { proof }, None),
             (_, FALSE_EMPTY) => (ObjectFacts::FalseEmpty { dequeue: op, proof }, None),
-            ("mutex", NONLINEARIZABLE) => (ObjectFacts::TokenNotIncreasing { acquire: op, proof }, None),
+            (Some(ObjectKind::Lock), NONLINEARIZABLE) => {
+                (ObjectFacts::TokenNotIncreasing { acquire: op, proof }, None)
+            }
             (_, NONLINEARIZABLE) => (ObjectFacts::NoOrder { proof }, None),
             _ => (ObjectFacts::Custom { why: why.to_owned(), proof }, None),
         };
@@ -94,7 +95,7 @@ fn are_two_holders(proof: &[&Operation<'_>]) -> bool {
 
 /// Whether the proof of a lock's violation shows only a further effect of the `earlier` one: another acquire that was
 /// rejected after the same release, or the end of two holders' time. Both are given as places in `operations`.
-pub(crate) fn is_same_lock_fault(operations: &[Operation<'_>], earlier: &[usize], proof: &[usize]) -> bool {
+pub(super) fn is_same_lock_fault(operations: &[Operation<'_>], earlier: &[usize], proof: &[usize]) -> bool {
     let is_rejected = |place: usize| operations[place].condition_failed();
     let holders: Vec<&Operation<'_>> = earlier.iter().map(|&place| &operations[place]).collect();
     if !are_two_holders(&holders) {

@@ -10,18 +10,18 @@ const LISTED: u64 = 10;
 
 /// What a report says of an object beside its listed findings.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
+pub(super) struct Tally {
     totals: BTreeMap<String, u64>,
     /// Why some responses were not checked.
-    pub(crate) unchecked: Vec<String>,
+    pub(super) unchecked: Vec<String>,
 }
 
 impl Tally {
-    pub(crate) fn has(&self, name: &str) -> bool {
+    pub(super) fn has(&self, name: &str) -> bool {
         self.totals.contains_key(name)
     }
 
-    pub(crate) fn add_to(self, report: &mut Report) {
+    pub(super) fn add_to(self, report: &mut Report) {
         for (name, count) in self.totals {
             let total = report.stats.entry(name).or_default();
             *total = (total.as_u64().unwrap_or(0) + count).into();
@@ -31,9 +31,9 @@ impl Tally {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Listing {
-    pub(crate) findings: Vec<Finding>,
-    pub(crate) tally: Tally,
+pub(super) struct Listing {
+    pub(super) findings: Vec<Finding>,
+    pub(super) tally: Tally,
     /// What unlisted findings excluded since the last listed one.
     unlisted: Vec<Dropped>,
 }
@@ -41,15 +41,15 @@ pub(crate) struct Listing {
 impl Listing {
     /// Whether the last listed finding has this name. Only then can it stand for more, because a name says what its
     /// exclusions mean.
-    pub(crate) fn ends_with(&self, name: &str) -> bool {
+    pub(super) fn ends_with(&self, name: &str) -> bool {
         self.findings.last().is_some_and(|last| last.name() == name)
     }
 
-    pub(crate) fn is_full(&self, name: &str) -> bool {
+    pub(super) fn is_full(&self, name: &str) -> bool {
         self.ends_with(name) && self.tally.totals.get(name).is_some_and(|&total| total >= LISTED)
     }
 
-    pub(crate) fn list(&mut self, finding: Finding) {
+    pub(super) fn list(&mut self, finding: Finding) {
         // The verifier needs the unlisted exclusions only for a later proof.
         if let Some(last) = self.findings.last_mut() {
             last.anomaly.dropped.append(&mut self.unlisted);
@@ -58,13 +58,13 @@ impl Listing {
         self.findings.push(finding);
     }
 
-    pub(crate) fn count(&mut self, name: &str, dropped: Vec<Dropped>) {
+    pub(super) fn count(&mut self, name: &str, dropped: Vec<Dropped>) {
         *self.tally.totals.entry(name.to_owned()).or_default() += 1;
         self.unlisted.extend(dropped);
     }
 
     /// Records an exclusion that is not a new finding.
-    pub(crate) fn absorb(&mut self, dropped: Dropped) {
+    pub(super) fn absorb(&mut self, dropped: Dropped) {
         match self.findings.last_mut().filter(|_| self.unlisted.is_empty()) {
             Some(last) => last.anomaly.dropped.push(dropped),
             None => self.unlisted.push(dropped),
@@ -72,7 +72,7 @@ impl Listing {
     }
 
     /// Records one more wrong response with the last cause.
-    pub(crate) fn recurs(&mut self, dropped: Dropped) {
+    pub(super) fn recurs(&mut self, dropped: Dropped) {
         if let Some(last) = self.findings.last_mut().filter(|_| self.unlisted.is_empty()) {
             last.count += 1;
         }
@@ -80,7 +80,7 @@ impl Listing {
     }
 
     /// Extends the last finding, if the same response is wrong in the same way about one more part.
-    pub(crate) fn extends(&mut self, name: &str, dropped: &Dropped) -> bool {
+    pub(super) fn extends(&mut self, name: &str, dropped: &Dropped) -> bool {
         let is_last = self.ends_with(name) && self.unlisted.is_empty() && !dropped.about.is_empty();
         let Some([last]) = self.findings.last_mut().map(|last| last.anomaly.dropped.as_mut_slice()) else {
             return false;

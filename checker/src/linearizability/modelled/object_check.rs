@@ -27,8 +27,8 @@ use crate::history::Moment;
 use crate::linearizability::counterexample::minimise::{Core, Minimiser};
 use crate::linearizability::precheck::Unexplained;
 use crate::linearizability::register_check::{Course, undecided};
-use crate::provenance;
 use crate::provenance::causes::{self, Cause, Exclusion};
+use crate::provenance::{self, ObjectKind};
 use crate::specification::register::Symbol;
 use crate::verdict::{Dropped, Facet};
 
@@ -51,7 +51,7 @@ struct ObjectCheck<'a, V> {
 
 impl<V: Vocabulary> Modelled<V> {
     /// Checks one object.
-    pub(crate) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> (ObjectReport, Tally) {
+    pub(super) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> (ObjectReport, Tally) {
         let course = Course::new(limits, object.entries.len());
         let mut inquiry = ObjectCheck {
             check: self,
@@ -116,21 +116,21 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
 
     /// Finds all anomalies of an invalid object, and returns the result for what remains.
     fn explain(&mut self, object: &Object<'_, V::Op>, mut answer: Answer, limits: Limits) -> Answer {
-        let model = self.check.vocabulary.name();
-        let origins = provenance::causes(model, &object.ops);
+        use ObjectKind::{Bank, Counter, Elements, Lock, Queue, Register, Registers, Text};
+        let origins = V::OBJECT_KIND.map_or_else(Vec::new, |kind| provenance::causes(kind, &object.ops));
         let mut causes: Vec<Cause<'_>> =
             origins.iter().filter_map(|cause| object.strong_part(cause)).collect();
         // Once a failure is excluded, its operation could explain an earlier phantom.
         causes.sort_by_key(|cause| (cause.name != PHANTOM_VALUE, cause.name));
-        match model {
-            "set" => rollbacks::exclude_elements(&object.ops, &mut causes),
-            "kv" => rollbacks::exclude_strings(&object.ops, &mut causes, |operations| {
+        match V::OBJECT_KIND {
+            Some(Elements) => rollbacks::exclude_elements(&object.ops, &mut causes),
+            Some(Text) => rollbacks::exclude_strings(&object.ops, &mut causes, |operations| {
                 let trial = self.check.object(None, operations);
                 trial.is_ok_and(|trial| matches!(self.solve(&trial), Answer::Linearizable))
             }),
-            _ => {}
+            Some(Register | Queue | Registers | Lock | Counter | Bank) | None => {}
         }
-        causes.extend(causes::scan(model, &object.ops));
+        causes.extend(V::OBJECT_KIND.into_iter().flat_map(|kind| causes::scan(kind, &object.ops)));
         let completions = indeterminate(&object.ops, &causes);
         let mut rest = Remainder::new(object.clone(), &completions);
         let unproved: Vec<&Cause<'_>> =
@@ -257,14 +257,15 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
                 return true;
             }
             Some((_, cause)) => cause.finding(&object.ops, object.indexes(&certificate)),
-            None => object.finding(vocabulary.name(), &certificate, fault, about.into_iter().collect()),
+            None => object.finding(V::OBJECT_KIND, &certificate, fault, about.into_iter().collect()),
         };
         let proof: Vec<usize> = certificate.members.iter().map(|&at| object.entries[at].op).collect();
         let dropped = self.deny(object, denied, part);
         if self.listing.extends(finding.name(), &dropped) {
             return true;
         }
-        let is_of_lock = vocabulary.name() == "mutex" && matches!(finding.facts, Facts::Object(_));
+        let is_of_lock =
+            V::OBJECT_KIND == Some(ObjectKind::Lock) && matches!(finding.facts, Facts::Object(_));
         if is_of_lock && is_same_lock_fault(&object.ops, &self.last_proof, &proof) {
             self.listing.recurs(dropped);
             return true;

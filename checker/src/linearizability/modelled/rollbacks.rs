@@ -38,7 +38,7 @@ fn is_rolled_back(operations: &[Operation<'_>], cause: &Cause<'_>) -> bool {
 }
 
 /// Excludes each element of a set that was rolled back from the reads that showed it.
-pub(crate) fn exclude_elements<'h>(operations: &[Operation<'h>], causes: &mut [Cause<'h>]) {
+pub(super) fn exclude_elements<'h>(operations: &[Operation<'h>], causes: &mut [Cause<'h>]) {
     // Old images may show the element too, and a remove explains its absence.
     if operations.iter().any(|operation| operation.observed().is_some()) {
         return;
@@ -55,7 +55,7 @@ pub(crate) fn exclude_elements<'h>(operations: &[Operation<'h>], causes: &mut [C
 
 /// Excludes the reads of a string that showed writes which were rolled back. A string is excluded as a whole, which could
 /// hide another fault. So this is done only if the operations are `linearizable` with those writes cut out of the reads.
-pub(crate) fn exclude_strings(
+pub(super) fn exclude_strings(
     operations: &[Operation<'_>],
     causes: &mut [Cause<'_>],
     linearizable: impl FnOnce(Vec<Operation<'_>>) -> bool,

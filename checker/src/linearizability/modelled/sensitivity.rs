@@ -21,7 +21,7 @@ pub struct SingleFault {
 }
 
 /// None if the model has no faults to inject, or the history is not valid.
-pub(crate) fn measure<V: Vocabulary>(
+pub(super) fn measure<V: Vocabulary>(
     check: &Modelled<V>,
     history: &History<'_>,
     plan: &SensitivityPlan<'_>,

@@ -24,7 +24,7 @@ const STEPS_EACH: u64 = 150;
 const LEAST_STEPS: u64 = 5_000_000;
 
 /// Linearizability. An undecided result also reports if the bounds hold.
-pub(crate) struct LinearizableCounter;
+pub(super) struct LinearizableCounter;
 
 impl Check for LinearizableCounter {
     fn name(&self) -> &'static str {
@@ -55,7 +55,7 @@ impl Check for LinearizableCounter {
 }
 
 /// Jepsen's counter check: each read includes the increments acknowledged before it, and none invoked after it.
-pub(crate) struct Bounded;
+pub(super) struct Bounded;
 
 impl Check for Bounded {
     fn name(&self) -> &'static str {
@@ -136,7 +136,7 @@ fn report(
 }
 
 /// An eventually consistent counter: each final read is the sum of all acknowledged increments and some indeterminate ones.
-pub(crate) struct EventualCounter;
+pub(super) struct EventualCounter;
 
 impl Check for EventualCounter {
     fn name(&self) -> &'static str {

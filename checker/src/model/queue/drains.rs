@@ -17,11 +17,12 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::{Narrowed, are_unique};
+use super::{DESCRIPTOR, Narrowed, are_unique};
 use crate::anomaly::OUT_OF_ORDER_DEQUEUE;
 use crate::history::{Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, END, Job, Limits};
 use crate::linearizability::modelled::{Fault, Names, Said, Unexplained, Vocabulary, VocabularyError, Weak};
+use crate::provenance::ObjectKind;
 use crate::specification::Model;
 use crate::specification::queue::{Queue, QueueOp};
 use crate::specification::register::Symbol;
@@ -31,10 +32,10 @@ const EMPTY: Symbol = 0;
 
 /// The model `queue`.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct DrainedQueue;
+pub(super) struct DrainedQueue;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) enum Call {
+pub(super) enum Call {
     Single(QueueOp),
     /// It made these `steps` in order, and may have taken the `loose` elements at any moment.
     Drain {
@@ -103,6 +104,8 @@ impl Model for DrainedQueue {
 }
 
 impl Vocabulary for DrainedQueue {
+    const OBJECT_KIND: Option<ObjectKind> = DESCRIPTOR.provenance;
+
     fn name(&self) -> &'static str {
         Queue.name()
     }

@@ -1,4 +1,4 @@
-//! Names from earlier releases, re-exported at their old paths. See docs/upgrading.md.
+//! Released names that growler itself no longer uses, re-exported at their old paths. See docs/upgrading.md.
 
 use serde_json::Value;
 
@@ -6,6 +6,9 @@ use crate::anomaly::{Anomaly, AnomalyKind};
 use crate::finding::wording::clipped;
 use crate::history::Operation;
 use crate::initial::{Begun, registers};
+use crate::model::built_in;
+use crate::model::descriptor::initial_value;
+use crate::provenance::Provenance;
 use crate::specification::set::Elements;
 
 /// An entry of the anomaly catalogue.
@@ -33,6 +36,14 @@ impl Elements {
     #[must_use]
     pub fn is_without(&self, others: &Self, set: &Self) -> bool {
         self.is_but_for(&[others], set) && set.iter().all(|element| !others.has(element))
+    }
+}
+
+impl Provenance {
+    /// The check for objects of this model; none if the model is not supported.
+    #[must_use]
+    pub fn of(model: &str) -> Option<Self> {
+        built_in(model)?.provenance.map(Self::new)
     }
 }
 
@@ -84,7 +95,7 @@ fn with_own_values(sentence: &str, initial: &Value) -> String {
                 Some(_) => serde_json::Deserializer::from_str(next).into_iter().next()?.ok()?,
                 None => next.split([' ', ',', '.']).next()?.into(),
             };
-            let value = format!(" {}", clipped(&registers::value_of(&key, initial)?.to_string()));
+            let value = format!(" {}", clipped(&initial_value(&key, initial)?.to_string()));
             let (start, preposition) = part.rsplit_once(' ')?;
             let swap =
                 |old: &str, new: &str| Some(format!("{}{new} {preposition}", start.strip_suffix(old)?));

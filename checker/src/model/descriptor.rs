@@ -1,0 +1,178 @@
+//! Everything that the rest of growler needs to know about a data model.
+//!
+//! To add a model, give it a file in `model/` with a [`Descriptor`], and list that in [`MODELS`](super::MODELS). Its
+//! violations stay unconfirmed until a verifier in `evidence/` has its own semantics for it.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use crate::history::{Event, History, Operation, REPLICA_READ, TRANSACTION};
+use crate::linearizability::HistoryError;
+use crate::provenance::ObjectKind;
+use crate::verdict::Check;
+
+/// One built-in data model.
+pub(crate) struct Descriptor {
+    /// Its name after `--model`.
+    pub(crate) name: &'static str,
+    /// The object and its functions, in one line.
+    pub(crate) about: &'static str,
+    /// The functions in its histories (`docs/contract.md#functions-and-values`).
+    pub(crate) functions: &'static [Function],
+    /// If a history has only one object, what an operation on another key is told to use.
+    pub(crate) single_key: Option<&'static str>,
+    /// Whether it may be inferred for a history that uses just these of its functions.
+    pub(crate) is_inferred: fn(&BTreeSet<&str>) -> bool,
+    pub(crate) initial: Initial,
+    /// Validates what the shapes of its functions do not cover.
+    pub(crate) validate: fn(&History<'_>) -> Result<(), HistoryError>,
+    /// The consistency models that it can be checked against.
+    pub(crate) promises: &'static [&'static str],
+    pub(crate) default_promise: &'static str,
+    /// Its own checks for a consistency model, the main one first.
+    pub(crate) checks: fn(&str) -> Vec<Box<dyn Check>>,
+    /// If given, the checks of `convergence` replace its own under eventual consistency.
+    pub(crate) replicated: Option<Replicated>,
+    /// The rules of the check `provenance`. None if its own checks trace every value to a write.
+    pub(crate) provenance: Option<ObjectKind>,
+    pub(crate) staleness: Staleness,
+    /// Why a history cannot violate linearizability although its responses were examined.
+    pub(crate) why_vacuous: fn(&History<'_>) -> Option<&'static str>,
+    /// Completes the sentence "a test needs …".
+    pub(crate) test_needs: &'static str,
+}
+
+impl Descriptor {
+    /// Its function of this name.
+    pub(crate) fn function(&self, name: &str) -> Option<&'static Function> {
+        self.functions.iter().find(|function| function.name == name)
+    }
+}
+
+/// One function of a model.
+pub(crate) struct Function {
+    pub(crate) name: &'static str,
+    pub(crate) access: Access,
+    pub(crate) argument: Shape,
+    /// The result of a successful call.
+    pub(crate) result: Shape,
+}
+
+/// What a function does to its object, and so what its response shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Access {
+    /// It returns the state, and changes nothing.
+    Read,
+    /// It changes the state. Only its old image, if it has one, shows the state.
+    Write,
+    /// A write whose old image the check of linearizability does not use.
+    BlindWrite,
+    /// It removes elements and returns them.
+    Removal,
+    /// Its outcome depends on the state, so that even a rejection shows something.
+    Conditional,
+}
+
+/// The values that a function accepts or returns.
+pub(crate) struct Shape {
+    /// Their description, for error messages.
+    pub(crate) expected: &'static str,
+    pub(crate) fits: fn(&Operation<'_>, &Value) -> bool,
+}
+
+/// The functions and arguments of some operations.
+pub(crate) type Calls = Vec<(&'static str, Value)>;
+
+/// How objects get an initial value (`--initial`). Errors describe the value that was expected.
+pub(crate) enum Initial {
+    /// Every value is rejected.
+    Unsupported,
+    /// Only null is accepted.
+    Empty,
+    /// Operations before the history write it.
+    Written {
+        /// The operations for one object, given its value and its events.
+        calls: fn(&Value, &[&Event]) -> Result<Calls, &'static str>,
+        /// The values in an event, if initial values can be inferred from them.
+        values: Option<fn(&Event) -> Vec<Mention<'_>>>,
+    },
+    /// A read before the history returns it. The function derives that result.
+    Snapshot(fn(&Value, &[Event]) -> Result<Value, &'static str>),
+    /// It is swapped with null throughout the history.
+    SwappedWithNull,
+}
+
+/// A value that an event writes to a register, or observes in it.
+pub(crate) struct Mention<'e> {
+    pub(crate) register: String,
+    pub(crate) value: &'e Value,
+    pub(crate) is_written: bool,
+}
+
+/// What the replicas of an eventually consistent store hold.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Replicated {
+    /// One value for each key.
+    Register,
+    /// One item for each element.
+    Set,
+    /// One item with all elements, whose siblings are merged.
+    Cart,
+}
+
+/// What `--max-staleness` means for a model.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Staleness {
+    /// The check `staleness` enforces it.
+    Checked,
+    /// The option is accepted, but adds no check.
+    Unchecked,
+    /// The option is rejected, with this advice.
+    Undefined(&'static str),
+}
+
+pub(super) const ANY: Shape = Shape { expected: "any value", fits: |_, _| true };
+pub(super) const ELEMENTS: Shape =
+    Shape { expected: "a list of elements", fits: |_, value| value.is_null() || value.is_array() };
+
+pub(super) const READ: Function = Function { name: "read", access: Access::Read, argument: ANY, result: ANY };
+pub(super) const TXN: Function =
+    Function { name: TRANSACTION, access: Access::Conditional, argument: ANY, result: ANY };
+
+/// A read of one replica, which returns the whole object.
+pub(super) const fn replica_read(result: Shape) -> Function {
+    Function { name: REPLICA_READ, access: Access::Read, argument: ANY, result }
+}
+
+pub(super) const READS_AND_WRITES: &str = "writes, and reads that succeed";
+
+pub(super) fn one(check: impl Check + 'static) -> Vec<Box<dyn Check>> {
+    vec![Box::new(check)]
+}
+
+/// One call of `f` for each element of a list.
+pub(super) fn for_each_element(f: &'static str, list: &Value) -> Result<Calls, &'static str> {
+    let elements = list.as_array().ok_or("a list of its elements, such as [1, 2]")?;
+    Ok(elements.iter().map(|element| (f, element.clone())).collect())
+}
+
+/// A register's or account's name as the key of a JSON object.
+pub(super) fn json_key(name: &Value) -> String {
+    name.as_str().map_or_else(|| name.to_string(), str::to_owned)
+}
+
+/// The initial value of one register. `initial` is one value for all registers, or an object with one for each.
+pub(crate) fn initial_value<'v>(register: &Value, initial: &'v Value) -> Option<&'v Value> {
+    let Value::Object(by_key) = initial else { return Some(initial) };
+    by_key.get(&json_key(register))
+}
+
+/// What to use instead of `--max-staleness`, if staleness is not defined for this model.
+#[must_use]
+pub fn instead_of_staleness(model: &str) -> Option<&'static str> {
+    match super::built_in(model)?.staleness {
+        Staleness::Undefined(advice) => Some(advice),
+        Staleness::Checked | Staleness::Unchecked => None,
+    }
+}

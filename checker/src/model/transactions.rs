@@ -1,0 +1,57 @@
+//! The models `list-append` and `rw-register`: Elle's transactions over many objects.
+
+use super::descriptor::{Descriptor, Initial, READS_AND_WRITES, Staleness, TXN, one};
+use crate::transactions::{self, Isolation, LEVELS, Objects};
+use crate::verdict::Check;
+
+pub(super) const LIST_APPEND: Descriptor = Descriptor {
+    name: "list-append",
+    about: "transactions that append to and read lists: `txn`, as in Elle",
+    functions: &[TXN],
+    single_key: None,
+    is_inferred: |_| true,
+    initial: Initial::Unsupported,
+    validate: |history| Isolation::validate(Objects::Lists, history),
+    promises: ISOLATION,
+    default_promise: "dynamodb-region",
+    checks: |level| isolation(Objects::Lists, level),
+    replicated: None,
+    provenance: None,
+    staleness: Staleness::Unchecked,
+    why_vacuous: |_| None,
+    test_needs: READS_AND_WRITES,
+};
+
+pub(super) const RW_REGISTER: Descriptor = Descriptor {
+    name: "rw-register",
+    about: "transactions that write and read registers: `txn`, as in Elle",
+    functions: &[TXN],
+    single_key: None,
+    is_inferred: |_| true,
+    initial: Initial::SwappedWithNull,
+    validate: |history| Isolation::validate(Objects::Registers, history),
+    promises: ISOLATION,
+    default_promise: "dynamodb-region",
+    checks: |level| isolation(Objects::Registers, level),
+    replicated: None,
+    provenance: None,
+    staleness: Staleness::Unchecked,
+    why_vacuous: |_| None,
+    test_needs: READS_AND_WRITES,
+};
+
+/// Every isolation level, weakest first.
+const ISOLATION: &[&str] = &{
+    let mut names = [""; LEVELS.len()];
+    let mut at = 0;
+    while at < names.len() {
+        names[at] = LEVELS[at].name;
+        at += 1;
+    }
+    names
+};
+
+/// The level is one of [`ISOLATION`].
+fn isolation(objects: Objects, level: &str) -> Vec<Box<dyn Check>> {
+    transactions::find(level).map_or_else(Vec::new, |level| one(Isolation::new(objects, level)))
+}
