@@ -12,7 +12,7 @@
 //! - [`set_full`]: Jepsen's set checker.
 //! - [`availability`]: which operations were served on each side of a partition.
 //!
-//! They share the history's [`Book`], an index of the store's version metadata that determines which responses include
+//! They share the history's [`VersionIndex`], an index of the store's version metadata that determines which responses include
 //! which writes. [`final_state`] builds on it for the replica checks, and [`session_view`] for the session checks.
 //! `sensitivity` measures how many injected errors each check would have detected in a run.
 
@@ -33,16 +33,16 @@ pub mod siblings;
 pub mod staleness;
 mod stats;
 
-use crate::history::version_index::{Book, Moment, Place};
+use crate::history::version_index::{Moment, OpId, VersionIndex};
 
 #[allow(deprecated)]
 pub use crate::compat::order;
 
 /// The invocations and completions of a history with `events` events, in order. Each item is the operation and whether this
 /// is its completion. Indeterminate completions are omitted.
-fn moments(book: &Book<'_>, events: usize) -> impl Iterator<Item = (Place, bool)> + use<> {
+fn moments(index: &VersionIndex<'_>, events: usize) -> impl Iterator<Item = (OpId, bool)> + use<> {
     let mut at = vec![None; events];
-    for (place, entry) in book.entries.pairs() {
+    for (place, entry) in index.entries.pairs() {
         at[entry.call.position()] = Some((place, false));
         if entry.end != Moment::END {
             at[entry.end.position()] = Some((place, true));

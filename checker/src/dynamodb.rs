@@ -28,7 +28,7 @@ use crate::verdict::Check;
 use crate::verdict::collector::Findings;
 use indexes::Indexes;
 
-/// What to say of a run whose history names no API calls.
+/// The note for a run whose history records no API calls.
 pub const NOT_APPLICABLE: &str = "not applicable: the checks of responses, pagination, indexes, streams and TTL, \
                                   because this history does not record API calls";
 

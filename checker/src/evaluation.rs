@@ -24,19 +24,7 @@ use crate::history::History;
 use crate::initial::Begun;
 use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
 
-/// Checks a history, as `growler check` does.
-///
-/// ```
-/// use growler_checker::history::{History, HistoryBuilder};
-/// use growler_checker::{Options, evaluate};
-///
-/// let events = HistoryBuilder::new().write(0, 1).write(0, 2).read(1, 1).read(1, 2).events();
-/// let evaluation = evaluate(&History::new(&events)?, &Options::default())?;
-/// let names: Vec<_> = evaluation.findings().map(|finding| finding.name()).collect();
-/// assert_eq!(names, ["stale-read"]);
-/// assert!(!evaluation.passes(&[]) && evaluation.passes(&["stale-read"]));
-/// # Ok::<(), Box<dyn std::error::Error>>(())
-/// ```
+/// Checks a history, as `growler check` does. The [crate's front page](crate) has an example.
 ///
 /// # Errors
 ///

@@ -14,3 +14,6 @@ mod exclusion;
 pub mod order;
 pub mod provenance;
 mod register_semantics;
+
+pub use certificate as counterexample;
+pub use certificate::CertificateFault as CounterexampleError;

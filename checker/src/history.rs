@@ -30,25 +30,23 @@ pub use fields::name::{Name, Names, Reason};
 pub use fields::number::Number;
 pub use fields::observation::Observation;
 pub(crate) use fields::steps::Packed;
+#[doc(hidden)]
 pub use fields::steps::{Scalar, StepPacker};
 pub use fields::timestamp::Timestamp;
 pub use fields::version::Version;
-pub(crate) use identifiers::{KeyId, Place};
+pub(crate) use identifiers::{KeyId, OpId};
+#[doc(hidden)]
 pub use memory_limit::{Full, Room};
 pub use moment::Moment;
 pub(crate) use operation::Objects;
 pub use operation::{
     CONDITION_FAILED, FINAL, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ, by_key,
 };
+#[doc(hidden)]
 pub use overlaps::Overlaps;
 pub use paired::History;
 pub use pairing::{PairError, pair};
 pub use payload::{TRANSACTION, contradicts, is_transaction, objects_of};
+pub(crate) use payload::{elements, key_name};
 pub(crate) use value_key::ValueKey;
 pub use version_index::{Order, Rules};
-
-/// For growler's other crates.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::json_line::numbers::{as_given, unmarked};
-}

@@ -8,6 +8,7 @@
 mod inference;
 pub(crate) mod registers;
 
+#[doc(hidden)]
 pub use inference::held_at_first;
 use serde_json::Value;
 
@@ -29,6 +30,7 @@ pub(crate) fn is_initial(read: &Operation<'_>) -> bool {
 
 /// A history with its initial values prepended.
 #[derive(Debug, Clone)]
+#[doc(hidden)]
 pub struct Begun {
     /// The initial operations, followed by the history's events.
     pub events: Vec<Event>,

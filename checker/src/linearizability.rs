@@ -17,11 +17,13 @@
 
 pub(crate) mod counterexample;
 pub mod general;
+#[doc(hidden)]
 pub mod item;
 mod lifetimes;
 mod merge;
 pub mod modelled;
 pub(crate) mod mutants;
+#[doc(hidden)]
 pub mod online;
 mod precheck;
 pub(crate) mod register;
@@ -30,7 +32,7 @@ mod sensitivity;
 
 use counterexample::wrong_key;
 pub use general::{END, Job, JobId, Limits};
-use merge::{Judged, Span, merge};
+use merge::{CheckedObject, Span, merge};
 use register::object;
 pub use register::object::InputError;
 use register::object::Object;
@@ -41,7 +43,7 @@ use crate::collections::ids::Id;
 use crate::collections::parallel::in_parallel;
 use crate::history::{History, Key, PairError};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// Checks that every item is linearizable under the model `register` or `cas-register`. Its name in verdicts is
 /// `linearizable`. Eventually consistent reads are skipped.
@@ -123,9 +125,7 @@ impl Check for Linearizable {
         "linearizable"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         match self.objects(history) {
@@ -176,7 +176,7 @@ fn share(budget: &Budget, object: &Object<'_>, all: usize) -> Limits {
     Limits { steps: part(budget.steps), bytes: part(budget.bytes) }
 }
 
-impl Judged for Object<'_> {
+impl CheckedObject for Object<'_> {
     fn key(&self) -> Option<&Key> {
         self.key
     }

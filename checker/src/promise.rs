@@ -6,6 +6,8 @@
 
 use std::time::Duration;
 
+pub use PromiseError as ConsistencyModelError;
+pub use default_promise as default_consistency_model;
 use serde::Serialize;
 
 use crate::convergence::availability::{Availability, Floor};

@@ -42,7 +42,7 @@ use crate::provenance::causes::counter::naming::{Namer, Rule, WrongSum};
 use crate::provenance::causes::strings::{By, Texts};
 use crate::provenance::causes::sums::Sums;
 use crate::provenance::causes::{Cause, counter, invoked_at};
-use crate::verdict::{self, Budget, Check, CheckResult};
+use crate::verdict::{self, Budget, Check, judge_by_examining};
 
 /// Checks that every observed value was written. Its name in verdicts is `provenance`.
 #[derive(Debug, Clone)]
@@ -89,9 +89,7 @@ impl Check for Provenance {
         "provenance"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> verdict::Report {
         match self.kind {

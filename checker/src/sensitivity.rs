@@ -18,7 +18,7 @@ use std::sync::atomic::AtomicBool;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use rng::Dice;
+pub(crate) use rng::Rng;
 pub(crate) use sampling::{Sampled, tallies};
 
 use crate::anomaly::{self, Anomaly};

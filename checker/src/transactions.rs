@@ -46,14 +46,14 @@ mod subhistory;
 mod versions;
 mod witness;
 
-use observations::Reading;
+use observations::ParsedHistory;
 pub use observations::step::Objects;
 pub use phenomena::{LEVELS, Level, Phenomenon, Within, find};
 
 use crate::history::History;
 use crate::linearizability::HistoryError;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// Checks that transactions satisfy an isolation level. Its name in verdicts is `isolation`.
 #[derive(Debug, Clone, Copy)]
@@ -83,7 +83,7 @@ impl Isolation {
     ///
     /// What is malformed, and at which event.
     pub fn validate(objects: Objects, history: &History<'_>) -> Result<(), HistoryError> {
-        Reading::new(objects, history.operations()).map(|_| ()).map_err(Into::into)
+        ParsedHistory::new(objects, history.operations()).map(|_| ()).map_err(Into::into)
     }
 }
 
@@ -92,13 +92,11 @@ impl Check for Isolation {
         "isolation"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
-        match Reading::new(self.objects, history.operations()) {
-            Ok(reading) => diagnosis::examine(self.level, reading, budget),
+        match ParsedHistory::new(self.objects, history.operations()) {
+            Ok(parsed) => diagnosis::examine(self.level, parsed, budget),
             Err(error) => Report::undecided(error.to_string()),
         }
     }

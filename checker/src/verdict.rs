@@ -143,3 +143,13 @@ pub trait Check: Send + Sync {
         None
     }
 }
+
+/// Implements [`Check::judge`] for a check that implements [`Check::examine`]. The trait cannot provide both.
+macro_rules! judge_by_examining {
+    () => {
+        fn judge(&self, history: &History<'_>, budget: &Budget) -> $crate::verdict::CheckResult {
+            self.examine(history, budget).into_result(history)
+        }
+    };
+}
+pub(crate) use judge_by_examining;

@@ -3,6 +3,7 @@
 //! Verdicts must agree on every random history, and every certificate must be one by the definition: it still proves the
 //! violation when everything else is weakened, and none of its members can be weakened too.
 
+mod custom;
 pub(crate) mod oracle;
 mod unique;
 

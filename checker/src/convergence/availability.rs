@@ -27,7 +27,7 @@ use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
 use crate::history::{Event, History, Operation, POLL, Process};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// The name for all clients together in a grudge.
 const CLIENTS: &str = "clients";
@@ -60,9 +60,7 @@ impl Check for Availability {
         "availability"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let eras = eras(history.events());
@@ -79,7 +77,7 @@ impl Check for Availability {
 }
 
 /// The interval between two nemesis events, during which the set of active faults is constant.
-struct Era<'h> {
+struct FaultInterval<'h> {
     /// The position of the event that it begins with; 0 for the first, which begins with the history.
     begun: usize,
     time: u64,
@@ -91,7 +89,7 @@ struct Era<'h> {
 }
 
 /// The eras, in order; there is always one.
-fn eras(events: &[Event]) -> Vec<Era<'_>> {
+fn eras(events: &[Event]) -> Vec<FaultInterval<'_>> {
     let faults = faults(events);
     let mut nodes: BTreeSet<&str> = events.iter().filter_map(|event| event.node.as_deref()).collect();
     for partition in faults.iter().filter(|fault| fault.kind == "partition") {
@@ -114,9 +112,9 @@ fn eras(events: &[Event]) -> Vec<Era<'_>> {
             .iter()
             .filter(in_force)
             .any(|fault| fault.kind != "partition" && fault.keeps_from_answering());
-        Era { begun, time: events[begun].time, partition, otherwise_disturbed, sides }
+        FaultInterval { begun, time: events[begun].time, partition, otherwise_disturbed, sides }
     };
-    let first = Era {
+    let first = FaultInterval {
         begun: 0,
         time: 0,
         partition: None,
@@ -209,7 +207,7 @@ impl<'e> Count<'e> {
     fn take(
         &mut self,
         operation: &Operation<'e>,
-        era: &'e Era<'_>,
+        era: &'e FaultInterval<'_>,
         next: Option<usize>,
         floor: Option<&Floor>,
     ) {

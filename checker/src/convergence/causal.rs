@@ -40,19 +40,19 @@ mod report;
 mod vectors;
 
 use super::sensitivity::{FaultKind, Scope, measure};
-use super::session_view::incarnations::Lives;
+use super::session_view::incarnations::Incarnations;
 use super::session_view::logs::{Logs, Trails};
 use super::session_view::observed_writes::ObservedWrites;
 use super::session_view::segments::{PartId, Parts};
 use super::stats::{self, Rate};
 use crate::collections::ids::IdVec;
 use crate::history::History;
-use crate::history::version_index::{Act, Book, Dot, Order, Place, Rules, SessionId};
+use crate::history::version_index::{Action, Dot, OpId, Order, Rules, SessionId, VersionIndex};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report};
-use path::Pasts;
-use report::Lack;
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use path::CausalOrder;
+use report::MissedCause;
 use vectors::Vectors;
 
 /// The check of causal consistency. Its name in verdicts is `causal`.
@@ -74,27 +74,25 @@ impl Check for Causal {
         "causal"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
-        let book = history.book(self.rules);
-        let shown = ObservedWrites::new(book);
-        let causes = causes(book, &shown);
+        let index = history.version_index(self.rules);
+        let shown = ObservedWrites::new(index);
+        let causes = causes(index, &shown);
         let mut findings = Findings::new();
-        match Vectors::new(book, &causes, budget.bytes) {
+        match Vectors::new(index, &causes, budget.bytes) {
             Ok(vectors) => {
-                let mut audit = Audit::new(book, &shown, &causes, vectors);
+                let mut audit = Audit::new(index, &shown, &causes, vectors);
                 audit.sweep(history.events().len());
-                let pasts = Pasts { book, causes: &causes, lines: audit.lines };
-                report::unwritten(book, &audit.baseless, &mut findings);
+                let pasts = CausalOrder { index, causes: &causes, lines: audit.lines };
+                report::unwritten(index, &audit.baseless, &mut findings);
                 report::lacking(&pasts, &audit.lacking, &audit.rates, &mut findings);
-                report::cycles(book, &cycle::find(book, &shown, &pasts), &mut findings);
+                report::cycles(index, &cycle::find(index, &shown, &pasts), &mut findings);
             }
             Err(reason) => findings.undecided(reason),
         }
-        stats::summarize(book, &mut findings);
+        stats::summarize(index, &mut findings);
         findings.report()
     }
 
@@ -104,52 +102,58 @@ impl Check for Causal {
 }
 
 /// For each successful read, the write that it observed, if known.
-type Causes = IdVec<Place, Option<Place>>;
+type Causes = IdVec<OpId, Option<OpId>>;
 
-fn causes<'h>(book: &Book<'h>, shown: &ObservedWrites<'h>) -> Causes {
-    let answers = book.entries.pairs().map(|(place, entry)| (entry.act == Act::Read && entry.is_ok(), place));
-    answers.map(|(is_read, place)| if is_read { shown.write_of(book, place) } else { None }).collect()
+fn causes<'h>(index: &VersionIndex<'h>, shown: &ObservedWrites<'h>) -> Causes {
+    let answers =
+        index.entries.pairs().map(|(place, entry)| (entry.act == Action::Read && entry.is_ok(), place));
+    answers.map(|(is_read, place)| if is_read { shown.write_of(index, place) } else { None }).collect()
 }
 
 struct Audit<'b, 'h> {
-    book: &'b Book<'h>,
+    index: &'b VersionIndex<'h>,
     shown: &'b ObservedWrites<'h>,
     causes: &'b Causes,
     vectors: Vectors,
     /// One part, with one trail, for each session in each incarnation of a key.
     parts: Parts,
     trails: Trails<PartId>,
-    lives: Lives,
+    lives: Incarnations,
     /// What all sessions wrote or observed in each incarnation of a key.
     logs: Logs<PartId>,
     /// For each trail, the last operation that was checked against it.
-    asked: IdVec<PartId, Option<Place>>,
+    asked: IdVec<PartId, Option<OpId>>,
     /// The successful operations of each session so far.
-    lines: IdVec<SessionId, Vec<Place>>,
+    lines: IdVec<SessionId, Vec<OpId>>,
     /// Reads of values that cannot have been written yet, each with its write if that was invoked too late.
-    baseless: Vec<(Place, Option<Place>)>,
+    baseless: Vec<(OpId, Option<OpId>)>,
     /// Operations that lack something of their past.
-    lacking: Vec<Lack>,
+    lacking: Vec<MissedCause>,
     rates: Vec<Rate>,
 }
 
 impl<'b, 'h> Audit<'b, 'h> {
-    fn new(book: &'b Book<'h>, shown: &'b ObservedWrites<'h>, causes: &'b Causes, vectors: Vectors) -> Self {
-        let parts = Parts::new(book, |place| match book.order(place) {
-            Order::Clock => shown_dot(book, causes, place).map(|dot| book.life_of(dot)),
-            _ => book.life(place).filter(|_| book.needs(place) > 0),
+    fn new(
+        index: &'b VersionIndex<'h>,
+        shown: &'b ObservedWrites<'h>,
+        causes: &'b Causes,
+        vectors: Vectors,
+    ) -> Self {
+        let parts = Parts::new(index, |place| match index.order(place) {
+            Order::Clock => shown_dot(index, causes, place).map(|dot| index.life_of(dot)),
+            _ => index.life(place).filter(|_| index.needs(place) > 0),
         });
         Self {
-            book,
+            index,
             shown,
             causes,
             vectors,
             trails: Trails::new(parts.owners.len(), parts.iter().map(|(_, part)| part)),
-            lives: Lives::new(book),
-            logs: Logs::new(book.lives(), parts.lives()),
+            lives: Incarnations::new(index),
+            logs: Logs::new(index.lives(), parts.lives()),
             asked: vec![None; parts.owners.len()].into(),
             parts,
-            lines: vec![Vec::new(); book.sessions.len()].into(),
+            lines: vec![Vec::new(); index.sessions.len()].into(),
             baseless: Vec::new(),
             lacking: Vec::new(),
             rates: Vec::new(),
@@ -157,9 +161,9 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     fn sweep(&mut self, events: usize) {
-        for (place, ends) in super::moments(self.book, events) {
-            let entry = self.book.entry_at(place);
-            if entry.act == Act::Other {
+        for (place, ends) in super::moments(self.index, events) {
+            let entry = self.index.entry_at(place);
+            if entry.act == Action::Other {
                 continue;
             }
             if !ends {
@@ -173,20 +177,20 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     /// Adds the write that a read observed, and that write's past, to the past of the reader's session.
-    fn learn(&mut self, place: Place) {
-        let entry = self.book.entry_at(place);
-        if entry.act != Act::Read {
+    fn learn(&mut self, place: OpId) {
+        let entry = self.index.entry_at(place);
+        if entry.act != Action::Read {
             return;
         }
         let Some(cause) = self.causes[place] else {
-            let value = self.book.operation(place).result();
+            let value = self.index.operation(place).result();
             let is_one = value.is_some_and(|value| !value.is_null() && !value.is_array());
-            if is_one && !self.shown.is_written(self.book, place) {
+            if is_one && !self.shown.is_written(self.index, place) {
                 self.baseless.push((place, None));
             }
             return;
         };
-        let write = self.book.entry_at(cause);
+        let write = self.index.entry_at(cause);
         if write.call > entry.end {
             self.baseless.push((place, Some(cause)));
         } else if write.session != entry.session {
@@ -195,22 +199,22 @@ impl<'b, 'h> Audit<'b, 'h> {
         }
     }
 
-    fn judge(&mut self, place: Place) {
-        let entry = self.book.entry_at(place);
-        if self.book.order(place) == Order::Nothing {
+    fn judge(&mut self, place: OpId) {
+        let entry = self.index.entry_at(place);
+        if self.index.order(place) == Order::Nothing {
             return;
         }
         let missed = |trail: PartId| {
             let until = self.vectors.of(entry.session, self.parts.owners[trail].0);
-            (until > 0).then(|| self.trails.missing(self.book, trail, until, place)).flatten()
+            (until > 0).then(|| self.trails.missing(self.index, trail, until, place)).flatten()
         };
-        let lack = self.lives.of(self.book, place).find_map(|life| {
-            let recent = self.logs.recent(self.book, life, place);
+        let lack = self.lives.of(self.index, place).find_map(|life| {
+            let recent = self.logs.recent(self.index, life, place);
             let any =
                 recent.filter(|&trail| self.asked[trail].replace(place) != Some(place)).find_map(missed)?;
             // Prefer a missed operation of the same session, because that is reported as a session guarantee.
             let own = self.parts.find(entry.session, life).and_then(missed);
-            Some(Lack { response: place, missed: own.unwrap_or(any).place })
+            Some(MissedCause { response: place, missed: own.unwrap_or(any).place })
         });
         let kind = usize::from(entry.kind);
         if self.rates.len() <= kind {
@@ -221,36 +225,36 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     /// Adds what this operation wrote or observed to its session.
-    fn absorb(&mut self, place: Place) {
-        let entry = self.book.entry_at(place);
+    fn absorb(&mut self, place: OpId) {
+        let entry = self.index.entry_at(place);
         self.lines[entry.session].push(place);
         self.vectors.advance(entry.session);
         let Some(trail) = self.parts.of[place] else { return };
         let (_, life) = self.parts.owners[trail];
-        let compares = self.book.order(place) == Order::Clock;
-        let dot = shown_dot(self.book, self.causes, place).filter(|_| compares);
-        let needs = self.book.needs(place);
+        let compares = self.index.order(place) == Order::Clock;
+        let dot = shown_dot(self.index, self.causes, place).filter(|_| compares);
+        let needs = self.index.needs(place);
         self.trails.push(trail, entry.before, place, dot.as_slice(), needs);
         self.logs.push(life, trail, dot.as_slice(), needs);
-        self.lives.seen(self.book, place, life);
+        self.lives.seen(self.index, place, life);
     }
 }
 
 /// Whether an operation lacks what an earlier one to the same key wrote or showed.
-fn lacks(book: &Book<'_>, causes: &Causes, later: Place, earlier: Place) -> bool {
-    if book.order(later) != Order::Clock {
-        return book.lacks(later, earlier);
+fn lacks(index: &VersionIndex<'_>, causes: &Causes, later: OpId, earlier: OpId) -> bool {
+    if index.order(later) != Order::Clock {
+        return index.lacks(later, earlier);
     }
-    shown_dot(book, causes, earlier).is_some_and(|dot| book.lacks_dot(later, dot))
+    shown_dot(index, causes, earlier).is_some_and(|dot| index.lacks_dot(later, dot))
 }
 
 /// The dot of the version that an operation made or showed, where it is known which.
-fn shown_dot(book: &Book<'_>, causes: &Causes, place: Place) -> Option<Dot> {
-    if book.entry_at(place).act != Act::Read {
-        return book.own_dot(place);
+fn shown_dot(index: &VersionIndex<'_>, causes: &Causes, place: OpId) -> Option<Dot> {
+    if index.entry_at(place).act != Action::Read {
+        return index.own_dot(place);
     }
-    match book.dots(place) {
+    match index.dots(place) {
         Some(&[dot]) => Some(dot),
-        _ => book.own_dot(causes[place]?),
+        _ => index.own_dot(causes[place]?),
     }
 }

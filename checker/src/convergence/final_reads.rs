@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::faults::{Fault, faults};
-use crate::history::version_index::Act;
+use crate::history::version_index::Action;
 use crate::history::{Event, Operation, Outcome};
 
 /// How long ordinary reads may lag behind, unless they are marked as final.
@@ -37,7 +37,7 @@ pub(crate) enum Timing {
 }
 
 /// When the system was free of faults.
-pub(crate) struct Quiet<'h> {
+pub(crate) struct QuietPeriods<'h> {
     faults: Vec<Fault<'h>>,
     events: &'h [Event],
     settle: Duration,
@@ -45,7 +45,7 @@ pub(crate) struct Quiet<'h> {
     healed_ns: u64,
 }
 
-impl<'h> Quiet<'h> {
+impl<'h> QuietPeriods<'h> {
     pub(crate) fn new(events: &'h [Event], settle: Duration) -> Self {
         let faults = faults(events);
         let healed_ns = faults.iter().filter_map(|fault| Some(events[fault.healed?].time)).max().unwrap_or(0);
@@ -61,7 +61,7 @@ impl<'h> Quiet<'h> {
         for operation in operations {
             if operation.f() == "read" || operation.is_replica_read() {
                 reads.push(operation);
-            } else if Act::of(operation).writes() && operation.outcome() != Outcome::Fail {
+            } else if Action::of(operation).writes() && operation.outcome() != Outcome::Fail {
                 let (position, time) = written.unwrap_or_default();
                 let end_ns = operation.end_ns().unwrap_or(operation.start_ns());
                 written = Some((position.max(operation.ret.unwrap_or(operation.call)), time.max(end_ns)));

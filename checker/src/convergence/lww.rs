@@ -39,7 +39,7 @@ use rustc_hash::FxHashMap;
 
 use super::final_state::contents::shows;
 use super::final_state::replaced::{self, Causes};
-use super::final_state::responses::{End, Quiet};
+use super::final_state::responses::{End, QuietPeriods};
 use super::final_state::superseded::{CoveredStamps, Newest};
 use super::final_state::survivors::versions_of;
 use super::proof::{Tally, finding, state};
@@ -49,11 +49,11 @@ use crate::anomaly;
 use crate::collections::counter_search;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::{Basis, EventualFacts, Timestamp};
-use crate::history::version_index::{Act, ActorId, Book, Dot, Moment, Place, Rules, Stamp};
+use crate::history::version_index::{Action, ActorId, Dot, Moment, OpId, Rules, Stamp, VersionIndex};
 use crate::history::{History, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// The audit of a store in which the last writer wins. Its name in verdicts is `lww`.
 #[derive(Debug, Clone, Copy)]
@@ -80,20 +80,18 @@ impl Check for Lww {
         "lww"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
-        let book = history.book(Rules { lww: true, ..Rules::default() });
-        let quiet = Quiet::new(history.events(), self.settle);
-        let mut audit = Audit { book, findings: Findings::new(), counts: Counts::default() };
-        for places in replaced::by_key(book).iter() {
-            let key = KeyAudit::new(book, places);
+        let index = history.version_index(Rules { lww: true, ..Rules::default() });
+        let quiet = QuietPeriods::new(history.events(), self.settle);
+        let mut audit = Audit { index, findings: Findings::new(), counts: Counts::default() };
+        for places in replaced::by_key(index).iter() {
+            let key = KeyAudit::new(index, places);
             audit.counts.writes += key.writes.len() as u64;
             let mut lost = Tally::new();
             audit.by_clocks(places, &key, &mut lost);
-            let end = quiet.ending(book, places).seen();
+            let end = quiet.ending(index, places).seen();
             if let Some(end) = &end {
                 audit.in_the_end(&key, end, &mut lost);
             }
@@ -120,10 +118,10 @@ struct Counts {
 #[derive(Clone, Copy)]
 struct Write<'h> {
     counter: u64,
-    place: Place,
+    place: OpId,
     stamp: Stamp<'h>,
     /// The greatest timestamp of this actor's writes up to this one, and whose it is.
-    best: (Stamp<'h>, Place),
+    best: (Stamp<'h>, OpId),
 }
 
 /// A write that was sent with a context.
@@ -138,7 +136,7 @@ struct Sent<'h> {
 /// The writes and deletes of one key, indexed for the check.
 struct KeyAudit<'h> {
     /// The acknowledged writes with known timestamps, excluding deletes, in order of invocation.
-    writes: Vec<(Place, Stamp<'h>)>,
+    writes: Vec<(OpId, Stamp<'h>)>,
     /// Those with known dots, by actor and counter.
     lines: FxHashMap<ActorId, Vec<Write<'h>>>,
     /// The deletes that did not fail, in order of invocation, each with the greatest timestamp up to it.
@@ -148,28 +146,28 @@ struct KeyAudit<'h> {
 }
 
 impl<'h> KeyAudit<'h> {
-    fn new(book: &Book<'h>, places: &[Place]) -> Self {
-        let outdone = LazyCell::new(|| CoveredStamps::new(book, places));
+    fn new(index: &VersionIndex<'h>, places: &[OpId]) -> Self {
+        let outdone = LazyCell::new(|| CoveredStamps::new(index, places));
         let mut key =
             Self { writes: Vec::new(), lines: HashMap::default(), deletes: Vec::new(), sent: Vec::new() };
         for &place in places {
-            let entry = book.entry_at(place);
-            if entry.act == Act::Delete && entry.outcome != Outcome::Fail {
+            let entry = index.entry_at(place);
+            if entry.act == Action::Delete && entry.outcome != Outcome::Fail {
                 let stamp = Newest::of(entry.stamp);
                 let before = key.deletes.last().map_or(stamp, |&(_, newest)| newest);
                 key.deletes.push((entry.call, stamp.max(before)));
             }
-            if replaced::is_sent_with_context(book, place) {
+            if replaced::is_sent_with_context(index, place) {
                 let mut covered = key.sent.last().map_or_else(Causes::nothing, |sent| sent.covered.clone());
-                covered.join(book.sent(place));
+                covered.join(index.sent(place));
                 let newest = covered.clock().map_or(Some(Newest::Unknown), |clock| outdone.newest(clock));
                 key.sent.push(Sent { call: entry.call, covered, newest });
             }
-            let Some(stamp) = entry.stamp.filter(|_| entry.act == Act::Write && entry.is_ok()) else {
+            let Some(stamp) = entry.stamp.filter(|_| entry.act == Action::Write && entry.is_ok()) else {
                 continue;
             };
             key.writes.push((place, stamp));
-            if let Some(dot) = book.own_dot(place) {
+            if let Some(dot) = index.own_dot(place) {
                 let write = Write { counter: dot.counter, place, stamp, best: (stamp, place) };
                 key.lines.entry(dot.actor).or_default().push(write);
             }
@@ -188,15 +186,15 @@ impl<'h> KeyAudit<'h> {
     /// then linear in the writes since.
     fn newest(
         &self,
-        book: &Book<'_>,
+        index: &VersionIndex<'_>,
         seen: Dot,
         shown: Option<Stamp<'_>>,
         came: Moment,
-    ) -> Option<(Stamp<'h>, Place)> {
+    ) -> Option<(Stamp<'h>, OpId)> {
         let line = self.lines.get(&seen.actor)?;
         let upto = counter_search::upto(line, seen.counter, |write| write.counter);
         let best = line.get(upto.checked_sub(1)?)?.best;
-        if Some(best.0) <= shown || !self.may_be_replaced(book.own_dot(best.1), best.0, came) {
+        if Some(best.0) <= shown || !self.may_be_replaced(index.own_dot(best.1), best.0, came) {
             return Some(best).filter(|_| Some(best.0) > shown);
         }
         if self.may_be_outdone(best.0, came) {
@@ -204,7 +202,7 @@ impl<'h> KeyAudit<'h> {
         }
         let greater = line[..upto].iter().rev().take_while(|write| Some(write.best.0) > shown);
         let unreplaced =
-            greater.filter(|write| !self.may_be_replaced(book.own_dot(write.place), write.stamp, came));
+            greater.filter(|write| !self.may_be_replaced(index.own_dot(write.place), write.stamp, came));
         unreplaced.map(|write| (write.stamp, write.place)).max()
     }
 
@@ -237,14 +235,14 @@ impl<'h> KeyAudit<'h> {
 /// A write, and a read that shows a lower timestamp.
 #[derive(Clone, Copy)]
 struct Lost<'h> {
-    write: Place,
+    write: OpId,
     stamp: Stamp<'h>,
-    read: Place,
+    read: OpId,
     basis: Basis,
 }
 
 struct Audit<'b, 'h> {
-    book: &'b Book<'h>,
+    index: &'b VersionIndex<'h>,
     findings: Findings,
     counts: Counts,
 }
@@ -252,30 +250,30 @@ struct Audit<'b, 'h> {
 impl<'h> Audit<'_, 'h> {
     /// The timestamp of a response. `None` if it has data but no timestamp. An empty response without one gives
     /// `Some(None)`, which is less than any timestamp.
-    fn shown(&self, answer: Place) -> Option<Option<Stamp<'h>>> {
-        let stamp = self.book.entry_at(answer).stamp;
-        let is_empty = self.book.dots(answer).is_none_or(<[Dot]>::is_empty)
-            && self.book.operation(answer).result().is_none_or(serde_json::Value::is_null);
+    fn shown(&self, answer: OpId) -> Option<Option<Stamp<'h>>> {
+        let stamp = self.index.entry_at(answer).stamp;
+        let is_empty = self.index.dots(answer).is_none_or(<[Dot]>::is_empty)
+            && self.index.operation(answer).result().is_none_or(serde_json::Value::is_null);
         if stamp.is_some() || is_empty { Some(stamp) } else { None }
     }
 
     /// When the write that a response shows completed.
-    fn shown_end(&self, answer: Place) -> Moment {
-        match self.book.dots(answer) {
+    fn shown_end(&self, answer: OpId) -> Moment {
+        match self.index.dots(answer) {
             Some(&[dot]) => {
-                self.book.writer(dot).map_or(Moment::END, |writer| self.book.entry_at(writer).end)
+                self.index.writer(dot).map_or(Moment::END, |writer| self.index.entry_at(writer).end)
             }
             _ => Moment::END,
         }
     }
 
     /// Finds responses whose clock covers a write, but whose timestamp is lower than that write's.
-    fn by_clocks(&self, places: &[Place], key: &KeyAudit<'h>, lost: &mut Tally<Place, Lost<'h>>) {
-        let book = self.book;
-        for &answer in places.iter().filter(|&&place| shows(book, place)) {
-            let (Some(clock), Some(shown)) = (book.clock(answer), self.shown(answer)) else { continue };
-            let end = book.entry_at(answer).end;
-            let known = clock.iter().filter_map(|&seen| key.newest(book, seen, shown, end));
+    fn by_clocks(&self, places: &[OpId], key: &KeyAudit<'h>, lost: &mut Tally<OpId, Lost<'h>>) {
+        let index = self.index;
+        for &answer in places.iter().filter(|&&place| shows(index, place)) {
+            let (Some(clock), Some(shown)) = (index.clock(answer), self.shown(answer)) else { continue };
+            let end = index.entry_at(answer).end;
+            let known = clock.iter().filter_map(|&seen| key.newest(index, seen, shown, end));
             let Some((stamp, write)) = known.max() else { continue };
             if shown < Some(stamp) && !key.may_be_deleted(stamp, end, self.shown_end(answer)) {
                 lost.add(write, Lost { write, stamp, read: answer, basis: Basis::Context });
@@ -284,17 +282,17 @@ impl<'h> Audit<'_, 'h> {
     }
 
     /// Finds writes with a greater timestamp than every final response.
-    fn in_the_end(&self, key: &KeyAudit<'h>, end: &End, lost: &mut Tally<Place, Lost<'h>>) {
+    fn in_the_end(&self, key: &KeyAudit<'h>, end: &End, lost: &mut Tally<OpId, Lost<'h>>) {
         let shown =
             end.answers.iter().map(|&answer| Some((self.shown(answer)?, answer))).collect::<Option<Vec<_>>>();
         let Some((shown, answer)) = shown.and_then(|shown| shown.into_iter().max()) else { return };
         let came =
-            end.answers.iter().map(|&answer| self.book.entry_at(answer).end).max().unwrap_or(Moment::END);
+            end.answers.iter().map(|&answer| self.index.entry_at(answer).end).max().unwrap_or(Moment::END);
         let shown_end = self.shown_end(answer);
         for &(write, stamp) in &key.writes {
-            let ended = self.book.entry_at(write).end < end.since;
+            let ended = self.index.entry_at(write).end < end.since;
             let is_less = ended && shown < Some(stamp);
-            let replaced = || key.may_be_replaced(self.book.own_dot(write), stamp, came);
+            let replaced = || key.may_be_replaced(self.index.own_dot(write), stamp, came);
             if is_less && !replaced() && !key.may_be_deleted(stamp, came, shown_end) {
                 lost.add_if_new(write, Lost { write, stamp, read: answer, basis: Basis::FinalReads });
             }
@@ -302,35 +300,35 @@ impl<'h> Audit<'_, 'h> {
     }
 
     fn lost(&mut self, Lost { write, stamp, read, basis }: Lost<'_>, count: u64) {
-        let book = self.book;
+        let index = self.index;
         self.findings.add_with(anomaly::LOST_AGAINST_LWW, || {
             let timestamp = |stamp: Stamp<'_>| Timestamp { ns: stamp.ns, node: stamp.node.to_owned() };
             let facts = EventualFacts::LowerTimestampWon {
-                write: state(book, write),
+                write: state(index, write),
                 expected_timestamp: timestamp(stamp),
-                observed: state(book, read),
-                observed_timestamp: book.entry_at(read).stamp.map(timestamp),
+                observed: state(index, read),
+                observed_timestamp: index.entry_at(read).stamp.map(timestamp),
                 basis,
             };
-            let finding = finding(book, anomaly::LOST_AGAINST_LWW, &[write, read], facts);
-            Finding { count, ..finding.caused_by(book.operation(write).index) }
+            let finding = finding(index, anomaly::LOST_AGAINST_LWW, &[write, read], facts);
+            Finding { count, ..finding.caused_by(index.operation(write).index) }
         });
     }
 
     /// Counts the writes that last-writer-wins discarded.
-    fn count_losses(&mut self, places: &[Place], end: Option<&End>) {
-        let book = self.book;
-        let versions = end.and_then(|end| versions_of(book, &end.answers)).unwrap_or_default();
+    fn count_losses(&mut self, places: &[OpId], end: Option<&End>) {
+        let index = self.index;
+        let versions = end.and_then(|end| versions_of(index, &end.answers)).unwrap_or_default();
         let last =
-            end.and_then(|end| end.answers.iter().filter_map(|&answer| book.entry_at(answer).stamp).max());
-        let losses = Losses::new(book, places);
+            end.and_then(|end| end.answers.iter().filter_map(|&answer| index.entry_at(answer).stamp).max());
+        let losses = Losses::new(index, places);
         for (spot, place, dot, stamp) in losses.writes() {
             let is_lost = losses
                 .of(spot)
                 .unwrap_or_else(|| versions.binary_search(&dot).is_err() && last > Some(stamp));
             if is_lost {
                 self.counts.losses += 1;
-                self.counts.conditional += u64::from(book.operation(place).f() == "cas");
+                self.counts.conditional += u64::from(index.operation(place).f() == "cas");
                 self.counts.by_skew += u64::from(losses.came_late(spot));
             }
         }

@@ -5,56 +5,55 @@ use std::hash::Hash;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::final_state::contents::written;
 use super::final_state::responses::End;
 use crate::anomaly::{ABORTED_READ, FUTURE_READ, LOST_ELEMENT, PHANTOM_VALUE};
 use crate::finding::facts::eventual::{EventualFacts, State};
 use crate::finding::{Finding, Op};
-use crate::history::version_index::{Book, Order, Place};
+use crate::history::version_index::{OpId, Order, VersionIndex};
 use crate::history::{Operation, Outcome};
 
 /// The operation at a place, as facts cite it.
-pub(super) fn op(book: &Book<'_>, place: Place) -> Op {
-    book.operation(place).into()
+pub(super) fn op(index: &VersionIndex<'_>, place: OpId) -> Op {
+    index.operation(place).into()
 }
 
 /// What an operation wrote or read, with the versions by which its key is compared.
-pub(super) fn state(book: &Book<'_>, place: Place) -> State {
-    let (operation, entry) = (book.operation(place), book.entry_at(place));
+pub(super) fn state(index: &VersionIndex<'_>, place: OpId) -> State {
+    let (operation, entry) = (index.operation(place), index.entry_at(place));
     let value = if entry.act.writes() {
-        written(operation).or(Some(operation.argument()))
+        operation.written().or(Some(operation.argument()))
     } else {
         operation.result()
     };
-    let versions = match (book.order(place), book.dots(place)) {
+    let versions = match (index.order(place), index.dots(place)) {
         (Order::Timestamp, _) => {
             entry.stamp.iter().map(|stamp| format!("{},{}", stamp.ns, stamp.node)).collect()
         }
-        (_, Some(dots)) => dots.iter().map(|&dot| book.show(dot)).collect(),
+        (_, Some(dots)) => dots.iter().map(|&dot| index.show(dot)).collect(),
         (_, None) => entry.number.iter().map(i64::to_string).collect(),
     };
     let value = value.filter(|value| !matches!(value, Value::Null | Value::Array(_))).cloned();
     State { op: operation.into(), value, versions }
 }
 
-pub(super) fn final_reads(book: &Book<'_>, end: &End) -> Vec<Op> {
-    end.answers.iter().map(|&read| op(book, read)).collect()
+pub(super) fn final_reads(index: &VersionIndex<'_>, end: &End) -> Vec<Op> {
+    end.answers.iter().map(|&read| op(index, read)).collect()
 }
 
 /// A finding whose proof is these operations, on the key of the last.
-pub(super) fn finding(book: &Book<'_>, name: &str, proof: &[Place], facts: EventualFacts) -> Finding {
-    let key = proof.last().and_then(|&last| book.operation(last).key());
-    Finding::new(name, key, proof.iter().map(|&place| book.operation(place).index).collect(), facts)
+pub(super) fn finding(index: &VersionIndex<'_>, name: &str, proof: &[OpId], facts: EventualFacts) -> Finding {
+    let key = proof.last().and_then(|&last| index.operation(last).key());
+    Finding::new(name, key, proof.iter().map(|&place| index.operation(place).index).collect(), facts)
 }
 
 /// The finding that no final read has the element of this acknowledged add, although nobody removed it.
-pub(super) fn not_in_final_reads(book: &Book<'_>, end: &End, add: &Operation<'_>) -> Finding {
-    let (element, read) = (add.argument().clone(), book.operation(end.last()));
-    let final_reads = final_reads(book, end);
+pub(super) fn not_in_final_reads(index: &VersionIndex<'_>, end: &End, add: &Operation<'_>) -> Finding {
+    let (element, read) = (add.argument().clone(), index.operation(end.last()));
+    let final_reads = final_reads(index, end);
     let facts =
         EventualFacts::ElementNotInFinalReads { element, add: add.into(), read: read.into(), final_reads };
     let finding = Finding::new(LOST_ELEMENT, add.key(), vec![add.index, read.index], facts);
-    finding.with_context(end.indexes(book)).caused_by(add.index)
+    finding.with_context(end.indexes(index)).caused_by(add.index)
 }
 
 /// The provenance check's name for a read of a value that cannot have been written. `write` is the value's write, which

@@ -49,19 +49,19 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 pub use super::final_reads::SETTLE;
-use super::final_state::contents::{Agreement, Contents, agreement, elements, shows};
+use super::final_state::contents::{Agreement, Contents, agreement, shows};
 use super::final_state::replaced;
-use super::final_state::responses::{End, Ending, Quiet, Source};
+use super::final_state::responses::{End, Ending, QuietPeriods, Source};
 use super::final_state::survivors::Survivors;
 use super::proof::{final_reads, finding, op, state};
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::anomaly::{DIVERGED, LOST_AGAINST_LWW, LOST_ELEMENT, LOST_WRITE, SIBLING_LOST};
 use crate::finding::facts::eventual::{EventualFacts, SetState};
-use crate::history::version_index::{Act, Book, Place, Rules, covers};
-use crate::history::{History, Operation, Outcome};
+use crate::history::version_index::{Action, OpId, Rules, VersionIndex, covers};
+use crate::history::{History, Operation, Outcome, elements};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::{Findings, distribution};
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// Missing elements that a finding lists. All are counted.
 const LISTED: usize = 8;
@@ -111,23 +111,21 @@ impl Check for Convergence {
         "convergence"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
-        let book = history.book(self.rules);
-        let quiet = Quiet::new(history.events(), self.settle);
+        let index = history.version_index(self.rules);
+        let quiet = QuietPeriods::new(history.events(), self.settle);
         let mut audit = Audit {
-            book,
+            index,
             rules: self.rules,
             peers: self.peers,
             findings: Findings::new(),
             converged_ms: Vec::new(),
             counts: Counts::default(),
         };
-        for places in replaced::by_key(book).iter() {
-            audit.key(places, quiet.ending(book, places));
+        for places in replaced::by_key(index).iter() {
+            audit.key(places, quiet.ending(index, places));
         }
         audit.report(self.settle)
     }
@@ -152,7 +150,7 @@ struct Counts {
 }
 
 struct Audit<'b, 'h> {
-    book: &'b Book<'h>,
+    index: &'b VersionIndex<'h>,
     rules: Rules,
     peers: Peers,
     findings: Findings,
@@ -161,7 +159,7 @@ struct Audit<'b, 'h> {
 }
 
 impl Audit<'_, '_> {
-    fn key(&mut self, places: &[Place], ending: Ending) {
+    fn key(&mut self, places: &[OpId], ending: Ending) {
         self.counts.keys += u64::from(!matches!(ending, Ending::Unwritten));
         let end = match ending {
             Ending::Unwritten => return,
@@ -170,7 +168,7 @@ impl Audit<'_, '_> {
                 return;
             }
             Ending::Uncovered(place) => {
-                let node = self.book.operation(place).node().unwrap_or("a replica");
+                let node = self.index.operation(place).node().unwrap_or("a replica");
                 *self.counts.uncovered.entry(node.to_owned()).or_insert(0) += 1;
                 return;
             }
@@ -186,7 +184,7 @@ impl Audit<'_, '_> {
         self.counts.unversioned += u64::from(lost.is_none());
         let lost = lost.unwrap_or_else(|| self.vanished_elements(places, &end));
         let all = end.with_answers(end.all());
-        match agreement(self.book, places, &all, self.rules.lww) {
+        match agreement(self.index, places, &all, self.rules.lww) {
             Agreement::Same(place) => self.converged(places, &end, place),
             Agreement::Differ(..) if self.is_rollback(places, &end, &lost) => {}
             Agreement::Differ(one, other) => self.diverged(&all, one, other),
@@ -196,117 +194,119 @@ impl Audit<'_, '_> {
     }
 
     /// Records the key's time to convergence.
-    fn converged(&mut self, places: &[Place], end: &End, last: Place) {
-        let f = self.book.operation(last).f();
+    fn converged(&mut self, places: &[OpId], end: &End, last: OpId) {
+        let f = self.index.operation(last).f();
         let is_answer =
-            |&&place: &&Place| self.book.entry_at(place).is_ok() && self.book.operation(place).f() == f;
-        let mut answers: Vec<Place> = places.iter().filter(is_answer).copied().collect();
-        answers.sort_by_key(|&place| std::cmp::Reverse(self.book.entry_at(place).end));
-        let agreed = Contents::of(self.book, last);
-        let same = |&&place: &&Place| Contents::of(self.book, place).agrees_with(&agreed);
+            |&&place: &&OpId| self.index.entry_at(place).is_ok() && self.index.operation(place).f() == f;
+        let mut answers: Vec<OpId> = places.iter().filter(is_answer).copied().collect();
+        answers.sort_by_key(|&place| std::cmp::Reverse(self.index.entry_at(place).end));
+        let agreed = Contents::of(self.index, last);
+        let same = |&&place: &&OpId| Contents::of(self.index, place).agrees_with(&agreed);
         let first = answers.iter().take_while(same).last().copied().unwrap_or(last);
-        let time = self.book.operation(first).completion.map_or(0, |event| event.time);
+        let time = self.index.operation(first).completion.map_or(0, |event| event.time);
         self.converged_ms.push(time.saturating_sub(end.quiet_ns) / NANOSECONDS_PER_MS);
     }
 
-    fn diverged(&mut self, end: &End, one: Place, other: Place) {
-        let book = self.book;
+    fn diverged(&mut self, end: &End, one: OpId, other: OpId) {
+        let index = self.index;
         self.findings.add_with(DIVERGED, || {
-            let set = |read: Place, against: Place| {
-                let missing = Contents::of(book, read).lacks(&Contents::of(book, against));
+            let set = |read: OpId, against: OpId| {
+                let missing = Contents::of(index, read).lacks(&Contents::of(index, against));
                 let listed = missing.iter().take(LISTED).copied().cloned().collect();
-                SetState { read: state(book, read), missing: listed, missing_count: missing.len() }
+                SetState { read: state(index, read), missing: listed, missing_count: missing.len() }
             };
-            let (first, second, final_reads) = (set(one, other), set(other, one), final_reads(book, end));
+            let (first, second, final_reads) = (set(one, other), set(other, one), final_reads(index, end));
             let facts = if first.missing_count + second.missing_count > 0 {
                 EventualFacts::SetsDiverged { first, second, final_reads }
             } else {
                 EventualFacts::Diverged { first: first.read, second: second.read, final_reads }
             };
-            let finding = finding(book, DIVERGED, &[one, other], facts);
-            finding.with_context(end.indexes(book)).caused_by(book.operation(end.last()).index)
+            let finding = finding(index, DIVERGED, &[one, other], facts);
+            finding.with_context(end.indexes(index)).caused_by(index.operation(end.last()).index)
         });
     }
 
     /// The writes that were acknowledged before the final reads began.
-    fn acknowledged(&self, places: &[Place], end: &End) -> impl Iterator<Item = Place> {
+    fn acknowledged(&self, places: &[OpId], end: &End) -> impl Iterator<Item = OpId> {
         places.iter().copied().filter(|&place| {
-            let entry = self.book.entry_at(place);
-            entry.act == Act::Write && entry.outcome == Outcome::Ok && entry.end < end.since
+            let entry = self.index.entry_at(place);
+            entry.act == Action::Write && entry.outcome == Outcome::Ok && entry.end < end.since
         })
     }
 
     /// The acknowledged writes that are lost. `None` if the responses carry too little information.
-    fn lost_writes(&self, places: &[Place], end: &End) -> Option<Vec<Place>> {
-        let remains = Survivors::new(self.book, places, end, self.rules)?;
-        Some(self.acknowledged(places, end).filter(|&place| remains.lack(self.book, place)).collect())
+    fn lost_writes(&self, places: &[OpId], end: &End) -> Option<Vec<OpId>> {
+        let remains = Survivors::new(self.index, places, end, self.rules)?;
+        Some(self.acknowledged(places, end).filter(|&place| remains.lack(self.index, place)).collect())
     }
 
     /// The acknowledged adds to a set whose elements only superseded final reads have, and nobody removed.
-    fn vanished_elements(&self, places: &[Place], end: &End) -> Vec<Place> {
-        let book = self.book;
+    fn vanished_elements(&self, places: &[OpId], end: &End) -> Vec<OpId> {
+        let index = self.index;
         if self.peers != Peers::Sets || end.superseded.is_empty() {
             return Vec::new();
         }
-        let held = |&read: &Place| elements(Contents::of(book, read).value);
+        let held = |&read: &OpId| elements(Contents::of(index, read).value);
         let mut gone: FxHashSet<&Value> = end.superseded.iter().flat_map(held).collect();
-        let later = places.iter().filter(|&&place| place > end.last() && shows(book, place));
-        let operations = places.iter().map(|&place| book.operation(place));
+        let later = places.iter().filter(|&&place| place > end.last() && shows(index, place));
+        let operations = places.iter().map(|&place| index.operation(place));
         let removes = operations.filter(|op| op.f() == "remove" && op.outcome() != Outcome::Fail);
         for element in end.answers.iter().chain(later).flat_map(held).chain(removes.map(Operation::argument))
         {
             gone.remove(element);
         }
         let is_gone = |add: &Operation<'_>| add.f() == "add" && gone.contains(add.argument());
-        self.acknowledged(places, end).filter(|&add| is_gone(book.operation(add))).collect()
+        self.acknowledged(places, end).filter(|&add| is_gone(index.operation(add))).collect()
     }
 
     /// Whether the final reads differ only in that superseded ones still had the writes that are `lost`.
-    fn is_rollback(&self, places: &[Place], end: &End, lost: &[Place]) -> bool {
-        let book = self.book;
-        let agreed = |end: &End| match agreement(book, places, end, self.rules.lww) {
-            Agreement::Same(place) if !end.answers.is_empty() => Some(Contents::of(book, place)),
+    fn is_rollback(&self, places: &[OpId], end: &End, lost: &[OpId]) -> bool {
+        let index = self.index;
+        let agreed = |end: &End| match agreement(index, places, end, self.rules.lww) {
+            Agreement::Same(place) if !end.answers.is_empty() => Some(Contents::of(index, place)),
             _ => None,
         };
         let Some(after) = agreed(end).filter(|_| !lost.is_empty()) else { return false };
-        let differs = |&read: &Place| !Contents::of(book, read).agrees_with(&after);
+        let differs = |&read: &OpId| !Contents::of(index, read).agrees_with(&after);
         let earlier = end.with_answers(end.superseded.iter().copied().filter(differs).collect());
         let Some(before) = agreed(&earlier) else { return false };
         if let Some(missed) = self.lost_writes(places, &earlier) {
             return missed.is_empty();
         }
-        let lost: FxHashSet<&Value> = lost.iter().map(|&add| book.operation(add).argument()).collect();
+        let lost: FxHashSet<&Value> = lost.iter().map(|&add| index.operation(add).argument()).collect();
         before.value.is_array()
             && before.lacks(&after).is_empty()
             && after.lacks(&before).iter().all(|element| lost.contains(element))
     }
 
-    fn report_losses(&mut self, places: &[Place], end: &End, lost: Vec<Place>) {
+    fn report_losses(&mut self, places: &[OpId], end: &End, lost: Vec<OpId>) {
         if lost.is_empty() {
             return;
         }
-        let book = self.book;
-        let held = end.answers.iter().flat_map(|&read| elements(Contents::of(book, read).value));
-        let operations = places.iter().map(|&place| book.operation(place));
+        let index = self.index;
+        let held = end.answers.iter().flat_map(|&read| elements(Contents::of(index, read).value));
+        let operations = places.iter().map(|&place| index.operation(place));
         let removes = operations.filter(|op| op.f() == "remove" && op.outcome() != Outcome::Fail);
         let accounted: FxHashSet<&Value> = held.chain(removes.map(Operation::argument)).collect();
         for write in lost {
-            let operation = book.operation(write);
+            let operation = index.operation(write);
             self.lost(end, write, operation.f() == "add" && !accounted.contains(operation.argument()));
         }
     }
 
     /// The most specific name of a lost write.
-    fn name_of_loss(&self, end: &End, write: Place, is_element: bool) -> &'static str {
-        let (book, lww) = (self.book, self.rules.lww);
-        let stamp = book.entry_at(write).stamp;
-        let knows = |&read: &Place| {
-            book.clock(read).zip(book.own_dot(write)).is_some_and(|(clock, dot)| covers(clock, dot))
+    fn name_of_loss(&self, end: &End, write: OpId, is_element: bool) -> &'static str {
+        let (index, lww) = (self.index, self.rules.lww);
+        let stamp = index.entry_at(write).stamp;
+        let knows = |&read: &OpId| {
+            index.clock(read).zip(index.own_dot(write)).is_some_and(|(clock, dot)| covers(clock, dot))
         };
         match self.peers {
             Peers::None => LOST_WRITE,
             Peers::Sets if is_element => LOST_ELEMENT,
-            _ if lww && end.answers.iter().all(|&read| book.entry_at(read).stamp < stamp) => LOST_AGAINST_LWW,
+            _ if lww && end.answers.iter().all(|&read| index.entry_at(read).stamp < stamp) => {
+                LOST_AGAINST_LWW
+            }
             _ if !lww && end.answers.iter().any(knows) => SIBLING_LOST,
             _ if is_element => LOST_ELEMENT,
             _ => LOST_WRITE,
@@ -314,29 +314,29 @@ impl Audit<'_, '_> {
     }
 
     /// `is_element`: it added an element that no final read has, and that nobody removed.
-    fn lost(&mut self, end: &End, write: Place, is_element: bool) {
-        let (book, name) = (self.book, self.name_of_loss(end, write, is_element));
+    fn lost(&mut self, end: &End, write: OpId, is_element: bool) {
+        let (index, name) = (self.index, self.name_of_loss(end, write, is_element));
         self.counts.lost += 1;
         self.findings.add_with(name, || {
-            let (read, final_reads) = (end.last(), final_reads(book, end));
+            let (read, final_reads) = (end.last(), final_reads(index, end));
             let facts = if is_element {
-                let element = book.operation(write).argument().clone();
+                let element = index.operation(write).argument().clone();
                 EventualFacts::ElementNotInFinalReads {
                     element,
-                    add: op(book, write),
-                    read: op(book, read),
+                    add: op(index, write),
+                    read: op(index, read),
                     final_reads,
                 }
             } else {
                 EventualFacts::LostWrite {
-                    write: state(book, write),
-                    observed: state(book, read),
+                    write: state(index, write),
+                    observed: state(index, read),
                     final_reads,
                 }
             };
-            let mut finding = finding(book, LOST_WRITE, &[write, read], facts);
+            let mut finding = finding(index, LOST_WRITE, &[write, read], facts);
             finding.specialise(name);
-            finding.with_context(end.indexes(book)).caused_by(book.operation(write).index)
+            finding.with_context(end.indexes(index)).caused_by(index.operation(write).index)
         });
     }
 

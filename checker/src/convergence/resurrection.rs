@@ -34,9 +34,9 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::faults::faults;
-use super::final_state::contents::{Agreement, agreement, first_seen, shows, written, written_twice};
+use super::final_state::contents::{Agreement, agreement, first_seen, shows, written_twice};
 use super::final_state::replaced;
-use super::final_state::responses::{End, Quiet};
+use super::final_state::responses::{End, QuietPeriods};
 use super::proof::{Tally, final_reads, finding, op, state};
 use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
@@ -44,11 +44,11 @@ use crate::anomaly;
 use crate::collections::counter_search;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::{Basis, EventualFacts};
-use crate::history::version_index::{Act, ActorId, Book, Dot, Order, Place, Rules, covers};
+use crate::history::version_index::{Action, ActorId, Dot, OpId, Order, Rules, VersionIndex, covers};
 use crate::history::{History, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// The check that deleted items stay deleted. Its name in verdicts is `resurrection`.
 #[derive(Debug, Clone, Copy)]
@@ -82,31 +82,28 @@ impl Check for Resurrection {
         "resurrection"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
-        let book = history.book(self.rules);
-        let quiet = Quiet::new(history.events(), self.settle);
+        let index = history.version_index(self.rules);
+        let quiet = QuietPeriods::new(history.events(), self.settle);
         let mut audit =
-            Audit { book, rules: self.rules, findings: Findings::new(), counts: Counts::default() };
+            Audit { index, rules: self.rules, findings: Findings::new(), counts: Counts::default() };
         let is_skewed = faults(history.events()).iter().any(|fault| fault.kind == "clock");
-        let mut sets = Sets::new(book, self.rules, is_skewed);
-        for places in replaced::by_key(book).iter() {
+        let mut sets = Sets::new(index, self.rules, is_skewed);
+        for places in replaced::by_key(index).iter() {
             if self.is_set
-                && places.iter().any(|&place| book.operation(place).f() == "remove")
-                && let Some(end) = quiet.ending(book, places).seen()
+                && places.iter().any(|&place| index.operation(place).f() == "remove")
+                && let Some(end) = quiet.ending(index, places).seen()
             {
                 sets.check(places, &end, &mut audit.findings);
             }
-            let deletes: Vec<Place> =
-                places.iter().copied().filter(|&place| audit.is_delete(place)).collect();
+            let deletes: Vec<OpId> = places.iter().copied().filter(|&place| audit.is_delete(place)).collect();
             if deletes.is_empty() {
                 continue;
             }
             audit.counts.deletes += deletes.len() as u64;
-            let (end, mut back) = (quiet.ending(book, places).seen(), Tally::new());
+            let (end, mut back) = (quiet.ending(index, places).seen(), Tally::new());
             audit.by_clocks(places, &deletes, &mut back);
             audit.tell_apart(places, &deletes);
             if let Some(end) = &end {
@@ -141,41 +138,41 @@ struct Line(Vec<(u64, Vec<Dot>)>);
 
 /// A read that shows a deleted version.
 #[derive(Clone, Copy)]
-struct Revival {
-    read: Place,
+struct DeletedRead {
+    read: OpId,
     version: Dot,
     basis: Basis,
 }
 
 struct Audit<'b, 'h> {
-    book: &'b Book<'h>,
+    index: &'b VersionIndex<'h>,
     rules: Rules,
     findings: Findings,
     counts: Counts,
 }
 
 impl Audit<'_, '_> {
-    fn is_delete(&self, place: Place) -> bool {
-        let entry = self.book.entry_at(place);
-        entry.act == Act::Delete && entry.is_ok()
+    fn is_delete(&self, place: OpId) -> bool {
+        let entry = self.index.entry_at(place);
+        entry.act == Action::Delete && entry.is_ok()
     }
 
     /// Whether this version in the response is known to be a value rather than a tombstone.
-    fn is_value(&self, answer: Place, dot: Dot) -> bool {
-        let shown = self.book.operation(answer).result().unwrap_or(&Value::Null);
-        let alone = self.book.dots(answer).is_some_and(|dots| dots.len() == 1);
-        match self.book.writer(dot) {
-            Some(writer) => self.book.entry_at(writer).act == Act::Write,
+    fn is_value(&self, answer: OpId, dot: Dot) -> bool {
+        let shown = self.index.operation(answer).result().unwrap_or(&Value::Null);
+        let alone = self.index.dots(answer).is_some_and(|dots| dots.len() == 1);
+        match self.index.writer(dot) {
+            Some(writer) => self.index.entry_at(writer).act == Action::Write,
             None => alone && !shown.is_null(),
         }
     }
 
     /// Finds responses whose clock covers a delete, but that show a version it replaced.
-    fn by_clocks(&self, places: &[Place], deletes: &[Place], back: &mut Tally<Dot, Revival>) {
-        let book = self.book;
+    fn by_clocks(&self, places: &[OpId], deletes: &[OpId], back: &mut Tally<Dot, DeletedRead>) {
+        let index = self.index;
         let mut lines: FxHashMap<ActorId, Line> = HashMap::default();
         for &delete in deletes {
-            if let (Some(dot), Some(replaced)) = (book.own_dot(delete), replaced::at_least(book, delete)) {
+            if let (Some(dot), Some(replaced)) = (index.own_dot(delete), replaced::at_least(index, delete)) {
                 let mut replaced = replaced.to_vec();
                 exclude(&mut replaced, dot);
                 lines.entry(dot.actor).or_default().0.push((dot.counter, replaced));
@@ -188,8 +185,8 @@ impl Audit<'_, '_> {
                 replaced::join(&mut rest[0].1, &before[at - 1].1);
             }
         }
-        for &answer in places.iter().filter(|&&place| shows(book, place)) {
-            let (Some(clock), Some(dots)) = (book.clock(answer), book.dots(answer)) else { continue };
+        for &answer in places.iter().filter(|&&place| shows(index, place)) {
+            let (Some(clock), Some(dots)) = (index.clock(answer), index.dots(answer)) else { continue };
             let known = clock.iter().filter_map(|seen| {
                 let line = &lines.get(&seen.actor)?.0;
                 let upto = counter_search::upto(line, seen.counter, |&(counter, _)| counter);
@@ -202,63 +199,69 @@ impl Audit<'_, '_> {
             let known: Vec<&Vec<Dot>> = known.collect();
             for &dot in dots {
                 if known.iter().any(|replaced| covers(replaced, dot)) && self.is_value(answer, dot) {
-                    back.add(dot, Revival { read: answer, version: dot, basis: Basis::Context });
+                    back.add(dot, DeletedRead { read: answer, version: dot, basis: Basis::Context });
                 }
             }
         }
     }
 
     /// Reports a resurrected version, with the delete that had replaced it.
-    fn version_is_back(&mut self, back: Revival, count: u64, deletes: &[Place], end: Option<&End>) {
-        let book = self.book;
+    fn version_is_back(&mut self, back: DeletedRead, count: u64, deletes: &[OpId], end: Option<&End>) {
+        let index = self.index;
         if self.findings.only_counts(anomaly::RESURRECTED) {
             return;
         }
-        let did_it = |&&delete: &&Place| {
+        let did_it = |&&delete: &&OpId| {
             let must_be_known = match back.basis {
-                Basis::Context => book
+                Basis::Context => index
                     .clock(back.read)
-                    .zip(book.own_dot(delete))
+                    .zip(index.own_dot(delete))
                     .is_some_and(|(clock, own)| covers(clock, own)),
-                Basis::FinalReads => end.is_some_and(|end| book.entry_at(delete).end < end.since),
+                Basis::FinalReads => end.is_some_and(|end| index.entry_at(delete).end < end.since),
             };
-            must_be_known && replaced::replaced(book, delete, back.version)
+            must_be_known && replaced::replaced(index, delete, back.version)
         };
         if let Some(&delete) = deletes.iter().find(did_it) {
-            let finding = self.finding(book.writer(back.version), delete, back.read, back.basis, end);
+            let finding = self.finding(index.writer(back.version), delete, back.read, back.basis, end);
             self.findings.add(Finding { count, ..finding });
         }
     }
 
     fn finding(
         &self,
-        write: Option<Place>,
-        delete: Place,
-        read: Place,
+        write: Option<OpId>,
+        delete: OpId,
+        read: OpId,
         basis: Basis,
         end: Option<&End>,
     ) -> Finding {
-        let book = self.book;
+        let index = self.index;
         let facts = EventualFacts::Resurrected {
-            write: write.map(|write| op(book, write)),
-            delete: op(book, delete),
-            observed: state(book, read),
+            write: write.map(|write| op(index, write)),
+            delete: op(index, delete),
+            observed: state(index, read),
             basis,
-            final_reads: end.map_or_else(Vec::new, |end| final_reads(book, end)),
+            final_reads: end.map_or_else(Vec::new, |end| final_reads(index, end)),
         };
-        let proof: Vec<Place> = write.into_iter().chain([delete, read]).collect();
-        finding(book, anomaly::RESURRECTED, &proof, facts)
+        let proof: Vec<OpId> = write.into_iter().chain([delete, read]).collect();
+        finding(index, anomaly::RESURRECTED, &proof, facts)
     }
 
     /// Finds deleted versions or values that every final response shows.
-    fn in_the_end(&mut self, places: &[Place], deletes: &[Place], end: &End, back: &mut Tally<Dot, Revival>) {
-        let book = self.book;
-        let deletes: Vec<Place> =
-            deletes.iter().copied().filter(|&delete| book.entry_at(delete).end < end.since).collect();
+    fn in_the_end(
+        &mut self,
+        places: &[OpId],
+        deletes: &[OpId],
+        end: &End,
+        back: &mut Tally<Dot, DeletedRead>,
+    ) {
+        let index = self.index;
+        let deletes: Vec<OpId> =
+            deletes.iter().copied().filter(|&delete| index.entry_at(delete).end < end.since).collect();
         let answer = end.last();
-        let mut shared = book.dots(answer).map(<[Dot]>::to_vec);
+        let mut shared = index.dots(answer).map(<[Dot]>::to_vec);
         for &other in &end.answers {
-            shared = shared.zip(book.dots(other)).map(|(mut shared, dots)| {
+            shared = shared.zip(index.dots(other)).map(|(mut shared, dots)| {
                 shared.retain(|dot| dots.contains(dot));
                 shared
             });
@@ -267,47 +270,47 @@ impl Audit<'_, '_> {
             Some(shared) => {
                 let is_back = |dot: &Dot| {
                     self.is_value(answer, *dot)
-                        && deletes.iter().any(|&delete| replaced::replaced(book, delete, *dot))
+                        && deletes.iter().any(|&delete| replaced::replaced(index, delete, *dot))
                 };
                 for version in shared.into_iter().filter(is_back) {
-                    back.add_if_new(version, Revival { read: answer, version, basis: Basis::FinalReads });
+                    back.add_if_new(version, DeletedRead { read: answer, version, basis: Basis::FinalReads });
                 }
             }
             None => self.by_value(places, &deletes, end, back),
         }
     }
 
-    fn by_value(&mut self, places: &[Place], deletes: &[Place], end: &End, back: &Tally<Dot, Revival>) {
-        let (book, answer) = (self.book, end.last());
-        let Some(shown) = book.operation(answer).result().filter(|value| !value.is_null()) else { return };
-        if !matches!(agreement(book, places, end, self.rules.lww), Agreement::Same(_))
-            || written_twice(book, places).contains(shown)
+    fn by_value(&mut self, places: &[OpId], deletes: &[OpId], end: &End, back: &Tally<Dot, DeletedRead>) {
+        let (index, answer) = (self.index, end.last());
+        let Some(shown) = index.operation(answer).result().filter(|value| !value.is_null()) else { return };
+        if !matches!(agreement(index, places, end, self.rules.lww), Agreement::Same(_))
+            || written_twice(index, places).contains(shown)
         {
             return;
         }
-        let is_writer = |&place: &Place| {
-            book.entry_at(place).outcome != Outcome::Fail && written(book.operation(place)) == Some(shown)
+        let is_writer = |&place: &OpId| {
+            index.entry_at(place).outcome != Outcome::Fail && index.operation(place).written() == Some(shown)
         };
         let writer = places.iter().copied().find(is_writer);
-        if writer.and_then(|writer| book.own_dot(writer)).is_some_and(|version| back.has(&version)) {
+        if writer.and_then(|writer| index.own_dot(writer)).is_some_and(|version| back.has(&version)) {
             return;
         }
-        let (stored, stamp) = match writer.map(|writer| book.entry_at(writer)) {
+        let (stored, stamp) = match writer.map(|writer| index.entry_at(writer)) {
             Some(wrote) => (wrote.is_ok().then_some(wrote.end), wrote.stamp),
-            None => (first_seen(book, places, shown), None),
+            None => (first_seen(index, places, shown), None),
         };
         if writer.is_none() && stored.is_none() {
             return;
         }
-        let did_it = |&&delete: &&Place| {
-            let deleted = book.entry_at(delete);
+        let did_it = |&&delete: &&OpId| {
+            let deleted = index.entry_at(delete);
             let came_after = stored.is_some_and(|stored| stored < deleted.call);
-            let outdid = if book.order(answer) == Order::Timestamp {
+            let outdid = if index.order(answer) == Order::Timestamp {
                 stamp.zip(deleted.stamp).is_some_and(|(wrote, deleted)| wrote < deleted)
             } else {
-                self.rules.ordered_writes && matches!(book.order(answer), Order::RealTime | Order::Integer)
+                self.rules.ordered_writes && matches!(index.order(answer), Order::RealTime | Order::Integer)
             };
-            book.operation(delete).observed() == Some(shown) || (came_after && outdid)
+            index.operation(delete).observed() == Some(shown) || (came_after && outdid)
         };
         if let Some(&delete) = deletes.iter().find(did_it) {
             let finding = self.finding(writer, delete, answer, Basis::FinalReads, Some(end));
@@ -316,29 +319,29 @@ impl Audit<'_, '_> {
     }
 
     /// Classifies the reads that show a value after a delete, for the stats.
-    fn tell_apart(&mut self, places: &[Place], deletes: &[Place]) {
-        let book = self.book;
-        let mut ended: Vec<Place> = deletes.to_vec();
-        ended.sort_unstable_by_key(|&delete| book.entry_at(delete).end);
-        for &answer in places.iter().filter(|&&place| shows(book, place)) {
+    fn tell_apart(&mut self, places: &[OpId], deletes: &[OpId]) {
+        let index = self.index;
+        let mut ended: Vec<OpId> = deletes.to_vec();
+        ended.sort_unstable_by_key(|&delete| index.entry_at(delete).end);
+        for &answer in places.iter().filter(|&&place| shows(index, place)) {
             let before =
-                ended.partition_point(|&delete| book.entry_at(delete).end < book.entry_at(answer).call);
+                ended.partition_point(|&delete| index.entry_at(delete).end < index.entry_at(answer).call);
             let Some(&delete) = before.checked_sub(1).and_then(|at| ended.get(at)) else { continue };
             let (Some(clock), Some(&[dot]), Some(tombstone)) =
-                (book.clock(answer), book.dots(answer), book.own_dot(delete))
+                (index.clock(answer), index.dots(answer), index.own_dot(delete))
             else {
                 continue;
             };
-            if book.operation(answer).result().is_none_or(Value::is_null) {
+            if index.operation(answer).result().is_none_or(Value::is_null) {
                 continue;
             }
-            let count = match book.writer(dot) {
+            let count = match index.writer(dot) {
                 _ if !covers(clock, tombstone) => &mut self.counts.stale,
-                Some(writer) if book.clock(writer).is_some_and(|clock| covers(clock, tombstone)) => {
+                Some(writer) if index.clock(writer).is_some_and(|clock| covers(clock, tombstone)) => {
                     &mut self.counts.reinserted
                 }
                 Some(writer) => {
-                    let (wrote, deleted) = (book.entry_at(writer).stamp, book.entry_at(delete).stamp);
+                    let (wrote, deleted) = (index.entry_at(writer).stamp, index.entry_at(delete).stamp);
                     let lost = wrote.zip(deleted).is_some_and(|(wrote, deleted)| wrote > deleted);
                     self.counts.lww_losses += u64::from(self.rules.lww && lost);
                     &mut self.counts.concurrent

@@ -38,7 +38,7 @@ use mutations::{Change, Subject};
 use crate::collections::parallel::in_parallel;
 use crate::history::{Event, History};
 use crate::sensitivity::{
-    self as sampling, AMID_WRITES, Dice, EXCUSED, NO_LATER_READ, Reason, Sensitivity, SensitivityPlan,
+    self as sampling, AMID_WRITES, EXCUSED, NO_LATER_READ, Reason, Rng, Sensitivity, SensitivityPlan,
     UNDECIDED, tallies,
 };
 use crate::verdict::{Budget, Check, Validity};
@@ -107,7 +107,7 @@ pub(super) fn measure(
     };
     let picked = |(number, (kind, amid)): (usize, (FaultKind, bool))| {
         let changes = keys.iter().flat_map(|&key| subject.changes(key, kind, amid)).collect();
-        let (places, picked) = pick(&subject, scope, changes, plan, &mut Dice::new(plan.seed, number as u64));
+        let (places, picked) = pick(&subject, scope, changes, plan, &mut Rng::new(plan.seed, number as u64));
         let name = format!("{}{}", kind.name(), if amid { AMID_WRITES } else { "" });
         sampling::Sampled { name, places, picked }
     };
@@ -125,7 +125,7 @@ fn pick(
     scope: Scope,
     changes: Vec<Change>,
     plan: &SensitivityPlan<'_>,
-    dice: &mut Dice,
+    rng: &mut Rng,
 ) -> (u64, Vec<Change>) {
     let places = changes.len() as u64;
     let operations = |change: &Change| match scope {
@@ -135,7 +135,7 @@ fn pick(
     let cost: u64 = changes.iter().map(operations).sum();
     let affordable = u128::from(plan.operations) * u128::from(places) / u128::from(cost.max(1));
     let count = plan.injections.min(u64::try_from(affordable).unwrap_or(u64::MAX).max(1));
-    let mut wanted = dice.one_of_each_stratum(places, count).peekable();
+    let mut wanted = rng.one_of_each_stratum(places, count).peekable();
     let is_wanted = |(number, change)| wanted.next_if_eq(&number).map(|_| change);
     (places, (0..).zip(changes).filter_map(is_wanted).collect())
 }

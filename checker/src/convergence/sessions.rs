@@ -39,7 +39,7 @@ mod dependencies;
 mod report;
 
 use super::sensitivity::{FaultKind, Scope, measure};
-use super::session_view::incarnations::Lives;
+use super::session_view::incarnations::Incarnations;
 use super::session_view::logs::{Logs, Missing, Trails};
 use super::session_view::observed_writes::ObservedWrites;
 use super::session_view::segments::{PartId, Parts};
@@ -47,9 +47,9 @@ use super::stats;
 use crate::anomaly;
 use crate::collections::ids::{Id, IdVec, ids};
 use crate::history::History;
-use crate::history::version_index::{Act, Book, Dot, Order, Place, Rules};
+use crate::history::version_index::{Action, Dot, OpId, Order, Rules, VersionIndex};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 use dependencies::{Dependencies, Sighting};
 use report::Violations;
 
@@ -103,24 +103,22 @@ impl Check for SessionGuarantees {
         "sessions"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
-        let book = history.book(self.rules);
-        let shown = ObservedWrites::new(book);
-        let mut audit = Audit::new(book, &shown, budget);
+        let index = history.version_index(self.rules);
+        let shown = ObservedWrites::new(index);
+        let mut audit = Audit::new(index, &shown, budget);
         audit.sweep(history.events().len());
         let mut findings = audit.violations.into_findings();
         if let Some(place) = audit.sights.exhausted {
             findings.undecided(format!(
                 "monotonic writes and writes follow reads were not checked across sessions from event {} \
                  on: the step budget is exhausted",
-                book.operation(place).index
+                index.operation(place).index
             ));
         }
-        stats::summarize(book, &mut findings);
+        stats::summarize(index, &mut findings);
         findings.report()
     }
 
@@ -140,46 +138,47 @@ fn trails(part: PartId) -> [TrailId; 2] {
 }
 
 /// The trail of a part that an operation is added to.
-fn trail(part: PartId, act: Act) -> TrailId {
+fn trail(part: PartId, act: Action) -> TrailId {
     let [writes, reads] = trails(part);
-    if act == Act::Read { reads } else { writes }
+    if act == Action::Read { reads } else { writes }
 }
 
 struct Audit<'b, 'h> {
-    book: &'b Book<'h>,
+    index: &'b VersionIndex<'h>,
     /// The operations of each session in each incarnation.
     parts: Parts,
     /// Two for each part: its writes and its reads.
     trails: Trails<TrailId>,
-    lives: Lives,
+    lives: Incarnations,
     /// The responses of all sessions in each incarnation.
     logs: Logs<PartId>,
     /// For each part, the last read that was checked against it.
-    asked: IdVec<PartId, Option<Place>>,
+    asked: IdVec<PartId, Option<OpId>>,
     sights: Dependencies<'b, 'h>,
     violations: Violations<'b, 'h>,
 }
 
 impl<'b, 'h> Audit<'b, 'h> {
-    fn new(book: &'b Book<'h>, shown: &'b ObservedWrites<'h>, budget: &Budget) -> Self {
-        let parts = Parts::new(book, |place| book.life(place));
-        let pushes = parts.iter().map(|(place, part)| trail(part, book.entry_at(place).act));
+    fn new(index: &'b VersionIndex<'h>, shown: &'b ObservedWrites<'h>, budget: &Budget) -> Self {
+        let parts = Parts::new(index, |place| index.life(place));
+        let pushes = parts.iter().map(|(place, part)| trail(part, index.entry_at(place).act));
         Self {
-            book,
+            index,
             trails: Trails::new(2 * parts.owners.len(), pushes),
-            lives: Lives::new(book),
-            logs: Logs::new(book.lives(), parts.lives()),
+            lives: Incarnations::new(index),
+            logs: Logs::new(index.lives(), parts.lives()),
             asked: vec![None; parts.owners.len()].into(),
             parts,
-            sights: Dependencies::new(book, shown, budget.steps),
-            violations: Violations::new(book),
+            sights: Dependencies::new(index, shown, budget.steps),
+            violations: Violations::new(index),
         }
     }
 
     fn sweep(&mut self, events: usize) {
-        for (place, ends) in super::moments(self.book, events) {
-            let entry = self.book.entry_at(place);
-            let judged = entry.is_ok() && entry.act != Act::Other && self.book.order(place) != Order::Nothing;
+        for (place, ends) in super::moments(self.index, events) {
+            let entry = self.index.entry_at(place);
+            let judged =
+                entry.is_ok() && entry.act != Action::Other && self.index.order(place) != Order::Nothing;
             if ends && judged {
                 self.judge(place);
                 self.absorb(place);
@@ -187,9 +186,9 @@ impl<'b, 'h> Audit<'b, 'h> {
         }
     }
 
-    fn judge(&mut self, place: Place) {
-        let entry = self.book.entry_at(place);
-        let reads = entry.act == Act::Read;
+    fn judge(&mut self, place: OpId) {
+        let entry = self.index.entry_at(place);
+        let reads = entry.act == Action::Read;
         let guarantees = if reads {
             [Guarantee::ReadYourWrites, Guarantee::MonotonicReads]
         } else {
@@ -197,15 +196,15 @@ impl<'b, 'h> Audit<'b, 'h> {
         };
         // For the session's writes and for its reads: whether there are any, and which one is missing.
         let mut found = [(false, None); 2];
-        for life in self.lives.of(self.book, place) {
+        for life in self.lives.of(self.index, place) {
             let part = match self.parts.of[place] {
-                own if self.book.life(place) == Some(life) => own,
+                own if self.index.life(place) == Some(life) => own,
                 _ => self.parts.find(entry.session, life),
             };
             let Some(part) = part else { continue };
             for ((any, missing), trail) in found.iter_mut().zip(trails(part)) {
                 *any |= !self.trails.is_empty(trail);
-                *missing = missing.or_else(|| self.trails.missing(self.book, trail, u32::MAX, place));
+                *missing = missing.or_else(|| self.trails.missing(self.index, trail, u32::MAX, place));
             }
         }
         let kind = self.violations.kind(place);
@@ -223,11 +222,11 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     /// What a read lacks of other sessions' writes and reads, though its session has seen later ones of theirs.
-    fn others(&mut self, place: Place) -> [Option<(Missing, Option<Sighting>)>; 2] {
+    fn others(&mut self, place: OpId) -> [Option<(Missing, Option<Sighting>)>; 2] {
         let mut found = [None; 2];
-        let session = self.book.entry_at(place).session;
-        for life in self.lives.of(self.book, place) {
-            for part in self.logs.recent(self.book, life, place) {
+        let session = self.index.entry_at(place).session;
+        for life in self.lives.of(self.index, place) {
+            for part in self.logs.recent(self.index, life, place) {
                 let (other, _) = self.parts.owners[part];
                 if session == other || self.asked[part].replace(place) == Some(place) {
                     continue;
@@ -238,7 +237,7 @@ impl<'b, 'h> Audit<'b, 'h> {
                 let Some(sighting) = self.sights.of(session, other) else { continue };
                 for (found, trail) in found.iter_mut().zip(trails(part)) {
                     if found.is_none() {
-                        let missing = self.trails.missing(self.book, trail, sighting.number, place);
+                        let missing = self.trails.missing(self.index, trail, sighting.number, place);
                         *found = missing.map(|missing| (missing, Some(sighting)));
                     }
                 }
@@ -248,18 +247,18 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     /// Adds what this operation wrote or observed to its session.
-    fn absorb(&mut self, place: Place) {
-        let entry = self.book.entry_at(place);
-        let (Some(life), Some(own)) = (self.book.life(place), self.parts.of[place]) else { return };
-        let own_dot = self.book.own_dot(place);
+    fn absorb(&mut self, place: OpId) {
+        let entry = self.index.entry_at(place);
+        let (Some(life), Some(own)) = (self.index.life(place), self.parts.of[place]) else { return };
+        let own_dot = self.index.own_dot(place);
         let dots: &[Dot] = match entry.act {
-            _ if self.book.order(place) != Order::Clock => &[],
-            Act::Read => self.book.clock(place).unwrap_or_default(),
-            Act::Write | Act::Delete | Act::Other => own_dot.as_slice(),
+            _ if self.index.order(place) != Order::Clock => &[],
+            Action::Read => self.index.clock(place).unwrap_or_default(),
+            Action::Write | Action::Delete | Action::Other => own_dot.as_slice(),
         };
-        let needs = self.book.needs(place);
+        let needs = self.index.needs(place);
         self.trails.push(trail(own, entry.act), entry.before, place, dots, needs);
         self.logs.push(life, own, dots, needs);
-        self.lives.seen(self.book, place, life);
+        self.lives.seen(self.index, place, life);
     }
 }

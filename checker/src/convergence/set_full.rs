@@ -42,14 +42,14 @@ use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::faults::{Fault, faults};
-use super::final_reads::{Quiet, SETTLE, Timing, superseded};
+use super::final_reads::{QuietPeriods, SETTLE, Timing, superseded};
 use super::proof::Tally;
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::collections::ids::{Id, IdVec, ids};
 use crate::history::{History, Key, Operation, Outcome, REPLICA_READ, ValueKey};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 const NANOSECONDS_PER_MS: u64 = 1_000_000;
 
@@ -78,14 +78,12 @@ impl Check for SetFull {
         "set-full"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let mut audit = Audit::new();
         let (objects, faults) = (history.by_key(), faults(history.events()));
-        let quiet = Quiet::new(history.events(), SETTLE);
+        let quiet = QuietPeriods::new(history.events(), SETTLE);
         let mut missing = Vec::new();
         for (key, operations) in &objects {
             let mut object = Object::new(*key, operations, &mut audit.findings);
@@ -153,7 +151,7 @@ struct Read<'h> {
 
 /// What became of an element. `absent` is the last read without it.
 #[derive(PartialEq, Eq)]
-enum Fate {
+enum ElementOutcome {
     Stable { latency_ms: u64, absent: Option<ReadId> },
     Lost { latency_ms: u64, absent: ReadId },
     NeverRead,
@@ -291,7 +289,7 @@ impl<'h> Object<'h> {
         self.reads.push(Read { operation, ret, members: start..self.members.len() });
     }
 
-    fn find_final_reads(&mut self, quiet: &Quiet<'_>, operations: &[Operation<'_>]) {
+    fn find_final_reads(&mut self, quiet: &QuietPeriods<'_>, operations: &[Operation<'_>]) {
         let last = quiet.final_reads(operations);
         let is_final =
             |read: &Read<'_>| last.reads.binary_search_by_key(&read.operation.call, |last| last.call).is_ok();
@@ -375,17 +373,17 @@ impl<'h> Object<'h> {
         element.acknowledged.is_none() && faults.iter().any(|fault| fault.destroys_data(element.call, missed))
     }
 
-    fn fate(&self, element: &Element<'_>) -> Fate {
+    fn fate(&self, element: &Element<'_>) -> ElementOutcome {
         let (present, absent) = (element.last_present, element.last_absent);
-        let Some(known) = element.known else { return Fate::NeverRead };
+        let Some(known) = element.known else { return ElementOutcome::NeverRead };
         match (present, absent) {
             (Some(_), _) if absent < present => {
-                Fate::Stable { latency_ms: self.invoked_ms(absent, known.time), absent }
+                ElementOutcome::Stable { latency_ms: self.invoked_ms(absent, known.time), absent }
             }
             (_, Some(read)) if present < absent && known.position < self.read_at(read).operation.call => {
-                Fate::Lost { latency_ms: self.invoked_ms(present, known.time), absent: read }
+                ElementOutcome::Lost { latency_ms: self.invoked_ms(present, known.time), absent: read }
             }
-            _ => Fate::NeverRead,
+            _ => ElementOutcome::NeverRead,
         }
     }
 }

@@ -25,8 +25,6 @@
 //! Tombstones are never reported as lost, because they may be collected. A false conflict relies only on what a write
 //! certainly replaced. An element counts as removed from the invocation of a `remove` that did not fail.
 
-mod unversioned;
-
 use std::collections::{HashMap, HashSet};
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -34,19 +32,21 @@ use serde_json::Value;
 
 use super::final_state::contents::shows;
 use super::final_state::replaced::{self, Causes};
-use super::final_state::responses::{End, Quiet};
-use super::proof::{Tally, finding, op, state};
+use super::final_state::responses::{End, QuietPeriods};
+use super::proof::{Tally, finding, not_in_final_reads, op, state};
 use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::anomaly;
 use crate::collections::counter_search;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
-use crate::history::version_index::{Act, ActorId, Book, Dot, Moment, Place, Rules, counter, covers};
-use crate::history::{History, Outcome};
+use crate::history::version_index::{
+    Action, ActorId, Dot, Moment, OpId, Rules, VersionIndex, counter, covers,
+};
+use crate::history::{History, Operation, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// The check of siblings. Its name in verdicts is `siblings`.
 #[derive(Debug, Clone, Copy)]
@@ -79,32 +79,30 @@ impl Check for Siblings {
         "siblings"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
-        let book = history.book(Rules::default());
-        let quiet = Quiet::new(history.events(), self.settle);
-        let mut audit = Audit { book, findings: Findings::new(), counts: Counts::default() };
+        let index = history.version_index(Rules::default());
+        let quiet = QuietPeriods::new(history.events(), self.settle);
+        let mut audit = Audit { index, findings: Findings::new(), counts: Counts::default() };
         let mut elements = 0;
-        for places in replaced::by_key(book).iter() {
+        for places in replaced::by_key(index).iter() {
             let (mut losses, mut conflicts) = (Tally::new(), Tally::new());
             audit.same_dots(places, &mut losses);
-            for &answer in places.iter().filter(|&&place| shows(book, place)) {
+            for &answer in places.iter().filter(|&&place| shows(index, place)) {
                 audit.answered(answer, &mut conflicts);
             }
-            audit.lost(places, &Versions::new(book, places), &mut losses);
+            audit.lost(places, &Versions::new(index, places), &mut losses);
             audit.cart(places, &mut losses);
             losses.into_proofs().into_iter().for_each(|(loss, count)| audit.sibling_lost(loss, count));
             conflicts
                 .into_proofs()
                 .into_iter()
                 .for_each(|(conflict, count)| audit.false_conflict(conflict, count));
-            if let Some(end) = quiet.ending(book, places).seen() {
+            if let Some(end) = quiet.ending(index, places).seen() {
                 audit.in_the_end(places, &end);
                 if self.is_cart {
-                    elements += unversioned::check(book, places, &end, &mut audit.findings);
+                    elements += check_unversioned(index, places, &end, &mut audit.findings);
                 }
             }
         }
@@ -130,22 +128,22 @@ struct Counts {
 
 /// The acknowledged writes of one key that can be reported as lost, by actor and counter.
 struct Versions {
-    by_actor: FxHashMap<ActorId, Vec<(u64, Place)>>,
+    by_actor: FxHashMap<ActorId, Vec<(u64, OpId)>>,
     /// The deletes that did not fail, in order of invocation, each with all that those up to it can have replaced.
     deletes: Vec<(Moment, Causes)>,
 }
 
 impl Versions {
-    fn new(book: &Book<'_>, places: &[Place]) -> Self {
-        let mut by_actor: FxHashMap<ActorId, Vec<(u64, Place)>> = HashMap::default();
+    fn new(index: &VersionIndex<'_>, places: &[OpId]) -> Self {
+        let mut by_actor: FxHashMap<ActorId, Vec<(u64, OpId)>> = HashMap::default();
         let (mut deletes, mut replaced) = (Vec::new(), Causes::nothing());
         for &place in places {
-            let entry = book.entry_at(place);
-            if let Some(dot) = book.own_dot(place).filter(|_| entry.act == Act::Write) {
+            let entry = index.entry_at(place);
+            if let Some(dot) = index.own_dot(place).filter(|_| entry.act == Action::Write) {
                 by_actor.entry(dot.actor).or_default().push((dot.counter, place));
             }
-            if entry.act == Act::Delete && entry.outcome != Outcome::Fail {
-                replaced.join(replaced::at_most(book, place));
+            if entry.act == Action::Delete && entry.outcome != Outcome::Fail {
+                replaced.join(replaced::at_most(index, place));
                 deletes.push((entry.call, replaced.clone()));
             }
         }
@@ -164,33 +162,33 @@ impl Versions {
 #[derive(Clone, Copy)]
 enum Loss {
     /// It was given the version of another.
-    VersionReused { first: Place, write: Place, dot: Dot },
+    VersionReused { first: OpId, write: OpId, dot: Dot },
     /// A read lacks its version.
-    Version { write: Place, read: Place },
+    Version { write: OpId, read: OpId },
     /// A read of a cart lacks its element.
-    Element { write: Place, read: Place },
+    Element { write: OpId, read: OpId },
 }
 
 /// A read that shows a write beside a version that this write had replaced.
 #[derive(Clone, Copy)]
 struct Conflict {
-    write: Place,
+    write: OpId,
     replaced: Dot,
-    read: Place,
+    read: OpId,
 }
 
 struct Audit<'b, 'h> {
-    book: &'b Book<'h>,
+    index: &'b VersionIndex<'h>,
     findings: Findings,
     counts: Counts,
 }
 
 impl Audit<'_, '_> {
     /// Counts the siblings in a response, and finds false conflicts.
-    fn answered(&mut self, answer: Place, conflicts: &mut Tally<Place, Conflict>) {
+    fn answered(&mut self, answer: OpId, conflicts: &mut Tally<OpId, Conflict>) {
         self.counts.answers += 1;
-        let said = self.book.operation(answer).completion.and_then(|event| event.extra().siblings);
-        let dots = self.book.dots(answer).unwrap_or_default();
+        let said = self.index.operation(answer).completion.and_then(|event| event.extra().siblings);
+        let dots = self.index.dots(answer).unwrap_or_default();
         let siblings = said.unwrap_or(1).max(dots.len() as u64);
         self.counts.with_siblings += u64::from(siblings > 1);
         self.counts.most_siblings = self.counts.most_siblings.max(siblings);
@@ -198,8 +196,8 @@ impl Audit<'_, '_> {
             return;
         }
         for &newer in dots {
-            let Some(writer) = self.book.writer(newer) else { continue };
-            if let Some(&replaced) = dots.iter().find(|&&older| replaced::replaced(self.book, writer, older))
+            let Some(writer) = self.index.writer(newer) else { continue };
+            if let Some(&replaced) = dots.iter().find(|&&older| replaced::replaced(self.index, writer, older))
             {
                 conflicts.add(writer, Conflict { write: writer, replaced, read: answer });
             }
@@ -207,26 +205,26 @@ impl Audit<'_, '_> {
     }
 
     fn false_conflict(&mut self, Conflict { write, replaced, read }: Conflict, count: u64) {
-        let book = self.book;
+        let index = self.index;
         self.findings.add_with(anomaly::FALSE_CONFLICT, || {
-            let (wrote, observed) = (state(book, write), state(book, read));
+            let (wrote, observed) = (state(index, write), state(index, read));
             let facts =
-                EventualFacts::FalseConflict { write: wrote, replaced: book.show(replaced), observed };
-            let context = book.writer(replaced).map(|older| book.operation(older).index);
-            let finding = finding(book, anomaly::FALSE_CONFLICT, &[write, read], facts).with_context(context);
-            Finding { count, ..finding.caused_by(book.operation(write).index) }
+                EventualFacts::FalseConflict { write: wrote, replaced: index.show(replaced), observed };
+            let context = index.writer(replaced).map(|older| index.operation(older).index);
+            let finding =
+                finding(index, anomaly::FALSE_CONFLICT, &[write, read], facts).with_context(context);
+            Finding { count, ..finding.caused_by(index.operation(write).index) }
         });
     }
 
     /// Finds pairs of writes that were assigned the same dot.
-    fn same_dots(&self, places: &[Place], losses: &mut Tally<Place, Loss>) {
-        let book = self.book;
+    fn same_dots(&self, places: &[OpId], losses: &mut Tally<OpId, Loss>) {
+        let index = self.index;
         for &place in places {
-            let Some(dot) = book.own_dot(place) else { continue };
-            let Some(first) = book.writer(dot).filter(|&first| first != place) else { continue };
-            let (one, other) = (book.operation(first), book.operation(place));
-            let token =
-                |operation: &crate::history::Operation<'_>| operation.invocation.extra().token.clone();
+            let Some(dot) = index.own_dot(place) else { continue };
+            let Some(first) = index.writer(dot).filter(|&first| first != place) else { continue };
+            let (one, other) = (index.operation(first), index.operation(place));
+            let token = |operation: &Operation<'_>| operation.invocation.extra().token.clone();
             if token(one).is_some() && token(one) == token(other) {
                 continue;
             }
@@ -235,18 +233,18 @@ impl Audit<'_, '_> {
     }
 
     /// Finds responses whose clock covers a write that they lack, and that nothing can have replaced.
-    fn lost(&self, places: &[Place], versions: &Versions, losses: &mut Tally<Place, Loss>) {
-        let book = self.book;
-        for &answer in places.iter().filter(|&&place| shows(book, place)) {
-            let (Some(clock), Some(dots)) = (book.clock(answer), book.dots(answer)) else { continue };
-            let Causes::Covered(replaced) = replaced::of_versions(book, dots) else { continue };
+    fn lost(&self, places: &[OpId], versions: &Versions, losses: &mut Tally<OpId, Loss>) {
+        let index = self.index;
+        for &answer in places.iter().filter(|&&place| shows(index, place)) {
+            let (Some(clock), Some(dots)) = (index.clock(answer), index.dots(answer)) else { continue };
+            let Causes::Covered(replaced) = replaced::of_versions(index, dots) else { continue };
             for &seen in clock {
                 let Some(line) = versions.by_actor.get(&seen.actor) else { continue };
                 let from = counter_search::upto(line, counter(&replaced, seen.actor), |&(own, _)| own);
                 for &(own, write) in line[from..].iter().take_while(|&&(own, _)| own <= seen.counter) {
                     let dot = Dot { actor: seen.actor, counter: own };
                     let excused =
-                        dots.contains(&dot) || versions.may_be_deleted(dot, book.entry_at(answer).end);
+                        dots.contains(&dot) || versions.may_be_deleted(dot, index.entry_at(answer).end);
                     if !excused {
                         losses.add(write, Loss::Version { write, read: answer });
                     }
@@ -256,53 +254,58 @@ impl Audit<'_, '_> {
     }
 
     fn sibling_lost(&mut self, loss: Loss, count: u64) {
-        let book = self.book;
+        let index = self.index;
         self.findings.add_with(anomaly::SIBLING_LOST, || {
             let (write, other, facts, shown) = match loss {
                 Loss::VersionReused { first, write, dot } => {
-                    let (one, second, version) = (op(book, first), op(book, write), book.show(dot));
+                    let (one, second, version) = (op(index, first), op(index, write), index.show(dot));
                     (write, first, EventualFacts::VersionReused { first: one, second, version }, None)
                 }
                 Loss::Version { write, read } => {
-                    let facts =
-                        EventualFacts::SiblingLost { write: state(book, write), observed: state(book, read) };
-                    (write, read, facts, book.dots(read))
+                    let facts = EventualFacts::SiblingLost {
+                        write: state(index, write),
+                        observed: state(index, read),
+                    };
+                    (write, read, facts, index.dots(read))
                 }
                 Loss::Element { write, read } => {
-                    let (element, add) = (book.operation(write).argument().clone(), op(book, write));
-                    (write, read, EventualFacts::ElementDropped { element, add, read: op(book, read) }, None)
+                    let (element, add) = (index.operation(write).argument().clone(), op(index, write));
+                    (write, read, EventualFacts::ElementDropped { element, add, read: op(index, read) }, None)
                 }
             };
-            let index = |place: Place| book.operation(place).index;
-            let survivors = shown.unwrap_or_default().iter().filter_map(|&dot| book.writer(dot));
-            let finding = finding(book, anomaly::SIBLING_LOST, &[write, other], facts);
-            Finding { count, ..finding.with_context(survivors.map(index)).caused_by(index(write)) }
+            let event_index = |place: OpId| index.operation(place).index;
+            let survivors = shown.unwrap_or_default().iter().filter_map(|&dot| index.writer(dot));
+            let finding = finding(index, anomaly::SIBLING_LOST, &[write, other], facts);
+            Finding {
+                count,
+                ..finding.with_context(survivors.map(event_index)).caused_by(event_index(write))
+            }
         });
     }
 
     /// Looks for siblings that had been reconciled.
-    fn in_the_end(&mut self, places: &[Place], end: &End) {
-        let book = self.book;
+    fn in_the_end(&mut self, places: &[OpId], end: &End) {
+        let index = self.index;
         let conflicts =
-            end.all().into_iter().filter(|&answer| book.dots(answer).is_some_and(|dots| dots.len() > 1));
-        let conflicts: Vec<Place> = conflicts.collect();
+            end.all().into_iter().filter(|&answer| index.dots(answer).is_some_and(|dots| dots.len() > 1));
+        let conflicts: Vec<OpId> = conflicts.collect();
         self.counts.ended_with_siblings += u64::from(!conflicts.is_empty());
         if conflicts.is_empty() {
             return;
         }
-        let is_write = |&&place: &&Place| {
-            let entry = book.entry_at(place);
+        let is_write = |&&place: &&OpId| {
+            let entry = index.entry_at(place);
             entry.act.writes() && entry.is_ok() && entry.end < end.since
         };
-        let writes: Vec<Place> = places.iter().filter(is_write).copied().collect();
+        let writes: Vec<OpId> = places.iter().filter(is_write).copied().collect();
         let mut replaced = Vec::new();
         for &write in &writes {
-            replaced::join(&mut replaced, replaced::at_least(book, write).unwrap_or_default());
+            replaced::join(&mut replaced, replaced::at_least(index, write).unwrap_or_default());
         }
         let mut reported: Vec<Dot> = Vec::new();
-        let mut reconcilers: FxHashSet<Place> = HashSet::default();
+        let mut reconcilers: FxHashSet<OpId> = HashSet::default();
         for &answer in &conflicts {
-            for &dot in book.dots(answer).unwrap_or_default() {
+            for &dot in index.dots(answer).unwrap_or_default() {
                 if reported.contains(&dot) || !covers(&replaced, dot) {
                     continue;
                 }
@@ -318,38 +321,38 @@ impl Audit<'_, '_> {
 
     /// The acknowledged write that reconciled this version with another one, and a read that had shown both
     /// before that.
-    fn reconciled(&self, places: &[Place], writes: &[Place], dot: Dot) -> Option<(Place, Place)> {
-        let book = self.book;
-        let write = |&&write: &&Place| replaced::replaced(book, write, dot);
+    fn reconciled(&self, places: &[OpId], writes: &[OpId], dot: Dot) -> Option<(OpId, OpId)> {
+        let index = self.index;
+        let write = |&&write: &&OpId| replaced::replaced(index, write, dot);
         writes.iter().filter(write).find_map(|&write| {
-            let saw = |&&read: &&Place| {
-                let came_before = book.entry_at(read).end < book.entry_at(write).call;
-                let dots = book.dots(read).unwrap_or_default();
+            let saw = |&&read: &&OpId| {
+                let came_before = index.entry_at(read).end < index.entry_at(write).call;
+                let dots = index.dots(read).unwrap_or_default();
                 let with_another =
-                    || dots.iter().any(|&other| other != dot && replaced::replaced(book, write, other));
-                shows(book, read) && came_before && dots.contains(&dot) && with_another()
+                    || dots.iter().any(|&other| other != dot && replaced::replaced(index, write, other));
+                shows(index, read) && came_before && dots.contains(&dot) && with_another()
             };
             places.iter().find(saw).map(|&read| (write, read))
         })
     }
 
-    fn unresolved(&mut self, answer: Place, write: Place, read: Place, dot: Dot) {
-        let book = self.book;
+    fn unresolved(&mut self, answer: OpId, write: OpId, read: OpId, dot: Dot) {
+        let index = self.index;
         self.findings.add_with(anomaly::UNRESOLVED_SIBLINGS, || {
             let facts = EventualFacts::UnresolvedSiblings {
-                conflict: state(book, read),
-                write: state(book, write),
-                replaced: book.show(dot),
-                observed: state(book, answer),
+                conflict: state(index, read),
+                write: state(index, write),
+                replaced: index.show(dot),
+                observed: state(index, answer),
             };
-            finding(book, anomaly::UNRESOLVED_SIBLINGS, &[read, write, answer], facts)
+            finding(index, anomaly::UNRESOLVED_SIBLINGS, &[read, write, answer], facts)
         });
     }
 
     /// Checks that reads of a cart have every element whose `add` their clock covers, unless it may have been removed.
-    fn cart(&mut self, places: &[Place], losses: &mut Tally<Place, Loss>) {
-        let book = self.book;
-        let cart = Cart::new(book, places);
+    fn cart(&mut self, places: &[OpId], losses: &mut Tally<OpId, Loss>) {
+        let index = self.index;
+        let cart = Cart::new(index, places);
         if cart.adds.is_empty() {
             return;
         }
@@ -358,15 +361,15 @@ impl Audit<'_, '_> {
         // Elements that were added before the reads so far had ended, and not removed before they began.
         let (mut there, mut next, mut latest) = (Vec::new(), cart.adds.iter().peekable(), Moment::START);
         for &read in
-            places.iter().filter(|&&place| book.entry_at(place).act == Act::Read && shows(book, place))
+            places.iter().filter(|&&place| index.entry_at(place).act == Action::Read && shows(index, place))
         {
-            let entry = book.entry_at(read);
+            let entry = index.entry_at(read);
             latest = latest.max(entry.end);
-            while let Some(add) = next.next_if(|add| book.entry_at(add.place).call < latest) {
+            while let Some(add) = next.next_if(|add| index.entry_at(add.place).call < latest) {
                 there.push(*add);
             }
             there.retain(|add| add.removed > entry.call);
-            let (Some(clock), Some(values)) = (book.clock(read), book.operation(read).result()) else {
+            let (Some(clock), Some(values)) = (index.clock(read), index.operation(read).result()) else {
                 continue;
             };
             let values = values.as_array().map(Vec::as_slice).unwrap_or_default();
@@ -374,7 +377,7 @@ impl Audit<'_, '_> {
             for add in &there {
                 let must_be = covers(clock, add.dot)
                     && add.removed > entry.end
-                    && book.entry_at(add.place).call < entry.end;
+                    && index.entry_at(add.place).call < entry.end;
                 if must_be && !shown.contains(add.element) && reported.insert(add.element) {
                     losses.add_if_new(add.place, Loss::Element { write: add.place, read });
                 }
@@ -404,7 +407,7 @@ impl Audit<'_, '_> {
 #[derive(Clone, Copy)]
 struct Add<'h> {
     dot: Dot,
-    place: Place,
+    place: OpId,
     element: &'h Value,
     /// When the first `remove` of the element that did not fail was invoked; the end if none was.
     removed: Moment,
@@ -419,25 +422,53 @@ struct Cart<'h> {
 }
 
 impl<'h> Cart<'h> {
-    fn new(book: &Book<'h>, places: &[Place]) -> Self {
+    fn new(index: &VersionIndex<'h>, places: &[OpId]) -> Self {
         let (mut removed, mut removes) = (FxHashMap::<&Value, Moment>::default(), HashMap::default());
-        let may_be = |&&place: &&Place| {
-            book.operation(place).f() == "remove" && book.entry_at(place).outcome != Outcome::Fail
+        let may_be = |&&place: &&OpId| {
+            index.operation(place).f() == "remove" && index.entry_at(place).outcome != Outcome::Fail
         };
         for &place in places.iter().filter(may_be) {
-            let element = book.operation(place).argument();
-            removed.entry(element).or_insert(book.entry_at(place).call);
-            if let Some(dot) = book.own_dot(place) {
+            let element = index.operation(place).argument();
+            removed.entry(element).or_insert(index.entry_at(place).call);
+            if let Some(dot) = index.own_dot(place) {
                 removes.insert(element, dot);
             }
         }
-        let add = |&place: &Place| {
-            let operation = book.operation(place);
+        let add = |&place: &OpId| {
+            let operation = index.operation(place);
             let element = operation.argument();
             let removed = removed.get(element).copied().unwrap_or(Moment::END);
-            let dot = book.own_dot(place).filter(|_| operation.f() == "add")?;
+            let dot = index.own_dot(place).filter(|_| operation.f() == "add")?;
             Some(Add { dot, place, element, removed })
         };
         Self { adds: places.iter().filter_map(add).collect(), removes }
     }
+}
+
+/// Checks a cart whose responses carry no versions. Reads merge by union, so an element that is never removed must
+/// survive. Returns the number of such elements.
+fn check_unversioned(index: &VersionIndex<'_>, places: &[OpId], end: &End, findings: &mut Findings) -> u64 {
+    // With timestamps, last-writer-wins may drop an element.
+    if places.iter().any(|&place| index.dots(place).is_some() || index.entry_at(place).stamp.is_some()) {
+        return 0;
+    }
+    let finals = end.answers.iter().filter_map(|&read| index.operation(read).result()?.as_array());
+    let kept: FxHashSet<&Value> = finals.flatten().collect();
+    let operations = places.iter().map(|&place| index.operation(place));
+    let removes = operations.filter(|op| op.f() == "remove" && op.outcome() != Outcome::Fail);
+    let mut settled: FxHashSet<&Value> = removes.map(Operation::argument).collect();
+    let mut count = 0;
+    for &place in
+        places.iter().filter(|&&place| index.entry_at(place).is_ok() && index.entry_at(place).end < end.since)
+    {
+        let add = index.operation(place);
+        if add.f() != "add" || !settled.insert(add.argument()) {
+            continue;
+        }
+        count += 1;
+        if !kept.contains(add.argument()) {
+            findings.add_with(anomaly::LOST_ELEMENT, || not_in_final_reads(index, end, add));
+        }
+    }
+    count
 }

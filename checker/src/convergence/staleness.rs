@@ -33,7 +33,7 @@ use std::time::Duration;
 
 use super::proof::{Tally, finding, state};
 use super::sensitivity::{FaultKind, Scope, measure};
-use super::session_view::incarnations::Lives;
+use super::session_view::incarnations::Incarnations;
 use super::session_view::logs::Logs;
 use super::stats;
 use crate::anomaly;
@@ -41,10 +41,10 @@ use crate::collections::ids::IdVec;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
 use crate::history::History;
-use crate::history::version_index::{Act, Book, KeyId, LifeId, Order, Place, Rules, counter};
+use crate::history::version_index::{Action, KeyId, LifeId, OpId, Order, Rules, VersionIndex, counter};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 use distribution::Distribution;
 use write_index::{Column, ColumnId};
 
@@ -68,14 +68,12 @@ impl Check for Staleness {
         "staleness"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
-        let book = history.book(self.rules);
+        let index = history.version_index(self.rules);
         let max_ns = self.max.map(|max| u64::try_from(max.as_nanos()).unwrap_or(u64::MAX));
-        let mut audit = Audit::new(book, max_ns);
+        let mut audit = Audit::new(index, max_ns);
         audit.sweep(history.events().len());
         audit.report()
     }
@@ -88,68 +86,68 @@ impl Check for Staleness {
 
 /// How far one read is behind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Behind {
+struct ReadLag {
     versions: u64,
     time_ns: u64,
     /// The first acknowledged write that it lacks.
-    write: Place,
+    write: OpId,
 }
 
 /// The acknowledged writes so far in one incarnation of a key.
 #[derive(Debug, Clone, Default)]
 struct Written {
     /// The incarnation's columns, each with its newest write so far.
-    columns: Vec<(ColumnId, Option<Place>)>,
+    columns: Vec<(ColumnId, Option<OpId>)>,
 }
 
 /// The incarnation in which an acknowledged write created a comparable version.
-fn life_written(book: &Book<'_>, write: Place) -> Option<LifeId> {
-    let entry = book.entry_at(write);
-    match book.order(write) {
+fn life_written(index: &VersionIndex<'_>, write: OpId) -> Option<LifeId> {
+    let entry = index.entry_at(write);
+    match index.order(write) {
         order if order == Order::Nothing || !entry.is_ok() || !entry.act.writes() => None,
-        Order::Clock => book.own_dot(write).map(|dot| book.life_of(dot)),
-        _ => book.life(write),
+        Order::Clock => index.own_dot(write).map(|dot| index.life_of(dot)),
+        _ => index.life(write),
     }
 }
 
 struct Audit<'b, 'h> {
-    book: &'b Book<'h>,
+    index: &'b VersionIndex<'h>,
     max_ns: Option<u64>,
     columns: IdVec<ColumnId, Column>,
-    lives: Lives,
+    lives: Incarnations,
     logs: Logs<()>,
     written: IdVec<LifeId, Written>,
     /// For each key, the write that was acknowledged last.
-    last: IdVec<KeyId, Option<Place>>,
+    last: IdVec<KeyId, Option<OpId>>,
     distributions: Vec<Distribution>,
-    too_stale: Vec<(Behind, Place)>,
+    too_stale: Vec<(ReadLag, OpId)>,
 }
 
 impl<'b, 'h> Audit<'b, 'h> {
-    fn new(book: &'b Book<'h>, max_ns: Option<u64>) -> Self {
-        let mut written = IdVec::from(vec![Written::default(); book.lives()]);
-        let writes = book.entries.ids().filter_map(|place| life_written(book, place));
-        let columns = write_index::all(book, |life, column| written[life].columns.push((column, None)));
+    fn new(index: &'b VersionIndex<'h>, max_ns: Option<u64>) -> Self {
+        let mut written = IdVec::from(vec![Written::default(); index.lives()]);
+        let writes = index.entries.ids().filter_map(|place| life_written(index, place));
+        let columns = write_index::all(index, |life, column| written[life].columns.push((column, None)));
         Self {
-            book,
+            index,
             max_ns,
             columns,
-            lives: Lives::new(book),
-            logs: Logs::new(book.lives(), writes),
+            lives: Incarnations::new(index),
+            logs: Logs::new(index.lives(), writes),
             written,
-            last: vec![None; book.keys.len()].into(),
+            last: vec![None; index.keys.len()].into(),
             distributions: Vec::new(),
             too_stale: Vec::new(),
         }
     }
 
     fn sweep(&mut self, events: usize) {
-        for (place, ends) in super::moments(self.book, events) {
-            let entry = self.book.entry_at(place);
-            if !entry.is_ok() || self.book.order(place) == Order::Nothing {
+        for (place, ends) in super::moments(self.index, events) {
+            let entry = self.index.entry_at(place);
+            if !entry.is_ok() || self.index.order(place) == Order::Nothing {
                 continue;
             }
-            if entry.act == Act::Read && !ends {
+            if entry.act == Action::Read && !ends {
                 self.read(place);
             } else if entry.act.writes() && ends {
                 self.write(place);
@@ -157,18 +155,18 @@ impl<'b, 'h> Audit<'b, 'h> {
         }
     }
 
-    fn write(&mut self, place: Place) {
-        self.last[self.book.entry_at(place).key] = Some(place);
-        let Some(life) = life_written(self.book, place) else { return };
-        let dot = self.book.own_dot(place).filter(|_| self.book.order(place) == Order::Clock);
-        self.lives.seen(self.book, place, life);
+    fn write(&mut self, place: OpId) {
+        self.last[self.index.entry_at(place).key] = Some(place);
+        let Some(life) = life_written(self.index, place) else { return };
+        let dot = self.index.own_dot(place).filter(|_| self.index.order(place) == Order::Clock);
+        self.lives.seen(self.index, place, life);
         let written = &mut self.written[life];
-        self.logs.push(life, (), dot.as_slice(), self.book.needs(place));
-        if let Some((column, value)) = write_index::of(self.book, place) {
+        self.logs.push(life, (), dot.as_slice(), self.index.needs(place));
+        if let Some((column, value)) = write_index::of(self.index, place) {
             self.columns[column].push(value, place);
             let newest = written.columns.iter_mut().find(|(number, _)| *number == column);
             if let Some((_, newest)) = newest {
-                let known = newest.and_then(|known| write_index::of(self.book, known));
+                let known = newest.and_then(|known| write_index::of(self.index, known));
                 if known.is_none_or(|(_, known)| known < value) {
                     *newest = Some(place);
                 }
@@ -176,18 +174,18 @@ impl<'b, 'h> Audit<'b, 'h> {
         }
     }
 
-    fn read(&mut self, place: Place) {
-        let entry = self.book.entry_at(place);
-        if self.book.order(place) == Order::Clock && self.book.clock(place).is_none() {
+    fn read(&mut self, place: OpId) {
+        let entry = self.index.entry_at(place);
+        if self.index.order(place) == Order::Clock && self.index.clock(place).is_none() {
             return;
         }
         let behind = self.behind(place);
-        let kind = usize::from(self.book.entry_at(place).kind);
+        let kind = usize::from(self.index.entry_at(place).kind);
         if self.distributions.len() <= kind {
             self.distributions.resize_with(kind + 1, Distribution::default);
         }
         let since = self.last[entry.key].map(|write| {
-            (self.time_between_ns(write, place), behind.is_some() && self.book.lacks(place, write))
+            (self.time_between_ns(write, place), behind.is_some() && self.index.lacks(place, write))
         });
         let (versions, time_ns) = behind.map_or((0, 0), |behind| (behind.versions, behind.time_ns));
         self.distributions[kind].push(versions, time_ns, since);
@@ -196,66 +194,66 @@ impl<'b, 'h> Audit<'b, 'h> {
         }
     }
 
-    fn behind(&self, place: Place) -> Option<Behind> {
+    fn behind(&self, place: OpId) -> Option<ReadLag> {
         let (mut versions, mut first) = (0, None);
-        for life in self.lives.of(self.book, place) {
+        for life in self.lives.of(self.index, place) {
             let written = &self.written[life];
-            if self.logs.is_in(self.book, life, place) {
+            if self.logs.is_in(self.index, life, place) {
                 continue;
             }
             for &(column, newest) in &written.columns {
-                let Some(newest) = newest.filter(|&newest| self.book.lacks(place, newest)) else { continue };
+                let Some(newest) = newest.filter(|&newest| self.index.lacks(place, newest)) else { continue };
                 let (count, lacked) = self.beyond(place, &self.columns[column], newest);
                 versions += count;
                 first =
-                    [first, lacked].into_iter().flatten().min_by_key(|&write| self.book.entry_at(write).end);
+                    [first, lacked].into_iter().flatten().min_by_key(|&write| self.index.entry_at(write).end);
             }
         }
         let write = first?;
-        Some(Behind { versions, time_ns: self.time_between_ns(write, place), write })
+        Some(ReadLag { versions, time_ns: self.time_between_ns(write, place), write })
     }
 
     /// How many writes of a column a read is behind, and the first of them that it lacks.
-    fn beyond(&self, read: Place, column: &Column, newest: Place) -> (u64, Option<Place>) {
-        let stand = match self.book.own_dot(newest).filter(|_| self.book.order(read) == Order::Clock) {
-            Some(dot) => counter(self.book.clock(read).unwrap_or_default(), dot.actor),
-            None => self.book.has(read),
+    fn beyond(&self, read: OpId, column: &Column, newest: OpId) -> (u64, Option<OpId>) {
+        let stand = match self.index.own_dot(newest).filter(|_| self.index.order(read) == Order::Clock) {
+            Some(dot) => counter(self.index.clock(read).unwrap_or_default(), dot.actor),
+            None => self.index.has(read),
         };
         let (count, earliest) = column.beyond(stand);
-        let lacked = earliest.filter(|&write| self.book.lacks(read, write));
-        (count, lacked.or_else(|| column.all_beyond(stand).find(|&write| self.book.lacks(read, write))))
+        let lacked = earliest.filter(|&write| self.index.lacks(read, write));
+        (count, lacked.or_else(|| column.all_beyond(stand).find(|&write| self.index.lacks(read, write))))
     }
 
     /// The time from a write's completion to a read's invocation.
-    fn time_between_ns(&self, write: Place, read: Place) -> u64 {
-        let answered = self.book.operation(write).completion.map_or(0, |answer| answer.time);
-        self.book.operation(read).invocation.time.saturating_sub(answered)
+    fn time_between_ns(&self, write: OpId, read: OpId) -> u64 {
+        let answered = self.index.operation(write).completion.map_or(0, |answer| answer.time);
+        self.index.operation(read).invocation.time.saturating_sub(answered)
     }
 
     fn report(mut self) -> Report {
-        let (book, mut findings) = (self.book, Findings::new());
+        let (index, mut findings) = (self.index, Findings::new());
         let kinds =
             self.distributions.into_iter().enumerate().filter(|(_, distribution)| distribution.reads() > 0);
-        let kinds = kinds.map(|(kind, distribution)| (book.kinds.name(kind), distribution.json()));
+        let kinds = kinds.map(|(kind, distribution)| (index.kinds.name(kind), distribution.json()));
         findings.stat("by", serde_json::Value::Object(kinds.collect()));
-        stats::summarize(book, &mut findings);
+        stats::summarize(index, &mut findings);
         let Some(bound_ns) = self.max_ns else { return findings.report() };
         findings.stat("max_ns", bound_ns);
         findings.stat("too_stale", self.too_stale.len());
         self.too_stale.sort_by_key(|&(behind, place)| (std::cmp::Reverse(behind.time_ns), place));
         let mut missed = Tally::new();
         self.too_stale.into_iter().for_each(|(behind, read)| missed.add(behind.write, (behind, read)));
-        for ((Behind { versions, time_ns, write }, read), count) in missed.into_proofs() {
+        for ((ReadLag { versions, time_ns, write }, read), count) in missed.into_proofs() {
             findings.add_with(anomaly::TOO_STALE, || {
                 let facts = EventualFacts::TooStale {
-                    write: state(book, write),
-                    observed: state(book, read),
+                    write: state(index, write),
+                    observed: state(index, read),
                     behind_ns: time_ns,
                     versions_behind: versions,
                     bound_ns,
                 };
-                let finding = finding(book, anomaly::TOO_STALE, &[write, read], facts);
-                Finding { count, ..finding.caused_by(book.operation(write).index) }
+                let finding = finding(index, anomaly::TOO_STALE, &[write, read], facts);
+                Finding { count, ..finding.caused_by(index.operation(write).index) }
             });
         }
         findings.report()

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::finding::wording::named;
-use crate::history::version_index::{Act, Book, Entry, Order};
+use crate::history::version_index::{Action, Entry, Order, VersionIndex};
 use crate::verdict::collector::Findings;
 
 /// The number of operations checked, and of those that violated the guarantee.
@@ -29,37 +29,37 @@ impl Rate {
 }
 
 /// Records the stats that these checks share, including the number of keys per version order, and any unchecked keys.
-pub(super) fn summarize(book: &Book<'_>, findings: &mut Findings) {
+pub(super) fn summarize(index: &VersionIndex<'_>, findings: &mut Findings) {
     let mut orders = Map::new();
     for order in [Order::Clock, Order::Timestamp, Order::Integer, Order::RealTime, Order::Nothing] {
-        let keys = book.orders.iter().filter(|&&of_key| of_key == order).count();
+        let keys = index.orders.iter().filter(|&&of_key| of_key == order).count();
         if keys > 0 {
             orders.insert(order.name().to_owned(), json!(keys));
         }
     }
     let count =
-        |counted: fn(&Entry<'_>) -> bool| json!(book.entries.iter().filter(|&entry| counted(entry)).count());
-    let reads = count(|entry| entry.act == Act::Read && entry.is_ok());
+        |counted: fn(&Entry<'_>) -> bool| json!(index.entries.iter().filter(|&entry| counted(entry)).count());
+    let reads = count(|entry| entry.act == Action::Read && entry.is_ok());
     let writes = count(|entry| entry.act.writes() && entry.is_ok());
-    findings.stat("keys", book.keys.len());
+    findings.stat("keys", index.keys.len());
     findings.stat("orders", orders);
     findings.stat("reads", reads);
-    findings.stat("sessions", book.sessions.len());
+    findings.stat("sessions", index.sessions.len());
     findings.stat("writes", writes);
-    if let Some(reason) = incomparable(book) {
+    if let Some(reason) = incomparable(index) {
         findings.undecided(reason);
     }
 }
 
 /// The reason why some keys cannot be checked, if there are any.
-fn incomparable(book: &Book<'_>) -> Option<String> {
-    let read = |entry: &&Entry<'_>| entry.act == Act::Read && entry.is_ok();
-    let of = book.entries.iter().filter(read).find(|entry| book.orders[entry.key] == Order::Nothing)?;
-    let keys = book.orders.iter().filter(|&&order| order == Order::Nothing).count();
-    let name = named(book.keys[of.key]);
+fn incomparable(index: &VersionIndex<'_>) -> Option<String> {
+    let read = |entry: &&Entry<'_>| entry.act == Action::Read && entry.is_ok();
+    let of = index.entries.iter().filter(read).find(|entry| index.orders[entry.key] == Order::Nothing)?;
+    let keys = index.orders.iter().filter(|&&order| order == Order::Nothing).count();
+    let name = named(index.keys[of.key]);
     Some(format!(
         "{keys} of {} keys (such as {name}) cannot be checked: their responses carry no versions, and the \
          store is not known to order its writes",
-        book.keys.len()
+        index.keys.len()
     ))
 }

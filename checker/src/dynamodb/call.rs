@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::item::{Item, Layout, shorten};
-use crate::history::{Key, Operation};
+use crate::history::{Key, Operation, elements};
 
 /// What the checks need to know of a workload's table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +34,7 @@ impl Schema {
 pub struct Call {
     pub(super) api: String,
     pub(super) request: Value,
-    /// Null if none came, or it was not understood.
+    /// Null if there was no response, or it could not be parsed.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub(super) response: Value,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -64,7 +64,7 @@ impl Call {
         Self { api: api.to_owned(), request, response, error }
     }
 
-    /// Brings it into the form that is recorded and checked.
+    /// Normalises the call to the form that is recorded and checked.
     pub(super) fn abbreviate(&mut self, layout: Layout) {
         if let Value::Object(request) = &mut self.request {
             request.remove("TableName");
@@ -74,7 +74,7 @@ impl Call {
         }
         let members =
             [&mut self.request, &mut self.response].into_iter().filter_map(Value::as_object_mut).flatten();
-        // Rules read the expressions, however long.
+        // Expressions are never shortened, because rules parse them.
         for (_, member) in members.filter(|(name, _)| !name.ends_with("Expression")) {
             abbreviate(member, layout);
             shorten(member);
@@ -107,11 +107,6 @@ fn abbreviate(value: &mut Value, layout: Layout) {
     }
 }
 
-/// The elements of a list; none of anything else.
-pub(super) fn elements(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
-}
-
 /// The calls of one operation, in the order in which they completed.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Calls {
@@ -123,7 +118,7 @@ pub(super) struct Calls {
 }
 
 impl Calls {
-    /// Those that the history holds of an operation.
+    /// An operation's recorded calls, if it has any.
     pub(super) fn of(operation: &Operation<'_>) -> Option<Result<Self, serde_json::Error>> {
         let text = operation.completion?.value.observation()?.calls.as_ref()?;
         Some(serde_json::from_str(text.get()))

@@ -1,6 +1,6 @@
 //! The last read of a stream or global index that has not caught up.
 //!
-//! DynamoDB bounds the lag of neither. The history says whether the run did: with a bound, this read is not marked
+//! DynamoDB bounds neither lag, but a run may. The history records which: with a bound, this read is not marked
 //! eventual, and what it lacks is a violation. Without one it is eventual, and what it lacks is undecided.
 
 use serde_json::{Value, json};
@@ -27,7 +27,7 @@ pub(super) fn is_unbounded(read: &Operation<'_>) -> bool {
     read.is_eventual() && is_argument(read.argument())
 }
 
-/// Says that `subject` still lacked something in this read.
+/// The sentence that `subject` had not caught up in this read.
 pub(super) fn missed(subject: &str, read: &Operation<'_>, lacking: &str) -> String {
     let when = crate::finding::wording::when(read, true);
     format!(

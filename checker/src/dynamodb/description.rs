@@ -5,7 +5,7 @@
 use serde_json::Value;
 
 use super::call::Call;
-use super::rule::Oddities;
+use super::rule::Deviations;
 
 /// Members of CreateTable that a table's description repeats. A stream's description repeats the first two.
 const REPEATED: [(&str, &str); 6] = [
@@ -17,8 +17,8 @@ const REPEATED: [(&str, &str); 6] = [
     ("StreamSpecification", "a description that differs from the request in `StreamSpecification`"),
 ];
 
-pub(super) fn oddities(calls: &[Call]) -> Oddities {
-    let mut oddities = Oddities::new();
+pub(super) fn oddities(calls: &[Call]) -> Deviations {
+    let mut oddities = Deviations::new();
     for (at, call) in calls.iter().enumerate().filter(|(_, call)| call.error.is_none()) {
         let (request, response) = (&call.request, &call.response);
         let mut created =

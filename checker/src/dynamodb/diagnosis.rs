@@ -76,7 +76,7 @@ impl Case<'_, '_> {
     fn is_named_after(&self, diagnosis: &DiagnosisFacts) -> bool {
         match diagnosis {
             DiagnosisFacts::UnseenTransactionWrite { is_permanent, .. } => *is_permanent,
-            // A stale old image is the item as the write before found it. If that write found the item, it is gone.
+            // A stale old image is what the previous write found. If that write found the item, the item was lost.
             DiagnosisFacts::EarlyExpiry { write, .. } if self.is(STALE_IMAGE) => {
                 let write = self.related.iter().find(|op| Op::from(*op) == *write);
                 write.and_then(Operation::observed).is_some_and(|old| !old.is_null())
@@ -130,7 +130,7 @@ pub fn diagnose(history: &History<'_>, result: &mut CheckResult) {
     *result = report.into_result(history);
 }
 
-/// The same for typed findings.
+/// Diagnoses typed findings, renaming those whose cause is known.
 #[doc(hidden)]
 pub fn diagnose_findings(history: &History<'_>, findings: &mut [Finding]) {
     if !findings.is_empty()

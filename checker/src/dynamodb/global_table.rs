@@ -17,7 +17,7 @@ use crate::finding::Finding;
 use crate::finding::facts::copies::CopyFacts;
 use crate::history::{History, Key, Operation, Outcome};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 use access::Access;
 pub use access::{FINAL_READ, region};
 use figures::Figures;
@@ -35,9 +35,7 @@ impl Check for GlobalTable {
         NAME
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         let mut findings = Findings::new();

@@ -2,7 +2,7 @@
 //!
 //! A strong read of a local index reflects every write that was acknowledged before it, and may or may not show a concurrent
 //! one. That is weaker than linearizability: the table may show a write before the index does. A global index may lag, but
-//! shows only what was written, and comes to match the table once the writes have stopped.
+//! shows only what was written, and must match the table once the writes have stopped.
 
 mod entries;
 mod lag;
@@ -22,7 +22,7 @@ use crate::finding::{Finding, Narrator};
 use crate::history::{History, INDEX_READ, INDEX_STATUS, Operation};
 use crate::sensitivity::{AMID_WRITES, CONCURRENT, Sampled, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 use entries::Comparison;
 pub use lag::WithIndexEntries;
 use read::{IndexRead, is_successful};
@@ -229,9 +229,7 @@ impl Check for Indexes {
         "indexes"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         self.find(history, Findings::new())

@@ -17,7 +17,7 @@ use crate::anomaly::dynamodb::{
 };
 use crate::finding::facts::dynamodb::page::{Comparison, PageRule as Rule, Place};
 use crate::history::{History, Key, Operation, TRANSACTION, objects_of};
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 const PAGE_BYTES_MAX: usize = 1 << 20;
 
@@ -32,9 +32,7 @@ impl Check for Pagination {
         "pagination"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let written = written_keys(history);
@@ -56,7 +54,7 @@ fn written_keys(history: &History<'_>) -> FxHashSet<Key> {
         match operation.f() {
             "write" | "cas" => keys.extend(operation.key().cloned()),
             TRANSACTION => {
-                let steps = operation.argument_told().to_value();
+                let steps = operation.lazy_argument().to_value();
                 keys.extend(
                     objects_of(&steps).filter(|(_, is_written)| *is_written).map(|(key, _)| key.into()),
                 );
@@ -168,7 +166,7 @@ fn order(inspection: &mut Inspection<'_>, call: &Call, items: &[(usize, Item<'_>
     }
 }
 
-/// `fresh` is the number of items that are no repeats.
+/// `fresh` is the number of items that are not repeats.
 fn counts(inspection: &mut Inspection<'_>, call: &Call, fresh: usize) {
     let items = call.items().count();
     let number = |value: &Value| usize::try_from(value.as_u64()?).ok();

@@ -16,7 +16,7 @@ use crate::history::Observation;
 const CALLS_BYTES_MAX: usize = 2 << 20;
 
 /// What to record of these calls of one operation; none if there are none. `truncated`: some responses were discarded for
-/// their size. `note` gets each harmless oddity with the position of its call.
+/// their size. `note` gets each harmless deviation with the position of its call.
 pub fn observe(
     table: &Schema,
     mut list: Vec<Call>,

@@ -13,7 +13,7 @@ use super::rule::{self, Inspection};
 use crate::anomaly::dynamodb::{WRONG_ERROR, WRONG_RETURN_VALUES};
 use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 use crate::history::{CONDITION_FAILED, History};
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 pub(super) struct Responses;
 
@@ -22,9 +22,7 @@ impl Check for Responses {
         "responses"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let operations = history.operations().iter().filter(|operation| operation.api().is_some());

@@ -15,7 +15,7 @@ use crate::finding::Op;
 use crate::finding::facts::copies::Restore;
 use crate::history::{History, Operation, Outcome};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 pub(crate) use format::is_contents;
 pub use format::{BACKUP, Contents, RESTORE, RESTORE_STEP, Request, Source};
 use table::Restored;
@@ -83,9 +83,7 @@ impl Check for Restores {
         NAME
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let writes = match Writes::new(history) {

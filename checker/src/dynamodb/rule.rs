@@ -9,8 +9,8 @@ use crate::finding::{Finding, Op};
 use crate::history::{Key, Operation};
 use crate::verdict::collector::Findings;
 
-/// Harmless deviations from DynamoDB's responses: the position of the call, and what was odd.
-pub(super) type Oddities = BTreeSet<(usize, &'static str)>;
+/// Harmless deviations from DynamoDB's responses, each with the position of its call.
+pub(super) type Deviations = BTreeSet<(usize, &'static str)>;
 
 /// A broken rule.
 pub(super) struct Violation {
@@ -28,7 +28,7 @@ pub(super) struct Inspection<'c> {
     /// The position of the call that rules are applied to.
     pub(super) current: usize,
     pub(super) violations: Vec<Violation>,
-    pub(super) oddities: Oddities,
+    pub(super) oddities: Deviations,
 }
 
 impl<'c> Inspection<'c> {

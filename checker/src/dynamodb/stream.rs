@@ -20,7 +20,7 @@ use crate::finding::wording::{listed, shown};
 use crate::history::{History, Key, Operation, Outcome, POLL};
 use crate::sensitivity::{INDETERMINATE, Sampled, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 pub use changes::CLOSING_AGAIN;
 use changes::{Delivery, Writes, finding};
 pub use record::{Change, StreamRecord};
@@ -170,9 +170,7 @@ impl Check for Stream {
         "stream"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         Self::find(history, Findings::new())

@@ -11,14 +11,14 @@ use super::rule;
 use crate::anomaly::dynamodb::WRONG_TTL;
 use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 use crate::history::{History, Key, Operation};
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 pub(super) struct Ttl;
 
 /// What a write does to the expiry time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Expiry {
-    /// It sets this second, or none.
+    /// It sets the expiry time to this second, or removes it.
     Set(Option<i64>),
     Unchanged,
 }
@@ -44,9 +44,7 @@ impl Check for Ttl {
         "ttl"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let mut writes: FxHashMap<Option<&Key>, Vec<_>> = FxHashMap::default();

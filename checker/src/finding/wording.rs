@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::history::internal::as_given;
+use crate::history::json_line::numbers::as_given;
 use crate::history::{Key, Operation};
 
 /// The most characters of a value that are printed.

@@ -4,7 +4,7 @@ use crate::collections::ids::ids;
 
 ids! {
     /// The index of an operation in its history.
-    pub(crate) Place;
+    pub(crate) OpId;
     /// The index of a key, in order of first use.
     pub(crate) KeyId;
 }

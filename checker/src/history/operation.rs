@@ -98,20 +98,29 @@ impl<'h> Operation<'h> {
     /// The argument: the invocation's value or, if that is null in an update or transaction, the value of the `ok`.
     #[must_use]
     pub fn argument(&self) -> &'h Value {
-        self.argument_told()
+        self.lazy_argument()
     }
 
     /// The argument, without unpacking it.
-    pub(crate) fn argument_told(&self) -> &'h LazyValue {
+    pub(crate) fn lazy_argument(&self) -> &'h LazyValue {
         match self.completion {
             Some(event) if self.invocation.value.is_null() && says_argument(event) => &event.value,
             _ => &self.invocation.value,
         }
     }
 
+    /// The value that it writes to a register. Null is a delete.
+    pub(crate) fn written(&self) -> Option<&'h Value> {
+        match self.f() {
+            "write" => Some(self.argument()),
+            "cas" => self.argument().get(1),
+            _ => None,
+        }
+    }
+
     /// Whether only the completion has the argument.
     pub(crate) fn argument_came_late(&self) -> bool {
-        self.invocation.value.is_null() && !self.argument_told().is_null()
+        self.invocation.value.is_null() && !self.lazy_argument().is_null()
     }
 
     /// The result: the completion's value, if it completed.

@@ -1,13 +1,13 @@
 //! A paired history, shared by all checks.
 //!
 //! Every check needs operations, and most need to know which responses include which writes. Each costs about as much as a
-//! check, so it is computed once: the operations when a [`History`] is created, a [`Book`] on first use. [`History::new`]
+//! check, so it is computed once: the operations when a [`History`] is created, a [`VersionIndex`] on first use. [`History::new`]
 //! rejects a malformed history.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use super::version_index::{Book, Rules};
+use super::version_index::{Rules, VersionIndex};
 use super::{Event, Key, Operation, PairError, by_key, pair};
 
 /// The events of a history, with the operations and indexes derived from them.
@@ -16,7 +16,7 @@ pub struct History<'h> {
     events: &'h [Event],
     operations: Arc<Vec<Operation<'h>>>,
     /// One for each way to compare versions ([`Rules`]).
-    books: [OnceLock<Book<'h>>; 4],
+    indexes: [OnceLock<VersionIndex<'h>>; 4],
     /// A model that all operations were validated against. Cached because every check needs it and validation is slow.
     pub(crate) understood: OnceLock<&'static str>,
 }
@@ -50,8 +50,8 @@ impl<'h> History<'h> {
     }
 
     /// The version index under these rules, built on first use.
-    pub(crate) fn book(&self, rules: Rules) -> &Book<'h> {
+    pub(crate) fn version_index(&self, rules: Rules) -> &VersionIndex<'h> {
         let place = usize::from(rules.lww) * 2 + usize::from(rules.ordered_writes);
-        self.books[place].get_or_init(|| Book::new(&self.operations, rules))
+        self.indexes[place].get_or_init(|| VersionIndex::new(&self.operations, rules))
     }
 }

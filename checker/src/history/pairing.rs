@@ -185,7 +185,7 @@ fn pair_by(
     }
     if let Some((said, f)) = said {
         let unsaid = |op: &&Operation<'_>| {
-            op.outcome() == Outcome::Info && op.invocation.f == f && op.argument_told().is_null()
+            op.outcome() == Outcome::Info && op.invocation.f == f && op.lazy_argument().is_null()
         };
         if let Some(op) = operations.iter().find(unsaid) {
             let Process::Client(process) = op.invocation.process else { return (Ok(operations), increasing) };

@@ -19,12 +19,21 @@ pub(crate) fn is_argument(f: &str) -> bool {
 /// The function of a transaction.
 pub const TRANSACTION: &str = "txn";
 
+/// The elements of a list. Empty for any other value.
+pub(crate) fn elements(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// The name of a key, register or account, as in a JSON object.
+pub(crate) fn key_name(key: &Value) -> String {
+    key.as_str().map_or_else(|| key.to_string(), str::to_owned)
+}
+
 /// For each step of a transaction, the name of its object and whether the step writes it.
 pub fn objects_of(steps: &Value) -> impl Iterator<Item = (String, bool)> {
-    let steps = steps.as_array().map(Vec::as_slice).unwrap_or_default();
-    steps.iter().filter_map(|step| {
+    elements(steps).iter().filter_map(|step| {
         let is_written = !matches!(step.get(0)?.as_str()?, "r" | "read");
-        Some((step.get(1)?.as_str().map_or_else(|| step[1].to_string(), str::to_owned), is_written))
+        Some((key_name(step.get(1)?), is_written))
     })
 }
 

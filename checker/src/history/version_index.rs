@@ -1,6 +1,6 @@
 //! An index of the store's version metadata, built once for all checks.
 //!
-//! A [`Book`] holds a history's operations, ids for their keys and sessions, and each response's clock, dots, timestamp and
+//! A [`VersionIndex`] holds a history's operations, ids for their keys and sessions, and each response's clock, dots, timestamp and
 //! version number. Each key gets an [`Order`], chosen from the best metadata that its responses carry.
 //!
 //! | order | a response includes a write if |
@@ -13,7 +13,7 @@
 //! A clock is a list of [`Dot`]s, one per actor, sorted by actor. It covers every dot of an actor up to the counter. Actors
 //! are numbered separately for each key, so a dot also identifies its key.
 //!
-//! **Missing writes.** [`Book::lacks`] is true only if a response certainly misses a write, so it causes no false
+//! **Missing writes.** [`VersionIndex::lacks`] is true only if a response certainly misses a write, so it causes no false
 //! positives:
 //!
 //! - A response without comparable metadata lacks nothing.
@@ -49,14 +49,14 @@ use crate::collections::groups::Groups;
 use crate::collections::ids::{Id, IdVec};
 use crate::collections::span::Span;
 use crate::history::{Key, Objects, Operation, Outcome};
-pub(crate) use crate::history::{KeyId, Moment, Place};
+pub(crate) use crate::history::{KeyId, Moment, OpId};
 
-pub(crate) use action::Act;
+pub(crate) use action::Action;
 pub(crate) use clock::{Dot, Stamp, add, counter, covers, includes, meet};
 pub(crate) use incarnations::LifeId;
 pub(crate) use keys::ActorId;
 use keys::{Actors, Deletes};
-pub(crate) use kinds::Kinds;
+pub(crate) use kinds::OperationKinds;
 use session::Sessions;
 pub(crate) use session::{Session, SessionId};
 
@@ -110,7 +110,7 @@ impl Order {
     }
 }
 
-/// The version metadata of one operation. Its ids refer to the [`Book`].
+/// The version metadata of one operation. Its ids refer to the [`VersionIndex`].
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Entry<'h> {
     pub(crate) key: KeyId,
@@ -121,11 +121,11 @@ pub(crate) struct Entry<'h> {
     pub(crate) call: Moment,
     /// When it was completed; [`Moment::END`] where it may still take effect.
     pub(crate) end: Moment,
-    pub(crate) act: Act,
+    pub(crate) act: Action,
     pub(crate) outcome: Outcome,
-    /// Its index in the book's `kinds`.
+    /// Its position in the index's `kinds`.
     pub(crate) kind: u16,
-    /// Ranges in the book's `dots`.
+    /// Ranges in the index's `dots`.
     clock: Option<Span>,
     sent: Option<Span>,
     dots: Option<Span>,
@@ -149,18 +149,18 @@ impl Entry<'_> {
 
 /// The version index of a history.
 #[derive(Debug)]
-pub(crate) struct Book<'h> {
+pub(crate) struct VersionIndex<'h> {
     /// In order of invocation.
     pub(crate) operations: Arc<Vec<Operation<'h>>>,
     /// One for each operation.
-    pub(crate) entries: IdVec<Place, Entry<'h>>,
+    pub(crate) entries: IdVec<OpId, Entry<'h>>,
     /// The keys, in the order of their first operations.
     pub(crate) keys: IdVec<KeyId, Option<&'h Key>>,
     /// The order of each key.
     pub(crate) orders: IdVec<KeyId, Order>,
     /// The sessions, in the order of their first operations. Each is a sequence.
     pub(crate) sessions: IdVec<SessionId, Session>,
-    pub(crate) kinds: Kinds<'h>,
+    pub(crate) kinds: OperationKinds<'h>,
     actors: Actors<'h>,
     dots: Vec<Dot>,
     /// Each key's deletes that did not fail.
@@ -168,23 +168,23 @@ pub(crate) struct Book<'h> {
     /// Whether each key has `add` operations.
     sets: IdVec<KeyId, bool>,
     /// Each actor's acknowledged writes, sorted by counter. If several claim a dot, the first counts.
-    writers: Groups<ActorId, (u64, Place)>,
+    writers: Groups<ActorId, (u64, OpId)>,
     /// The incarnation of each actor.
     lives: IdVec<ActorId, LifeId>,
     /// The invocation of each incarnation's last write.
     last_writes: IdVec<LifeId, Moment>,
 }
 
-impl<'h> Book<'h> {
+impl<'h> VersionIndex<'h> {
     /// Indexes the operations of a history. Linear, except for the deletes.
     pub(crate) fn new(operations: &Arc<Vec<Operation<'h>>>, rules: Rules) -> Self {
-        let mut book = Self {
+        let mut index = Self {
             entries: Vec::with_capacity(operations.len()).into(),
             operations: Arc::clone(operations),
             keys: IdVec::default(),
             orders: IdVec::default(),
             sessions: IdVec::default(),
-            kinds: Kinds::default(),
+            kinds: OperationKinds::default(),
             actors: Actors::default(),
             dots: Vec::new(),
             deletes: IdVec::default(),
@@ -196,18 +196,18 @@ impl<'h> Book<'h> {
         let (mut keys, mut sessions) = (Objects::default(), Sessions::new(operations));
         for operation in operations.iter() {
             let (session, answered) = sessions.number(operation);
-            let mut entry = book.entry(operation, keys.number(operation.key()), session);
+            let mut entry = index.entry(operation, keys.number(operation.key()), session);
             entry.before = *answered;
-            *answered += u32::from(entry.is_ok() && entry.act != Act::Other);
-            book.entries.push(entry);
+            *answered += u32::from(entry.is_ok() && entry.act != Action::Other);
+            index.entries.push(entry);
         }
-        book.keys = keys.into_keys();
-        book.sessions = sessions.all;
-        book.orders = book.choose(rules);
-        book.index();
-        incarnations::tell_apart(&mut book);
-        total_order::up(&mut book);
-        book
+        index.keys = keys.into_keys();
+        index.sessions = sessions.all;
+        index.orders = index.choose(rules);
+        index.build_lookups();
+        incarnations::tell_apart(&mut index);
+        total_order::up(&mut index);
+        index
     }
 
     fn choose(&self, rules: Rules) -> IdVec<KeyId, Order> {
@@ -226,13 +226,13 @@ impl<'h> Book<'h> {
         orders
     }
 
-    fn index(&mut self) {
+    fn build_lookups(&mut self) {
         self.deletes = self.keys.iter().map(|_| Deletes::default()).collect();
         let mut writers = Vec::new();
         self.sets = vec![false; self.keys.len()].into();
         for (place, entry) in self.entries.pairs() {
-            self.sets[entry.key] |= entry.act == Act::Write && self.operations[place.index()].f() == "add";
-            if entry.act == Act::Delete && entry.outcome != Outcome::Fail {
+            self.sets[entry.key] |= entry.act == Action::Write && self.operations[place.index()].f() == "add";
+            if entry.act == Action::Delete && entry.outcome != Outcome::Fail {
                 self.deletes[entry.key].push(entry.call, entry.end);
             }
             if let Some(dot) = self.own_dot(place) {
@@ -242,31 +242,31 @@ impl<'h> Book<'h> {
         self.writers = Groups::new(self.actors().len(), &writers).sorted();
     }
 
-    pub(crate) fn entry_at(&self, place: Place) -> &Entry<'h> {
+    pub(crate) fn entry_at(&self, place: OpId) -> &Entry<'h> {
         &self.entries[place]
     }
 
-    pub(crate) fn operation(&self, place: Place) -> &Operation<'h> {
+    pub(crate) fn operation(&self, place: OpId) -> &Operation<'h> {
         &self.operations[place.index()]
     }
 
     /// The clock of a response, which covers every write that its state includes.
-    pub(crate) fn clock(&self, place: Place) -> Option<&[Dot]> {
+    pub(crate) fn clock(&self, place: OpId) -> Option<&[Dot]> {
         self.cut(self.entries[place].clock)
     }
 
     /// The clock that an operation was sent with.
-    pub(crate) fn sent(&self, place: Place) -> Option<&[Dot]> {
+    pub(crate) fn sent(&self, place: OpId) -> Option<&[Dot]> {
         self.cut(self.entries[place].sent)
     }
 
     /// The dots of a response: those of all siblings for a read, and its own for a write.
-    pub(crate) fn dots(&self, place: Place) -> Option<&[Dot]> {
+    pub(crate) fn dots(&self, place: OpId) -> Option<&[Dot]> {
         self.cut(self.entries[place].dots)
     }
 
     /// The dot of an acknowledged write.
-    pub(crate) fn own_dot(&self, place: Place) -> Option<Dot> {
+    pub(crate) fn own_dot(&self, place: OpId) -> Option<Dot> {
         let entry = self.entry_at(place);
         match self.dots(place)? {
             &[dot] if entry.act.writes() => Some(dot),
@@ -275,7 +275,7 @@ impl<'h> Book<'h> {
     }
 
     /// The acknowledged write that created a dot; the first if several claim it.
-    pub(crate) fn writer(&self, dot: Dot) -> Option<Place> {
+    pub(crate) fn writer(&self, dot: Dot) -> Option<OpId> {
         let of_actor = self.writers.of(dot.actor);
         let first = dot.counter.checked_sub(1).map_or(0, |before| upto(of_actor, before, |&(own, _)| own));
         of_actor.get(first).filter(|&&(counter, _)| counter == dot.counter).map(|&(_, place)| place)
@@ -292,7 +292,7 @@ impl<'h> Book<'h> {
     }
 
     /// The order of an operation's key.
-    pub(crate) fn order(&self, place: Place) -> Order {
+    pub(crate) fn order(&self, place: OpId) -> Order {
         self.orders[self.entry_at(place).key]
     }
 
@@ -307,7 +307,7 @@ impl<'h> Book<'h> {
 
     /// Whether the response at `later` certainly lacks what the operation at `earlier`, on the same key, wrote or read.
     /// False if the response has no comparable metadata or may include everything.
-    pub(crate) fn lacks(&self, later: Place, earlier: Place) -> bool {
+    pub(crate) fn lacks(&self, later: OpId, earlier: OpId) -> bool {
         if self.order(later) != Order::Clock {
             return self.has(later) < self.needs(earlier) && !self.may_have_restarted(later, earlier);
         }
@@ -321,24 +321,24 @@ impl<'h> Book<'h> {
 
     /// Whether the response at `later` certainly lacks this dot of its key: its clock does not cover it, and the key cannot
     /// have been forgotten since. Logarithmic in the deletes of the key.
-    pub(crate) fn lacks_dot(&self, later: Place, dot: Dot) -> bool {
+    pub(crate) fn lacks_dot(&self, later: OpId, dot: Dot) -> bool {
         let Some(clock) = self.clock(later) else { return false };
         !covers(clock, dot) && !self.may_be_forgotten(later, clock, dot)
     }
 
     /// Under a total order (any but [`Order::Clock`]): the latest position that this response may have reached. It lacks
-    /// whatever needs a later one, unless the order restarted ([`Book::may_have_restarted`]).
-    pub(crate) fn has(&self, place: Place) -> u64 {
+    /// whatever needs a later one, unless the order restarted ([`VersionIndex::may_have_restarted`]).
+    pub(crate) fn has(&self, place: OpId) -> u64 {
         self.entry_at(place).has
     }
 
     /// Under a total order: the position that a response must reach to include this one.
-    pub(crate) fn needs(&self, place: Place) -> u64 {
+    pub(crate) fn needs(&self, place: OpId) -> u64 {
         self.entry_at(place).needs
     }
 
     /// Under a total order: whether versions may have restarted between two responses, so that a lower one proves nothing.
-    pub(crate) fn may_have_restarted(&self, later: Place, earlier: Place) -> bool {
+    pub(crate) fn may_have_restarted(&self, later: OpId, earlier: OpId) -> bool {
         if self.order(later) == Order::RealTime {
             return false;
         }
@@ -351,7 +351,7 @@ impl<'h> Book<'h> {
         }
     }
 
-    fn may_be_forgotten(&self, later: Place, clock: &[Dot], dot: Dot) -> bool {
+    fn may_be_forgotten(&self, later: OpId, clock: &[Dot], dot: Dot) -> bool {
         if counter(clock, dot.actor) > 0 || !self.may_be_deleted(later, Moment::START) {
             return false;
         }
@@ -369,7 +369,7 @@ impl<'h> Book<'h> {
     }
 
     /// The incarnation that a response belongs to, if known.
-    pub(crate) fn life(&self, place: Place) -> Option<LifeId> {
+    pub(crate) fn life(&self, place: OpId) -> Option<LifeId> {
         self.entry_at(place).life
     }
 
@@ -384,7 +384,7 @@ impl<'h> Book<'h> {
     }
 
     /// The latest end among the key's deletes invoked before this response arrived; `START` if there are none.
-    pub(crate) fn deleted_until(&self, place: Place) -> Moment {
+    pub(crate) fn deleted_until(&self, place: OpId) -> Moment {
         let entry = self.entry_at(place);
         self.deletes[entry.key].last_end(entry.end)
     }
@@ -400,7 +400,7 @@ impl<'h> Book<'h> {
     }
 
     /// Whether a delete of the key was invoked before the response at `later` arrived, and had not ended by `since`.
-    pub(crate) fn may_be_deleted(&self, later: Place, since: Moment) -> bool {
+    pub(crate) fn may_be_deleted(&self, later: OpId, since: Moment) -> bool {
         let entry = self.entry_at(later);
         self.deletes[entry.key].any(since, entry.end)
     }

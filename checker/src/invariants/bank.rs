@@ -35,7 +35,7 @@ use crate::finding::{Finding, Op};
 use crate::history::{History, Operation, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// What each account holds.
 pub type Balances = BTreeMap<String, i64>;
@@ -189,9 +189,7 @@ impl Check for Bank {
         "bank"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let operations = history.operations();
@@ -227,12 +225,12 @@ pub(crate) type Blame = (&'static str, u64);
 #[derive(Debug, Default)]
 pub(crate) struct WrongTotals {
     by_read: BTreeMap<u64, Blame>,
-    pub(super) lasting: Option<Lasting>,
+    pub(super) lasting: Option<PersistentError>,
 }
 
 /// A wrong total that several snapshots in a row show, or the last one: the stored balances may be wrong from then on.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Lasting {
+pub(super) struct PersistentError {
     /// The invocation of the last right snapshot before it.
     pub(super) since: Option<usize>,
     /// The completion of the first wrong snapshot.
@@ -260,17 +258,23 @@ impl WrongTotals {
 
     fn add(&mut self, read: &Operation<'_>, blame: Blame, gap: i128, since: Option<usize>) {
         self.by_read.insert(read.index, blame);
-        let first =
-            Lasting { since, until: read.ret, gap: Some(gap), remains: true, blame, is_repeated: false };
+        let first = PersistentError {
+            since,
+            until: read.ret,
+            gap: Some(gap),
+            remains: true,
+            blame,
+            is_repeated: false,
+        };
         let known = self.lasting.unwrap_or(first);
         let is_repeated = known.is_repeated || (blame.0 != anomaly::TORN_READ && blame.1 != read.index);
         let gap = known.gap.filter(|&same| same == gap);
-        self.lasting = Some(Lasting { gap, remains: true, blame, is_repeated, ..known });
+        self.lasting = Some(PersistentError { gap, remains: true, blame, is_repeated, ..known });
     }
 
     fn add_right(&mut self) {
         let repeated = self.lasting.filter(|lasting| lasting.is_repeated);
-        self.lasting = repeated.map(|lasting| Lasting { gap: None, remains: false, ..lasting });
+        self.lasting = repeated.map(|lasting| PersistentError { gap: None, remains: false, ..lasting });
     }
 }
 

@@ -40,7 +40,7 @@ use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY};
 use crate::finding::Finding;
 use crate::history::{History, Operation};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// Search steps for a history of any size, and for each of its operations.
 const STEPS: (u64, u64) = (20_000_000, 1_000);
@@ -59,9 +59,7 @@ impl Check for Transfers {
         "transfers"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         self.examine_operations(history.operations(), budget)

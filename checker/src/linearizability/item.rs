@@ -34,7 +34,7 @@ mod tasks;
 pub(crate) mod window;
 mod zones;
 
-use absence::Swept;
+use absence::SweepResult;
 use facts::{Facts, ItemError};
 use tasks::Tasks;
 
@@ -134,9 +134,9 @@ fn decide(jobs: &[Job<RegisterOp>], values: usize, limits: Limits) -> Result<Ans
     let zones = zones::order(&facts, &blocks)?;
     let tasks = Tasks::new(&facts, &blocks, &zones)?;
     Ok(match absence::sweep(&tasks, limits) {
-        Swept::Dead { at } => Answer::Not(Conflict { suspects: Vec::new(), at }),
-        Swept::Undecided { at, why } => Answer::Unknown(Doubt::Exhausted { at, why }),
-        Swept::Order(placed) => {
+        SweepResult::Dead { at } => Answer::Not(Conflict { suspects: Vec::new(), at }),
+        SweepResult::Undecided { at, why } => Answer::Unknown(Doubt::Exhausted { at, why }),
+        SweepResult::Order(placed) => {
             let reads = Reads::new(&facts);
             let mut order = Vec::with_capacity(jobs.len());
             for task in placed {

@@ -25,13 +25,13 @@ use crate::specification::register::{Need, Register, RegisterOp, Symbol};
 
 /// Which job may replace a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Heir {
+enum Successor {
     /// Any job.
     Any,
     /// The conditional write that must take effect on it.
     Only(JobId),
     /// There are several such writes, and at most one can succeed.
-    Rivals,
+    Several,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -41,7 +41,7 @@ struct Lifetime {
     /// The last call among the mandatory jobs that need it.
     last_call: Moment,
     /// The job that must replace it.
-    heir: Heir,
+    heir: Successor,
     /// Whether an optional job needs it.
     coveted: bool,
 }
@@ -66,7 +66,7 @@ impl Lifetimes {
     /// Computes the lifetimes. The register starts with one of the `initial` values. `junk` is the greatest symbol, which
     /// no job needs. `avoids` is true if some job needs a value not to be current.
     pub(crate) fn new(jobs: &[Job<RegisterOp>], initial: &[Symbol], junk: Symbol, avoids: bool) -> Self {
-        let nothing = Lifetime { writers: 0, last_call: Moment::START, heir: Heir::Any, coveted: false };
+        let nothing = Lifetime { writers: 0, last_call: Moment::START, heir: Successor::Any, coveted: false };
         let mut values = vec![nothing; junk as usize + 1];
         for &value in initial {
             values[value as usize].writers = 1;
@@ -83,7 +83,8 @@ impl Lifetimes {
             }
             value.last_call = value.last_call.max(job.call);
             if job.op.set.is_some() {
-                value.heir = if value.heir == Heir::Any { Heir::Only(at) } else { Heir::Rivals };
+                value.heir =
+                    if value.heir == Successor::Any { Successor::Only(at) } else { Successor::Several };
             }
         }
         let role = |job: &Job<RegisterOp>| {
@@ -104,9 +105,9 @@ impl Guide<Register> for Lifetimes {
     fn may_leave(&self, state: &Symbol, by: JobId, now: Moment) -> bool {
         let value = &self.values[*state as usize];
         let heir = match value.heir {
-            Heir::Any => true,
-            Heir::Only(heir) => heir == by,
-            Heir::Rivals => false,
+            Successor::Any => true,
+            Successor::Only(heir) => heir == by,
+            Successor::Several => false,
         };
         value.writers > 1 || (value.last_call <= now && heir)
     }
@@ -126,6 +127,6 @@ impl Guide<Register> for Lifetimes {
     fn is_closed(&self, job: JobId, now: Moment) -> bool {
         let Role { free, blind: Some(value), .. } = self.roles[job] else { return false };
         let value = &self.values[value as usize];
-        free && value.last_call <= now && value.heir == Heir::Any
+        free && value.last_call <= now && value.heir == Successor::Any
     }
 }

@@ -22,7 +22,7 @@ pub(crate) struct ObjectReport {
     /// Exclusions do not affect operations that returned before this moment. `None` if no such moment is known.
     pub(crate) same_until: Option<Moment>,
     /// The results by kind of observation, if the model distinguishes them.
-    pub(crate) apart: Option<Apart>,
+    pub(crate) apart: Option<FacetResults>,
     /// The steps used to search for orders.
     pub(crate) steps: u64,
     /// The steps used to search for certificates.
@@ -31,7 +31,7 @@ pub(crate) struct ObjectReport {
 
 /// One object's results by kind of observation.
 #[derive(Debug)]
-pub(crate) struct Apart {
+pub(crate) struct FacetResults {
     /// Whether reads, conditions and images are each valid alone.
     pub(crate) alone: [Validity; 3],
     /// Like `alone`, but if only a combination is invalid, the kinds that contradict each other are invalid.
@@ -88,7 +88,7 @@ pub(crate) struct Span {
 }
 
 /// An object that was checked.
-pub(crate) trait Judged {
+pub(crate) trait CheckedObject {
     /// Its key; `None` if events carry no key.
     fn key(&self) -> Option<&Key>;
 
@@ -97,13 +97,14 @@ pub(crate) trait Judged {
 }
 
 /// Puts the findings of all objects together.
-pub(crate) fn merge<O: Judged>(objects: &[O], reports: Vec<ObjectReport>) -> Report {
-    let objects: Vec<&dyn Judged> = objects.iter().map(|object| object as &dyn Judged).collect();
+pub(crate) fn merge<O: CheckedObject>(objects: &[O], reports: Vec<ObjectReport>) -> Report {
+    let objects: Vec<&dyn CheckedObject> =
+        objects.iter().map(|object| object as &dyn CheckedObject).collect();
     merge_all(&objects, reports)
 }
 
 /// The non-generic body of `merge`, so that it is compiled once rather than for each model.
-fn merge_all(objects: &[&dyn Judged], reports: Vec<ObjectReport>) -> Report {
+fn merge_all(objects: &[&dyn CheckedObject], reports: Vec<ObjectReport>) -> Report {
     let mut result = Report::valid();
     let (mut invalid, mut steps, mut certificate_steps) = (0_u64, 0_u64, 0_u64);
     let (mut observed, mut left) = (Observed::default(), Observed::default());
@@ -156,7 +157,7 @@ fn merge_all(objects: &[&dyn Judged], reports: Vec<ObjectReport>) -> Report {
 }
 
 /// How much of an invalid object's history can be ordered.
-fn reach(object: &dyn Judged, report: &ObjectReport) -> Option<Reach> {
+fn reach(object: &dyn CheckedObject, report: &ObjectReport) -> Option<Reach> {
     let spans: Vec<Span> = object.spans().collect();
     let end = |index: &u64| {
         let span = spans[spans.binary_search_by_key(index, |span| span.index).ok()?];
@@ -170,7 +171,7 @@ fn reach(object: &dyn Judged, report: &ObjectReport) -> Option<Reach> {
     Some(Reach { key: object.key().cloned(), operations: spans.len() as u64, ordered, ends_at })
 }
 
-fn unchecked(object: &dyn Judged, facet: Facet) -> String {
+fn unchecked(object: &dyn CheckedObject, facet: Facet) -> String {
     let what = match facet {
         Facet::Reads => "reads",
         Facet::Conditions => "conditions",
@@ -181,7 +182,7 @@ fn unchecked(object: &dyn Judged, facet: Facet) -> String {
 }
 
 /// Says which object and which window could not be decided, and why.
-fn undecided(object: &dyn Judged, from: Moment, to: Moment, why: Exhausted) -> String {
+fn undecided(object: &dyn CheckedObject, from: Moment, to: Moment, why: Exhausted) -> String {
     let mut window = object.spans().filter(|span| span.call <= to && span.ret > from);
     let first = window.next().map_or(0, |span| span.index);
     let last = window.next_back().map_or(first, |span| span.index);

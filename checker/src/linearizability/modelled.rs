@@ -96,13 +96,13 @@ use std::collections::HashMap;
 use rustc_hash::FxHashMap;
 
 pub(crate) use semantics::hold_in_time;
-pub use semantics::{Said, Weak};
+pub use semantics::{Said, Said as Translation, Weak};
 pub use sensitivity::SingleFault;
 use serde_json::Value;
 pub use symbols::Names;
 
 use super::general::{self, Answer, END, Job, Limits, Outcome, Unguided};
-use super::merge::{Judged, Span, merge};
+use super::merge::{CheckedObject, Span, merge};
 pub use super::precheck::{Fault, Unexplained, find as find_unexplained};
 use super::{HistoryError, in_parallel};
 use crate::history::{self, Event, History, Key, Moment, Operation};
@@ -110,7 +110,7 @@ use crate::provenance::ObjectKind;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::specification::Model;
 use crate::specification::register::Symbol;
-use crate::verdict::{Budget, Check, CheckResult, Report, Usage};
+use crate::verdict::{Budget, Check, Report, Usage, judge_by_examining};
 
 /// Maps the operations of a history to those of a model.
 pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
@@ -356,9 +356,7 @@ impl<V: Vocabulary> Check for Modelled<V> {
         "linearizable"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         let objects = match self.objects(history) {
@@ -394,7 +392,7 @@ fn moment(position: usize) -> Result<Moment, VocabularyError> {
     if position < MAX_EVENTS { Ok(Moment::of(position)) } else { Err(VocabularyError::TooLong) }
 }
 
-impl<O> Judged for Object<'_, O> {
+impl<O> CheckedObject for Object<'_, O> {
     fn key(&self) -> Option<&Key> {
         self.key
     }

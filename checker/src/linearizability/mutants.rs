@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::history::{Event, EventType, Operation};
 use crate::sensitivity::{
-    AMID_WRITES, CONCURRENT, Dice, INDETERMINATE, NO_LATER_READ, Reason, Sampled, Sensitivity,
+    AMID_WRITES, CONCURRENT, INDETERMINATE, NO_LATER_READ, Reason, Rng, Sampled, Sensitivity,
     SensitivityPlan, UNDECIDED, tallies,
 };
 use crate::verdict::{Budget, Check, Validity};
@@ -43,9 +43,9 @@ impl<F: Clone + Send + Sync> Places<F> {
         copy: impl Fn(&F) -> Vec<Event> + Sync,
     ) -> Option<Sensitivity> {
         let sampled = |(number, (name, faults)): (u64, (String, Vec<F>))| {
-            let mut dice = Dice::new(plan.seed, number);
+            let mut rng = Rng::new(plan.seed, number);
             let places = faults.len() as u64;
-            let wanted = dice.one_of_each_stratum(places, plan.injections);
+            let wanted = rng.one_of_each_stratum(places, plan.injections);
             let picked =
                 wanted.filter_map(|place| faults.get(usize::try_from(place).ok()?).cloned()).collect();
             Sampled { name, places, picked }

@@ -23,7 +23,7 @@ use super::counterexample::minimise::Core;
 use super::counterexample::remainder::{MOST, Remainder};
 use super::counterexample::weaken::Weakening;
 use super::general::{Answer, END, Exhausted, Limits};
-use super::merge::{Apart, ObjectReport, Observed};
+use super::merge::{FacetResults, ObjectReport, Observed};
 use super::register::object::Object;
 use super::register::problem::Problem;
 use super::register::solve::{Engine, Solution};
@@ -83,21 +83,21 @@ pub(crate) fn judge_all(
 
 /// Checks one item. `suspected` is the kind of observation that other keys implicate.
 fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<Facet>) -> ObjectReport {
-    let mut course = Course::new(limits, object.entries.len());
+    let mut progress = CheckProgress::new(limits, object.entries.len());
     let mut remainder = Remainder::new(object);
-    let whole = course.solve(object, &[], engine);
+    let whole = progress.solve(object, &[], engine);
     let mut rest = whole.answer;
     let mut whole = Some(whole);
     let mut alone = [validity(rest); 3];
     let (mut sorts, mut stages) = (FACETS, 0..0);
     if matches!(rest, Answer::Not { .. }) {
-        alone = course.judge_each(object, engine, |sort, other| other != sort);
+        alone = progress.judge_each(object, engine, |sort, other| other != sort);
         let are_writes_right = alone[1..].iter().all(|&sort| !is_refuted(sort));
         if are_writes_right && suspected.is_none_or(|sort| sort == Facet::Reads) {
-            course.look_for_lag(object, engine);
+            progress.look_for_lag(object, engine);
         }
         let mut order = [0, 1, 2].map(|at| {
-            let is_stale = course.lags && FACETS[at] == Facet::Reads;
+            let is_stale = progress.lags && FACETS[at] == Facet::Reads;
             (is_stale, alone[at] != Validity::Valid, Some(FACETS[at]) == suspected, at)
         });
         order.sort_unstable();
@@ -111,10 +111,11 @@ fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<
         loop {
             // The last stage can reuse the result for the whole history, if nothing has been excluded yet.
             let known = whole.take_if(|_| untold.is_empty() && remainder.is_whole());
-            let solution = known.unwrap_or_else(|| course.solve(&remainder.left, untold, engine));
+            let solution = known.unwrap_or_else(|| progress.solve(&remainder.left, untold, engine));
             rest = solution.answer;
             let Answer::Not { at } = rest else { break };
-            let Some(found) = course.finding((object, &remainder.left), at, &solution, engine, sorts[stage])
+            let Some(found) =
+                progress.finding((object, &remainder.left), at, &solution, engine, sorts[stage])
             else {
                 rest = undecided(at);
                 break 'stages;
@@ -122,25 +123,25 @@ fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<
             for &Denied { op, facet } in &found.excluded {
                 // An observation matters only from the operation's return, but a condition also determines its effect.
                 let Operation { call, ret, .. } = object.ops[op];
-                course.same_until(if facet == Facet::Conditions { Some(call) } else { ret });
+                progress.same_until(if facet == Facet::Conditions { Some(call) } else { ret });
             }
-            course.denies(found.denied.facet);
+            progress.denies(found.denied.facet);
             remainder.add(found);
         }
     }
     let unchecked = remainder.unchecked;
     let (findings, left) = remainder.finish();
-    let apart = Apart {
+    let apart = FacetResults {
         alone,
         facets: match findings.is_empty() {
             true => alone,
-            false => blamed(course.facets(object, alone, engine), suspected),
+            false => blamed(progress.facets(object, alone, engine), suspected),
         },
         observed: Observed::of(object),
         left: Observed::of(&left),
         unchecked,
     };
-    let Course { same_until, steps, certificate_steps, .. } = course;
+    let CheckProgress { same_until, steps, certificate_steps, .. } = progress;
     ObjectReport { rest, findings, same_until, apart: Some(apart), steps, certificate_steps }
 }
 
@@ -157,7 +158,7 @@ fn blamed(wrong: [Validity; 3], suspected: Option<Facet>) -> [Validity; 3] {
 }
 
 /// The budget and progress of one object's check.
-pub(crate) struct Course {
+pub(crate) struct CheckProgress {
     /// What the first search for an order may cost, and the first for a certificate.
     limits: Limits,
     /// What is left for all other searches for an order, in steps.
@@ -176,7 +177,7 @@ pub(crate) struct Course {
     pub(crate) same_until: Option<Moment>,
 }
 
-impl Course {
+impl CheckProgress {
     /// Starts the check of an object with this many operations.
     pub(crate) fn new(limits: Limits, operations: usize) -> Self {
         let later = limits.steps.min((GOING_ON * operations as u64).max(LEAST));

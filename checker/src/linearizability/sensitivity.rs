@@ -34,7 +34,7 @@ use super::register::problem::Problem;
 use super::register::solve::Engine;
 use super::{Limits, entries_of, in_parallel, share};
 use crate::collections::ids::Id;
-use crate::sensitivity::{self as sampling, Dice, Reason, Sensitivity, SensitivityPlan, tallies};
+use crate::sensitivity::{self as sampling, Reason, Rng, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::Budget;
 
 /// One key: its history, its witness, and the positions where faults can be injected.
@@ -49,7 +49,7 @@ struct Subject<'o, 'h> {
 
 /// A fault selected for injection.
 #[derive(Debug, Clone, Copy)]
-struct Pick {
+struct SelectedFault {
     subject: usize,
     kind: FaultKind,
     /// Its position in the witness.
@@ -75,12 +75,12 @@ pub(crate) fn measure(objects: &[Object<'_>], engine: Engine, plan: &Sensitivity
     for pick in affordable(&subjects, plan) {
         kinds[pick.kind.number()].picked.push(pick);
     }
-    let outcome = |pick: &Pick| subjects[pick.subject].outcome(*pick, &images, plan.seed);
+    let outcome = |pick: &SelectedFault| subjects[pick.subject].outcome(*pick, &images, plan.seed);
     Sensitivity { kinds: tallies(kinds.into(), plan, outcome) }
 }
 
 /// As many faults as the plan requests, or fewer if its budget requires.
-fn affordable(subjects: &[Subject<'_, '_>], plan: &SensitivityPlan<'_>) -> Vec<Pick> {
+fn affordable(subjects: &[Subject<'_, '_>], plan: &SensitivityPlan<'_>) -> Vec<SelectedFault> {
     let wanted = picks(subjects, plan.injections, plan.seed);
     let cost: u64 = wanted.iter().map(|pick| subjects[pick.subject].whole.jobs.len() as u64).sum();
     if cost <= plan.operations {
@@ -91,18 +91,18 @@ fn affordable(subjects: &[Subject<'_, '_>], plan: &SensitivityPlan<'_>) -> Vec<P
 }
 
 /// `count` places of each kind, or all where there are not as many.
-fn picks(subjects: &[Subject<'_, '_>], count: u64, seed: u64) -> Vec<Pick> {
+fn picks(subjects: &[Subject<'_, '_>], count: u64, seed: u64) -> Vec<SelectedFault> {
     let mut picks = Vec::new();
     for kind in FaultKind::all() {
-        let mut dice = Dice::new(seed, kind.number() as u64);
+        let mut rng = Rng::new(seed, kind.number() as u64);
         let total: u64 = subjects.iter().map(|subject| subject.places[kind.number()].len() as u64).sum();
-        let mut numbers = dice.one_of_each_stratum(total, count).peekable();
+        let mut numbers = rng.one_of_each_stratum(total, count).peekable();
         let mut passed = 0;
         for (at, subject) in subjects.iter().enumerate() {
             let places = &subject.places[kind.number()];
             for (number, &place) in (passed..).zip(places) {
                 let is_wanted = numbers.next_if_eq(&number).is_some();
-                picks.extend(is_wanted.then_some(Pick { subject: at, kind, place, number }));
+                picks.extend(is_wanted.then_some(SelectedFault { subject: at, kind, place, number }));
             }
             passed += places.len() as u64;
         }
@@ -120,15 +120,15 @@ impl<'o, 'h> Subject<'o, 'h> {
         Some(Self { object, whole, engine, witness, places })
     }
 
-    fn outcome(&self, pick: Pick, images: &Images<'_>, seed: u64) -> Outcome {
-        let mut dice = Dice::new(seed, (pick.number << 8) | (pick.kind.number() as u64 + 1));
+    fn outcome(&self, pick: SelectedFault, images: &Images<'_>, seed: u64) -> Outcome {
+        let mut rng = Rng::new(seed, (pick.number << 8) | (pick.kind.number() as u64 + 1));
         let slip = mutations::slip(
             self.object,
             &self.witness,
             images,
             pick.kind.fault,
             pick.place.index(),
-            &mut dice,
+            &mut rng,
         );
         verdict::of(self, &slip)
     }

@@ -3,10 +3,9 @@
 use serde_json::{Map, Value};
 
 use super::descriptor::{
-    ANY, Access, Descriptor, Function, Initial, READS_AND_WRITES, Shape, Staleness, json_key, one,
-    replica_read,
+    ANY, Access, Descriptor, Function, Initial, READS_AND_WRITES, Shape, Staleness, one, replica_read,
 };
-use crate::history::{Event, EventType, History, Process};
+use crate::history::{Event, EventType, History, Process, key_name};
 use crate::invariants::bank::{Bank, Transfer, malformed};
 use crate::invariants::transfers::Transfers;
 use crate::linearizability::HistoryError;
@@ -71,7 +70,7 @@ fn initial_balances(initial: &Value, events: &[Event]) -> Result<Value, &'static
             }
             ("transfer", EventType::Ok) => {
                 let sides = ["from", "to"].into_iter().filter_map(|side| event.value.get(side));
-                sides.map(json_key).collect()
+                sides.map(key_name).collect()
             }
             _ => continue,
         };

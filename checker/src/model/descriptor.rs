@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::history::{Event, History, Operation, REPLICA_READ, TRANSACTION};
+use crate::history::{Event, History, Operation, REPLICA_READ, TRANSACTION, key_name};
 use crate::linearizability::HistoryError;
 use crate::provenance::ObjectKind;
 use crate::verdict::Check;
@@ -157,15 +157,10 @@ pub(super) fn for_each_element(f: &'static str, list: &Value) -> Result<Calls, &
     Ok(elements.iter().map(|element| (f, element.clone())).collect())
 }
 
-/// A register's or account's name as the key of a JSON object.
-pub(super) fn json_key(name: &Value) -> String {
-    name.as_str().map_or_else(|| name.to_string(), str::to_owned)
-}
-
 /// The initial value of one register. `initial` is one value for all registers, or an object with one for each.
 pub(crate) fn initial_value<'v>(register: &Value, initial: &'v Value) -> Option<&'v Value> {
     let Value::Object(by_key) = initial else { return Some(initial) };
-    by_key.get(&json_key(register))
+    by_key.get(&key_name(register))
 }
 
 /// What to use instead of `--max-staleness`, if staleness is not defined for this model.

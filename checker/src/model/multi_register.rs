@@ -16,9 +16,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use serde_json::{Value, json};
 
 use super::descriptor::{
-    Calls, Descriptor, Initial, Mention, READS_AND_WRITES, Staleness, TXN, initial_value, json_key, one,
+    Calls, Descriptor, Initial, Mention, READS_AND_WRITES, Staleness, TXN, initial_value, one,
 };
-use crate::history::{Event, Operation, Outcome, TRANSACTION};
+use crate::history::{Event, Operation, Outcome, TRANSACTION, key_name};
 use crate::linearizability::general::{Answer, Job, Limits};
 use crate::linearizability::modelled::{
     Modelled, Names, Said, Unexplained, Vocabulary, VocabularyError, Weak, find_unexplained,
@@ -64,7 +64,7 @@ fn initial_writes(initial: &Value, events: &[&Event]) -> Result<Calls, &'static 
 fn mentions(event: &Event) -> Vec<Mention<'_>> {
     let steps = event.value.as_array().filter(|_| event.f == TRANSACTION).into_iter().flatten();
     let mentions = steps.filter_map(|step| match step.as_array()?.as_slice() {
-        [f, register, value] => Some(Mention { register: json_key(register), value, is_written: f != "r" }),
+        [f, register, value] => Some(Mention { register: key_name(register), value, is_written: f != "r" }),
         _ => None,
     });
     mentions.collect()

@@ -4,12 +4,12 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::semantics::{Facet, ObjectKind};
-use super::versions::Wrong;
+use super::versions::WrongVersion;
 use crate::anomaly;
 use crate::collections::ids::Id;
 use crate::finding::facts::provenance::{Observation, ProvenanceFacts, Role, Versioned};
 use crate::finding::{Finding, Op};
-use crate::history::{Event, Key, Operation, Outcome, Place};
+use crate::history::{Event, Key, OpId, Operation, Outcome};
 use crate::provenance::causes::{Cause, Causes, Exclusion};
 use crate::verdict;
 use crate::verdict::collector::Findings;
@@ -18,7 +18,7 @@ use crate::verdict::collector::Findings;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Shown<'h> {
     /// The position of the operation.
-    pub(super) place: Place,
+    pub(super) place: OpId,
     pub(super) facet: Facet,
     /// The part of the object, where it has parts.
     pub(super) part: Option<&'h Value>,
@@ -86,7 +86,7 @@ impl<'o, 'h> Report<'o, 'h> {
     }
 
     /// Reports a value that only a `failed` write wrote, or a `later` one, or none.
-    pub(super) fn unwritten(&mut self, shown: Shown<'h>, failed: Option<Place>, later: Option<Place>) {
+    pub(super) fn unwritten(&mut self, shown: Shown<'h>, failed: Option<OpId>, later: Option<OpId>) {
         let (place, operation) = (shown.place.index(), &self.operations[shown.place.index()]);
         let role = match (shown.facet, self.kind) {
             (Facet::Read, ObjectKind::Elements | ObjectKind::Queue) => Role::Element,
@@ -158,8 +158,8 @@ impl<'o, 'h> Report<'o, 'h> {
     }
 
     /// Reports a value that was returned with the wrong version.
-    pub(super) fn wrong_version(&mut self, Wrong { claim, against }: Wrong<'h>) {
-        let versioned = |place: Place| {
+    pub(super) fn wrong_version(&mut self, WrongVersion { claim, against }: WrongVersion<'h>) {
+        let versioned = |place: OpId| {
             let read = &self.operations[place.index()];
             let extra = read.completion.map(Event::extra);
             let version = extra.and_then(|extra| match &extra.version {
@@ -178,7 +178,7 @@ impl<'o, 'h> Report<'o, 'h> {
     }
 
     /// A finding about one response, with another in its proof if it needs one.
-    fn single(&mut self, name: &'static str, place: Place, other: Option<Place>, facts: ProvenanceFacts) {
+    fn single(&mut self, name: &'static str, place: OpId, other: Option<OpId>, facts: ProvenanceFacts) {
         let operations = self.operations;
         let proof = other.into_iter().chain([place]).map(|place| operations[place.index()].index);
         self.findings

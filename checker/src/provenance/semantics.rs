@@ -55,7 +55,7 @@ pub(super) type PartValue<'h> = (Option<&'h Value>, &'h Value);
 pub(super) fn brought<'h>(kind: ObjectKind, operation: &Operation<'h>, mut each: impl FnMut(PartValue<'h>)) {
     match (kind, operation.f()) {
         (ObjectKind::Register, _) => {
-            let written = written(operation).filter(|value| !value.is_null());
+            let written = operation.written().filter(|value| !value.is_null());
             written.into_iter().for_each(|value| each((None, value)));
         }
         (ObjectKind::Elements, "add") | (ObjectKind::Queue, "enqueue") => each((None, operation.argument())),
@@ -129,15 +129,6 @@ pub(super) fn listed<'h>(
         Value::Array(elements) => Ok(elements),
         other => Err(other),
     })
-}
-
-/// What an operation of a register writes, null to delete.
-pub(super) fn written<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
-    match operation.f() {
-        "write" => Some(operation.argument()),
-        "cas" => operation.argument().get(1),
-        _ => None,
-    }
 }
 
 /// The steps of a transaction: `r` or `w`, the register, the value. Malformed steps are skipped.

@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use crate::collections::ids::ids;
-use crate::history::Place;
+use crate::history::OpId;
 
 ids! {
     /// The number of an object that holds values: of a key, or of a part of one.
@@ -42,11 +42,11 @@ impl<'h> Item<'h> {
 #[derive(Debug)]
 pub(super) struct Sources<'h> {
     /// For each small integer, the first object that it was written to, and the write.
-    numbers: Vec<Option<(ObjectId, Place)>>,
+    numbers: Vec<Option<(ObjectId, OpId)>>,
     /// All other values of writes that did not definitely fail.
-    others: FxHashMap<Item<'h>, Place>,
+    others: FxHashMap<Item<'h>, OpId>,
     /// The values of writes that definitely failed.
-    failed: FxHashMap<Item<'h>, Place>,
+    failed: FxHashMap<Item<'h>, OpId>,
 }
 
 impl<'h> Sources<'h> {
@@ -57,7 +57,7 @@ impl<'h> Sources<'h> {
     }
 
     /// Records a write. Writes must be added in invocation order.
-    pub(super) fn add(&mut self, item: Item<'h>, place: Place, has_failed: bool) {
+    pub(super) fn add(&mut self, item: Item<'h>, place: OpId, has_failed: bool) {
         if has_failed {
             self.failed.entry(item).or_insert(place);
             return;
@@ -72,7 +72,7 @@ impl<'h> Sources<'h> {
     }
 
     /// The first write of a value that did not definitely fail.
-    pub(super) fn of(&self, item: Item<'h>) -> Option<Place> {
+    pub(super) fn of(&self, item: Item<'h>) -> Option<OpId> {
         if let Item::Number(object, number) = item
             && let Some(first) = slot(number).and_then(|slot| self.numbers.get(slot))
         {
@@ -86,7 +86,7 @@ impl<'h> Sources<'h> {
     }
 
     /// The first write of a value that definitely failed.
-    pub(super) fn failed(&self, item: Item<'h>) -> Option<Place> {
+    pub(super) fn failed(&self, item: Item<'h>) -> Option<OpId> {
         self.failed.get(&item).copied()
     }
 }

@@ -14,14 +14,14 @@ use super::semantics::{Facet, ObjectKind, PartValue, brought, listed, shown};
 use super::sources::{Item, ObjectId, Sources};
 use super::versions::Versions;
 use crate::collections::ids::{Id, IdVec, numbered};
-use crate::history::{KeyId, Moment, Objects, Operation, Outcome, Place};
+use crate::history::{KeyId, Moment, Objects, OpId, Operation, Outcome};
 
 /// An observation that remains to be checked.
 #[derive(Clone, Copy)]
 enum Claim<'h> {
     Value(Item<'h>, Shown<'h>),
     /// All elements of a list, with its object and the position of the read.
-    List(KeyId, Place, &'h [Value]),
+    List(KeyId, OpId, &'h [Value]),
 }
 
 /// Responses and keys are loaded in batches of this size, so that the CPU can overlap the cache misses.
@@ -86,7 +86,7 @@ impl<'h> Notes<'h> {
     }
 
     /// Records the next operation.
-    fn take(&mut self, report: &mut Report<'_, 'h>, key: KeyId, operation: &Operation<'h>, place: Place) {
+    fn take(&mut self, report: &mut Report<'_, 'h>, key: KeyId, operation: &Operation<'h>, place: OpId) {
         let Self { kind, sources, parts, claims, versions } = self;
         let mut item = |(part, value): PartValue<'h>| {
             let next = ObjectId::new(parts.len());
@@ -119,7 +119,7 @@ impl<'h> Notes<'h> {
         let end = || answered(&operations[shown.place.index()]);
         // A write invoked before the read precedes the response, so its moment need not be loaded.
         let in_time =
-            |source: Place| source < shown.place || Moment::of(operations[source.index()].call) < end();
+            |source: OpId| source < shown.place || Moment::of(operations[source.index()].call) < end();
         let source = self.sources.of(item);
         // A register is initially absent, and an unknown token may be any token.
         let is_explained = source.is_some_and(in_time)
@@ -144,7 +144,7 @@ impl<'h> Notes<'h> {
         &mut self,
         report: &mut Report<'_, 'h>,
         object: ObjectId,
-        place: Place,
+        place: OpId,
         elements: &'h [Value],
         last: &mut List<'h>,
     ) {

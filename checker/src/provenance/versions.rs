@@ -22,10 +22,9 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 use smol_str::SmolStr;
 
-use super::semantics::written;
 use super::sources::{Item, ObjectId};
 use crate::collections::ids::{Id, IdVec};
-use crate::history::{EventType, Moment, Name, Operation, Outcome, Place, Timestamp, Version};
+use crate::history::{EventType, Moment, Name, OpId, Operation, Outcome, Timestamp, Version};
 
 /// A *mark*: the identifier of a version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -118,25 +117,25 @@ fn is_dot(text: &str) -> bool {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct VersionedRead<'h> {
     /// The position of the operation.
-    pub(super) place: Place,
+    pub(super) place: OpId,
     /// The value that it returned.
     pub(super) item: Item<'h>,
 }
 
 /// A value that was returned with the wrong version.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Wrong<'h> {
+pub(super) struct WrongVersion<'h> {
     pub(super) claim: VersionedRead<'h>,
     /// The response that it contradicts, if any.
-    pub(super) against: Option<Place>,
+    pub(super) against: Option<OpId>,
 }
 
 /// What the operations of a history say of versions.
 pub(super) struct Versions<'h> {
     /// The version in each response.
-    told: IdVec<Place, ReportedVersion<'h>>,
+    told: IdVec<OpId, ReportedVersion<'h>>,
     /// What was written, or may have been, and by whom.
-    writes: Vec<(Item<'h>, Place)>,
+    writes: Vec<(Item<'h>, OpId)>,
     /// The reads that remain to be checked.
     claims: Vec<VersionedRead<'h>>,
 }
@@ -154,16 +153,16 @@ impl<'h> Versions<'h> {
     }
 
     /// Records a write to a register, unless it failed.
-    pub(super) fn take_write(&mut self, register: ObjectId, operation: &Operation<'h>, place: Place) {
+    pub(super) fn take_write(&mut self, register: ObjectId, operation: &Operation<'h>, place: OpId) {
         if operation.outcome() != Outcome::Fail
-            && let Some(value) = written(operation)
+            && let Some(value) = operation.written()
         {
             self.writes.push((Item::new(register, value), place));
         }
     }
 
     /// Queues a read for checking, unless it has no version or, like nearly all reads, that of the value's first write.
-    pub(super) fn look(&mut self, item: Item<'h>, place: Place, source: Option<Place>) {
+    pub(super) fn look(&mut self, item: Item<'h>, place: OpId, source: Option<OpId>) {
         let beside = &self.told[place];
         let own = source.map_or(&ReportedVersion::Nothing, |source| &self.told[source]);
         let among = |own: &str| beside.text().is_some_and(|text| text.split('|').any(|dot| dot == own));
@@ -174,7 +173,7 @@ impl<'h> Versions<'h> {
     }
 
     /// Checks the queued reads. Takes linear time, apart from sorting them.
-    pub(super) fn judge(self, operations: &[Operation<'h>]) -> Vec<Wrong<'h>> {
+    pub(super) fn judge(self, operations: &[Operation<'h>]) -> Vec<WrongVersion<'h>> {
         let Self { told, writes, mut claims } = self;
         if claims.is_empty() {
             return Vec::new();
@@ -186,9 +185,10 @@ impl<'h> Versions<'h> {
         let judged = claims.into_iter().filter_map(|claim| {
             let marks = told[claim.place].marks()?;
             if !known.fits(&claim, &marks, end(&claim)) {
-                return Some(Wrong { claim, against: None });
+                return Some(WrongVersion { claim, against: None });
             }
-            seen.contradicts(&known, &claim, &marks).map(|against| Wrong { claim, against: Some(against) })
+            seen.contradicts(&known, &claim, &marks)
+                .map(|against| WrongVersion { claim, against: Some(against) })
         });
         judged.collect()
     }
@@ -223,8 +223,8 @@ struct Known<'h> {
 
 impl<'h> Known<'h> {
     fn new(
-        told: &'h IdVec<Place, ReportedVersion<'h>>,
-        writes: &[(Item<'h>, Place)],
+        told: &'h IdVec<OpId, ReportedVersion<'h>>,
+        writes: &[(Item<'h>, OpId)],
         claims: &[VersionedRead<'h>],
         operations: &[Operation<'h>],
     ) -> Self {
@@ -308,9 +308,9 @@ impl<'h> Known<'h> {
 #[derive(Default)]
 struct Seen<'h> {
     /// The value first returned with each single mark, and that response.
-    values: FxHashMap<(ObjectId, VersionId<'h>), (Item<'h>, Place)>,
+    values: FxHashMap<(ObjectId, VersionId<'h>), (Item<'h>, OpId)>,
     /// The single mark first returned with each value that has only one write, and that response.
-    marks: FxHashMap<Item<'h>, (VersionId<'h>, Place)>,
+    marks: FxHashMap<Item<'h>, (VersionId<'h>, OpId)>,
 }
 
 impl<'h> Seen<'h> {
@@ -320,7 +320,7 @@ impl<'h> Seen<'h> {
         known: &Known<'h>,
         claim: &VersionedRead<'h>,
         marks: &[VersionId<'h>],
-    ) -> Option<Place> {
+    ) -> Option<OpId> {
         let &VersionedRead { item, place } = claim;
         let object = item.object();
         let single = match marks {

@@ -5,17 +5,17 @@
 
 /// A stream of random numbers.
 #[derive(Debug, Clone)]
-pub(crate) struct Dice {
+pub(crate) struct Rng {
     state: u64,
 }
 
-impl Dice {
+impl Rng {
     /// The stream for a seed and a name. Streams with different names are independent.
     pub(crate) fn new(seed: u64, name: u64) -> Self {
-        let mut dice = Self { state: seed };
-        let offset = dice.roll();
-        dice.state = offset ^ name.wrapping_mul(0xD6E8_FEB8_6659_FD93);
-        dice
+        let mut rng = Self { state: seed };
+        let offset = rng.roll();
+        rng.state = offset ^ name.wrapping_mul(0xD6E8_FEB8_6659_FD93);
+        rng
     }
 
     fn roll(&mut self) -> u64 {
@@ -62,14 +62,14 @@ mod tests {
     #[test]
     fn these_are_the_numbers_of_splitmix64() {
         // The reference implementation's first outputs for the seed 1234567.
-        let mut dice = Dice { state: 1_234_567 };
-        let rolled = [dice.roll(), dice.roll(), dice.roll()];
+        let mut rng = Rng { state: 1_234_567 };
+        let rolled = [rng.roll(), rng.roll(), rng.roll()];
         assert_eq!(rolled, [6_457_827_717_110_365_317, 3_203_168_211_198_807_973, 9_817_491_932_198_370_423]);
     }
 
     #[test]
     fn strata_share_all_numbers_evenly() {
-        let draw = |total, count| Dice::new(1, 2).one_of_each_stratum(total, count).collect::<Vec<_>>();
+        let draw = |total, count| Rng::new(1, 2).one_of_each_stratum(total, count).collect::<Vec<_>>();
         assert!(draw(0, 3).is_empty());
         assert_eq!(draw(3, 5), [0, 1, 2]);
         let drawn = draw(1_000, 100);
@@ -80,11 +80,11 @@ mod tests {
 
     #[test]
     fn every_order_is_as_likely() {
-        let mut dice = Dice::new(3, 4);
+        let mut rng = Rng::new(3, 4);
         let mut counts = std::collections::BTreeMap::new();
         for _ in 0..6_000 {
             let mut items = [1, 2, 3];
-            dice.shuffle(&mut items);
+            rng.shuffle(&mut items);
             *counts.entry(items).or_insert(0) += 1;
         }
         assert!(counts.len() == 6 && counts.values().all(|count| (900..1_100).contains(count)), "{counts:?}");
@@ -93,8 +93,8 @@ mod tests {
     #[test]
     fn numbers_are_below_their_limit_spread_and_follow_from_seed_and_name() {
         let draw = |seed, name| {
-            let mut dice = Dice::new(seed, name);
-            (0..6_000).map(|_| dice.below(6)).collect::<Vec<_>>()
+            let mut rng = Rng::new(seed, name);
+            (0..6_000).map(|_| rng.below(6)).collect::<Vec<_>>()
         };
         let drawn = draw(1, 2);
         for side in 0..6 {

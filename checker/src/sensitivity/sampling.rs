@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use super::{Dice, LEAST, Reason, SensitivityPlan, Tally};
+use super::{LEAST, Reason, Rng, SensitivityPlan, Tally};
 use crate::collections::parallel::in_parallel;
 
 /// One kind of fault: its number of sites, and the sites sampled.
@@ -20,8 +20,8 @@ pub(crate) struct Sampled<T> {
 impl<'p, T> Sampled<&'p T> {
     /// Samples as many sites as the plan requests, evenly spread.
     pub(crate) fn of(name: &str, places: &'p [T], plan: &SensitivityPlan<'_>) -> Self {
-        let (mut dice, count) = (Dice::new(plan.seed, 0), places.len() as u64);
-        let picks = dice.one_of_each_stratum(count, plan.injections);
+        let (mut rng, count) = (Rng::new(plan.seed, 0), places.len() as u64);
+        let picks = rng.one_of_each_stratum(count, plan.injections);
         let picked = picks.filter_map(|at| places.get(usize::try_from(at).ok()?)).collect();
         Self { name: name.to_owned(), places: count, picked }
     }
@@ -37,7 +37,7 @@ pub(crate) fn tallies<T: Send + Sync>(
     let mut turns = Vec::new();
     for (number, kind) in kinds.iter_mut().enumerate() {
         tallies.push((kind.name.clone(), Tally { places: kind.places, ..Tally::default() }));
-        Dice::new(plan.seed, SHUFFLES + number as u64).shuffle(&mut kind.picked);
+        Rng::new(plan.seed, SHUFFLES + number as u64).shuffle(&mut kind.picked);
         turns.extend((0..kind.picked.len()).map(|turn| (turn, number)));
     }
     take_turns(tallies, turns, plan, &|turn, number| outcome(&kinds[number].picked[turn]))

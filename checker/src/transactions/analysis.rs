@@ -7,11 +7,11 @@ use super::component::{Component, Searched};
 use super::cycles::exclusion::Exclusions;
 use super::cycles::real_time::{Span, in_time};
 use super::cycles::search::{Step, culprits};
-use super::direct_anomalies::Oddity;
+use super::direct_anomalies::DirectAnomaly;
 use super::graph::{Edge, Edges, Graph, Relation, components};
 use super::inference::{Inferred, Refutation};
 use super::losses::stale_reads;
-use super::observations::{self, Reading};
+use super::observations::{self, ParsedHistory};
 use super::phenomena::{LEVELS, Level, Phenomenon, Strength, Within};
 use super::subhistory::Case;
 use super::versions::Versions;
@@ -56,7 +56,7 @@ pub(crate) fn blame(steps: &[Step]) -> impl Iterator<Item = (u32, u32)> {
 /// The violations of one level.
 pub(crate) struct Analysis {
     pub(crate) versions: Versions,
-    pub(crate) oddities: Vec<Oddity>,
+    pub(crate) oddities: Vec<DirectAnomaly>,
     pub(crate) cycles: Vec<Cycles>,
     pub(crate) unknown: Vec<String>,
     pub(crate) stats: Vec<(&'static str, Value)>,
@@ -66,15 +66,15 @@ impl Analysis {
     /// Analyzes a history without what is already in `exclusions`.
     pub(crate) fn new(
         level: &'static Level,
-        reading: &Reading<'_, '_>,
+        parsed: &ParsedHistory<'_, '_>,
         exclusions: Exclusions,
         budget: &Budget,
     ) -> Self {
         let mut oddities = Vec::new();
-        let versions = Versions::new(reading, &mut oddities);
-        let mut judgement = Judgement {
+        let versions = Versions::new(parsed, &mut oddities);
+        let mut judgement = Analyzer {
             level,
-            reading,
+            parsed,
             versions: &versions,
             exclusions,
             cycles: Vec::new(),
@@ -86,15 +86,15 @@ impl Analysis {
         };
         judgement.all(&oddities, budget);
         oddities.retain(|oddity| level.is_refuted_by(oddity.phenomenon(), Within::Nothing));
-        let Judgement { cycles, unknown, stats, .. } = judgement;
+        let Analyzer { cycles, unknown, stats, .. } = judgement;
         Self { versions, oddities, cycles, unknown, stats }
     }
 }
 
-/// An analysis in the making.
-struct Judgement<'c, 'a, 'h> {
+/// The state of a running analysis.
+struct Analyzer<'c, 'a, 'h> {
     level: &'static Level,
-    reading: &'c Reading<'a, 'h>,
+    parsed: &'c ParsedHistory<'a, 'h>,
     versions: &'c Versions,
     exclusions: Exclusions,
     cycles: Vec<Cycles>,
@@ -102,33 +102,33 @@ struct Judgement<'c, 'a, 'h> {
     stats: Vec<(&'static str, Value)>,
     /// Whether a search ran out of budget after a violation, so that there may be others.
     may_hide: bool,
-    /// Of each of [`LEVELS`]: whether the history refutes it.
+    /// For each of [`LEVELS`], whether the history violates it.
     refuted: Vec<bool>,
-    /// Of each of [`LEVELS`]: whether it depends on a search that was not run or did not finish.
+    /// For each of [`LEVELS`], whether it depends on a search that was not run or did not finish.
     undecided: Vec<bool>,
 }
 
-impl Judgement<'_, '_, '_> {
-    fn all(&mut self, odd: &[Oddity], budget: &Budget) {
-        let (reading, versions) = (self.reading, self.versions);
+impl Analyzer<'_, '_, '_> {
+    fn all(&mut self, odd: &[DirectAnomaly], budget: &Budget) {
+        let (parsed, versions) = (self.parsed, self.versions);
         self.oddities(odd);
-        let happened = versions.happened(reading);
-        let room = 2 * (reading.reads.len() + reading.writes.len()) + 3 * reading.operations.len();
-        let mut edges = Edges::with_room(reading.operations.len() as u32, room);
-        versions.relate(reading, &happened, &mut edges);
+        let happened = versions.happened(parsed);
+        let room = 2 * (parsed.reads.len() + parsed.writes.len()) + 3 * parsed.operations.len();
+        let mut edges = Edges::with_room(parsed.operations.len() as u32, room);
+        versions.relate(parsed, &happened, &mut edges);
         let data = edges.nodes;
-        let took_place = (0..reading.operations.len() as u32).filter(|&at| happened[at as usize]);
-        let spans = took_place.map(|at| Span::of(reading.operation(at), at));
+        let took_place = (0..parsed.operations.len() as u32).filter(|&at| happened[at as usize]);
+        let spans = took_place.map(|at| Span::of(parsed.operation(at), at));
         in_time(&mut edges, &spans.collect::<Vec<Span>>(), Relation::RealTime, 0);
         let components = entangled(&edges, data);
-        let is_lost_update = |oddity: &Oddity| matches!(oddity, Oddity::LostUpdate { .. });
+        let is_lost_update = |oddity: &DirectAnomaly| matches!(oddity, DirectAnomaly::LostUpdate { .. });
         let mut cycles = Vec::from_iter(odd.iter().any(is_lost_update).then_some(Strength::LOST_UPDATE));
         for (nodes, edges) in &components {
-            cycles.extend(self.component(&Component::new(reading, versions, nodes, edges), budget));
+            cycles.extend(self.component(&Component::new(parsed, versions, nodes, edges), budget));
         }
         self.ambiguities();
         if let Versions::Registers(registers) = versions
-            && reading.past.until.is_none()
+            && parsed.past.until.is_none()
         {
             self.blind_writes(registers, &happened, &cycles, components.is_empty(), budget);
             self.null_reads(registers, &happened, &edges, data);
@@ -141,14 +141,14 @@ impl Judgement<'_, '_, '_> {
         self.figures(&happened, components.len());
     }
 
-    /// What is wrong without any cycle.
-    fn oddities(&mut self, odd: &[Oddity]) {
+    /// Collects the anomalies that need no cycle.
+    fn oddities(&mut self, odd: &[DirectAnomaly]) {
         for oddity in odd {
             self.refute(oddity.phenomenon(), Within::Nothing);
-            if let Oddity::LostUpdate { one, other } = *oddity
+            if let DirectAnomaly::LostUpdate { one, other } = *oddity
                 && self.level.strength().includes(Strength::LOST_UPDATE)
             {
-                for write in [one, other].map(|write| self.reading.writes[write as usize]) {
+                for write in [one, other].map(|write| self.parsed.writes[write as usize]) {
                     self.exclusions.add_read(Strength::LOST_UPDATE, write.by, write.key);
                 }
             }
@@ -202,7 +202,7 @@ impl Judgement<'_, '_, '_> {
         is_acyclic: bool,
         budget: &Budget,
     ) {
-        let unplaced = registers.unplaced(self.reading, happened);
+        let unplaced = registers.unplaced(self.parsed, happened);
         self.stats.push(("writes_without_a_place", unplaced.into()));
         let is_known = unplaced == 0 && registers.are_in_order();
         if !(is_known && is_acyclic) {
@@ -225,12 +225,12 @@ impl Judgement<'_, '_, '_> {
         is_open: impl Fn(Strength) -> bool,
         budget: &Budget,
     ) {
-        let (reading, versions, wanted) = (self.reading, self.versions, self.level.strength());
+        let (parsed, versions, wanted) = (self.parsed, self.versions, self.level.strength());
         let members: Vec<u32> = members
-            .filter(|&member| match reading.operation(member).outcome() {
+            .filter(|&member| match parsed.operation(member).outcome() {
                 Outcome::Ok => true,
                 // An ambiguous read does not prove that it committed.
-                Outcome::Info => reading.writes_of(member).all(|(write, _)| versions.is_clear(write.key)),
+                Outcome::Info => parsed.writes_of(member).all(|(write, _)| versions.is_clear(write.key)),
                 Outcome::Fail => false,
             })
             .collect();
@@ -239,7 +239,7 @@ impl Judgement<'_, '_, '_> {
         // What violates even the weakest level leaves no level open, or was reported before this analysis.
         let excluded = self.exclusions.at(Strength(Phenomenon::DirtyWrite, Within::Nothing));
         let Inferred { refutations, undecided } =
-            inference::infer((reading, versions, excluded), &members, wanted, is_new, budget);
+            inference::infer((parsed, versions, excluded), &members, wanted, is_new, budget);
         refutations.iter().for_each(|found| self.refute(found.strength.0, found.strength.1));
         self.leave_undecided(|level| undecided.contains(&level.strength()));
         if let Some(open) = undecided.iter().find(|&&open| wanted.includes(open)) {
@@ -265,7 +265,7 @@ impl Judgement<'_, '_, '_> {
         // A few more rounds give the first stale reads findings of their own.
         for round in 0..rounds + rounds / 3 {
             self.exclude_stale_reads(round >= rounds / 3);
-            let history = (self.reading, self.versions, self.exclusions.at(wanted));
+            let history = (self.parsed, self.versions, self.exclusions.at(wanted));
             let Inferred { refutations, undecided } =
                 inference::infer(history, members, wanted, is_open, budget);
             found = self.collect(refutations);
@@ -274,7 +274,7 @@ impl Judgement<'_, '_, '_> {
                 return;
             }
         }
-        // These can only hide more of their own name.
+        // These can only hide further anomalies of the same name.
         let is_mildest = |strength: &Strength| {
             *strength == Strength(Phenomenon::Any, Within::Nothing)
                 || (*strength == wanted && strength.0 != Phenomenon::Nonadjacent)
@@ -300,17 +300,17 @@ impl Judgement<'_, '_, '_> {
     /// Adds the stale reads of registers to the reported ones with the same transaction or value, and excludes them. With
     /// `takes_all`, the first reported one takes all others, since each would need a search of its own.
     fn exclude_stale_reads(&mut self, takes_all: bool) {
-        let (Versions::Registers(registers), reading) = (self.versions, self.reading) else { return };
+        let (Versions::Registers(registers), parsed) = (self.versions, self.parsed) else { return };
         let is_stale = |found: &Cycles| found.name == Strength::STALE_READ.name();
         let Some(first) = self.cycles.iter().position(is_stale) else { return };
         let value =
-            |reader, key| reading.reads_of(reader).iter().find(|read| read.key == key).map(|read| read.seen);
+            |reader, key| parsed.reads_of(reader).iter().find(|read| read.key == key).map(|read| read.seen);
         let (mut readers, mut values) = (FxHashMap::default(), FxHashMap::default());
         for (at, found) in self.cycles.iter().enumerate().filter(|(_, found)| is_stale(found)) {
             readers.extend(found.blamed.iter().map(|&(reader, _)| (reader, at)));
             values.extend(found.blamed.iter().map(|&(reader, key)| ((key, value(reader, key)), at)));
         }
-        for (reader, key) in stale_reads(reading, registers) {
+        for (reader, key) in stale_reads(parsed, registers) {
             let same = readers.get(&reader).or(values.get(&(key, value(reader, key)))).copied();
             if let Some(at) = same.or(takes_all.then_some(first))
                 && self.exclusions.add_read(Strength::STALE_READ, reader, key)
@@ -323,9 +323,9 @@ impl Judgement<'_, '_, '_> {
 
     /// A read of null may have seen the initial state or a write of null. Only a serial order then proves a level.
     fn null_reads(&mut self, registers: &Registers, happened: &[bool], edges: &Edges, data: u32) {
-        let (reading, wanted) = (self.reading, self.level);
+        let (parsed, wanted) = (self.parsed, self.level);
         let Some(read) =
-            reading.reads.iter().find(|read| read.seen.is_null() && !registers.begins_empty(read.key))
+            parsed.reads.iter().find(|read| read.seen.is_null() && !registers.begins_empty(read.key))
         else {
             return;
         };
@@ -338,21 +338,21 @@ impl Judgement<'_, '_, '_> {
             self.unknown.push(format!(
                 "a transaction wrote the initial value (null by default) to {}, so reads of that value are ambiguous; \
                  write each value once",
-                reading.name(read.key)
+                parsed.name(read.key)
             ));
         }
     }
 
     /// Two transactions that append to one list must not overlap under snapshot isolation. If no read shows what they
-    /// appended, nobody knows which came first; that matters only where they are in one component.
+    /// appended, their order is unknown. That matters only if they are in one component.
     fn has_unordered_appends(&self, component: &Component<'_, '_, '_>) -> bool {
-        let (Versions::Lists(lists), reading) = (self.versions, self.reading) else {
+        let (Versions::Lists(lists), parsed) = (self.versions, self.parsed) else {
             return false;
         };
         let mut keys: Vec<(u32, u32)> = component
             .members()
             .iter()
-            .flat_map(|&member| reading.writes_of(member))
+            .flat_map(|&member| parsed.writes_of(member))
             .filter(|&(write, at)| lists.place(at) == observations::NONE && lists.is_clear(write.key))
             .map(|(write, _)| (write.key, write.by))
             .collect();
@@ -362,7 +362,7 @@ impl Judgement<'_, '_, '_> {
     }
 
     fn ambiguities(&mut self) {
-        let reading = self.reading;
+        let parsed = self.parsed;
         if let Versions::Lists(lists) = self.versions
             && let Some(key) = lists.gap()
         {
@@ -370,32 +370,32 @@ impl Judgement<'_, '_, '_> {
             self.unknown.push(format!(
                 "reads returned only the tail of {}, and some positions appear in no read; read it more \
                  often",
-                reading.name(key)
+                parsed.name(key)
             ));
         }
-        if let Some(&(one, other)) = reading.repeated.first() {
+        if let Some(&(one, other)) = parsed.repeated.first() {
             self.leave_undecided(|_| true);
-            let [one, other] = [one, other].map(|at| &reading.writes[at as usize]);
-            let [first, second] = [one, other].map(|write| reading.operation(write.by).index);
+            let [one, other] = [one, other].map(|at| &parsed.writes[at as usize]);
+            let [first, second] = [one, other].map(|write| parsed.operation(write.by).index);
             self.unknown.push(format!(
                 "the transactions of events {first} and {second} wrote the same value to key {}, so reads of \
                  it are ambiguous (there are {} such pairs); write each value once",
-                reading.name(one.key),
-                reading.repeated.len()
+                parsed.name(one.key),
+                parsed.repeated.len()
             ));
         }
     }
 
     /// Whether an order of all transactions is found that the level allows.
     fn is_explained(&self, happened: &[bool], edges: &Edges, data: u32) -> bool {
-        let (reading, versions) = (self.reading, self.versions);
+        let (parsed, versions) = (self.parsed, self.versions);
         let is_member = |node: &u32| happened.get(*node as usize).is_none_or(|happened| *happened);
         let nodes: Vec<u32> = (0..data).filter(is_member).collect();
         let among =
             |edge: &&Edge| edge.from < data && edge.to < data && is_member(&edge.from) && is_member(&edge.to);
         let edges: Vec<Edge> = edges.all.iter().filter(among).copied().collect();
-        let whole = Component::new(reading, versions, &nodes, &edges);
-        witness::explained(reading, &whole.graph(self.level.within), whole.members())
+        let whole = Component::new(parsed, versions, &nodes, &edges);
+        witness::explained(parsed, &whole.graph(self.level.within), whole.members())
     }
 
     fn refute(&mut self, phenomenon: Phenomenon, within: Within) {
@@ -427,7 +427,7 @@ impl Judgement<'_, '_, '_> {
         let transactions = happened.iter().filter(|happened| **happened).count();
         self.stats.extend([("transactions", transactions.into()), ("components", components.into())]);
         self.stats.extend([("refuted", refuted.into()), ("allowed", allowed.into())]);
-        for (name, list) in [("undecided", undecided), ("could_not_be_refuted", untested(self.reading))] {
+        for (name, list) in [("undecided", undecided), ("could_not_be_refuted", untested(self.parsed))] {
             self.stats.extend((!list.is_empty()).then(|| (name, list.into())));
         }
     }
@@ -466,17 +466,17 @@ fn entangled(edges: &Edges, data: u32) -> Vec<(Vec<u32>, Vec<Edge>)> {
     found
 }
 
-/// Levels that no answer could have refuted, whatever the system did, and why.
-fn untested(reading: &Reading<'_, '_>) -> Vec<&'static str> {
+/// The levels that no response in this history could have violated, and why.
+fn untested(parsed: &ParsedHistory<'_, '_>) -> Vec<&'static str> {
     let mut reasons = Vec::new();
-    if reading.reads.is_empty() {
+    if parsed.reads.is_empty() {
         reasons.push("anything: no transaction read");
         return reasons;
     }
-    if !reading.reads.windows(2).any(|pair| pair[0].by == pair[1].by) {
+    if !parsed.reads.windows(2).any(|pair| pair[0].by == pair[1].by) {
         reasons.push("read-atomic: no transaction read two objects");
     }
-    if !reading.reads.iter().any(|read| reading.writes_of(read.by).next().is_some()) {
+    if !parsed.reads.iter().any(|read| parsed.writes_of(read.by).next().is_some()) {
         reasons.push("serializable beyond snapshot-isolation: no transaction read one object and wrote another, so there \
                       is no write skew");
     }

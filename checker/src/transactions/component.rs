@@ -10,7 +10,7 @@ use super::cycles::real_time::order;
 use super::cycles::search::{Exhausted, Step, remove_all, shortest};
 use super::graph::{Edge, Edges, Graph, Relation};
 use super::inference::visibility::missed_appends;
-use super::observations::Reading;
+use super::observations::ParsedHistory;
 use super::phenomena::{Phenomenon, Strength, Within};
 use super::subhistory::Subhistory;
 use super::versions::Versions;
@@ -41,7 +41,7 @@ pub(crate) struct Searched {
 
 /// One component and its data dependencies.
 pub(crate) struct Component<'c, 'a, 'h> {
-    reading: &'c Reading<'a, 'h>,
+    parsed: &'c ParsedHistory<'a, 'h>,
     versions: &'c Versions,
     /// The transactions.
     members: Vec<u32>,
@@ -53,16 +53,16 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
     /// A component with these nodes, sorted, of which those below the number of operations are transactions, and the edges
     /// between them.
     pub(crate) fn new(
-        reading: &'c Reading<'a, 'h>,
+        parsed: &'c ParsedHistory<'a, 'h>,
         versions: &'c Versions,
         nodes: &[u32],
         edges: &[Edge],
     ) -> Self {
         let place = |node: u32| nodes.partition_point(|&other| other < node) as u32;
-        let transactions = place(reading.operations.len() as u32) as usize;
+        let transactions = place(parsed.operations.len() as u32) as usize;
         let local = edges.iter().map(|edge| Edge { from: place(edge.from), to: place(edge.to), ..*edge });
         let data = Edges { all: local.collect(), nodes: nodes.len() as u32 };
-        Self { reading, versions, members: nodes[..transactions].to_vec(), data }
+        Self { parsed, versions, members: nodes[..transactions].to_vec(), data }
     }
 
     /// The transactions, as indexes into the operations.
@@ -71,7 +71,7 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
     }
 
     /// Finds the worst kinds of cycles: for each phenomenon, the weakest orders that it needs. Where `wanted` forbids a kind,
-    /// its culprits are excluded, and the milder kinds are searched for in the rest. Each search has so many steps.
+    /// its culprits are excluded, and the milder kinds are searched for in the rest. The budget applies to each search.
     pub(crate) fn search(&self, wanted: Strength, exclusions: &mut Exclusions, steps: u64) -> Searched {
         let mut searched = Searched::default();
         let graphs: Vec<Graph> = Within::ALL.iter().map(|&within| self.graph(within)).collect();
@@ -136,7 +136,7 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
                     // This finds only the plain cases. Inference decides the rest, so giving up is harmless.
                     return Ok(self.sight(within).and_then(|graph| search(graph, members)).unwrap_or(None));
                 }
-                let history = Subhistory::new(self.reading, self.versions, &self.members, excluded);
+                let history = Subhistory::new(self.parsed, self.versions, &self.members, excluded);
                 let (cycles, is_complete) =
                     missed_appends(&history, within == Within::Sessions, if finds_all { steps } else { 0 })?;
                 Ok((!cycles.is_empty()).then_some(Kind { strength, cycles, is_complete }))
@@ -170,7 +170,7 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
     /// The graph of the data dependencies and the requested order.
     pub(crate) fn graph(&self, within: Within) -> Graph {
         let mut edges = Edges { all: self.data.all.clone(), nodes: self.data.nodes };
-        order(self.reading, &self.members, within, &mut edges);
+        order(self.parsed, &self.members, within, &mut edges);
         Graph::new(&edges)
     }
 
@@ -179,20 +179,20 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
         let mut edges = Edges::new(self.members.len() as u32);
         let mut writes: BTreeMap<u32, Vec<(u32, u32)>> = BTreeMap::new();
         for (&member, place) in self.members.iter().zip(0..) {
-            for (write, at) in self.reading.writes_of(member) {
+            for (write, at) in self.parsed.writes_of(member) {
                 writes.entry(write.key).or_default().push((at, place));
             }
         }
         let mut pairs = 0;
         for (&member, place) in self.members.iter().zip(0..) {
-            for read in self.reading.reads_of(member) {
+            for read in self.parsed.reads_of(member) {
                 let of_key = writes.get(&read.key).map_or(&[][..], Vec::as_slice);
                 pairs += of_key.len();
                 if pairs > PAIRS {
                     return Err(Exhausted);
                 }
                 for &(write, by) in of_key {
-                    match self.versions.shows(self.reading, read, write) {
+                    match self.versions.shows(self.parsed, read, write) {
                         Some(true) => edges.add(by, place, Relation::Read, read.key),
                         Some(false) => edges.add(place, by, Relation::Anti, read.key),
                         None => {}
@@ -200,7 +200,7 @@ impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
                 }
             }
         }
-        order(self.reading, &self.members, within, &mut edges);
+        order(self.parsed, &self.members, within, &mut edges);
         Ok(Graph::new(&edges))
     }
 }

@@ -1,4 +1,4 @@
-//! From the violations that the analysis finds to findings: one for each cause, named after it.
+//! Turns the violations of an analysis into findings: one for each cause, named after it.
 //!
 //! Lost writes, rolled-back writes and misordered lists cause further anomalies, and keep others from being seen. So they
 //! are reported first and removed, and the rest is analyzed again. Then the [`Prefixes`] in which they still existed are added.
@@ -17,11 +17,11 @@ use super::cycles::search::Step;
 use super::diagnosis::causes::{Causes, Symptom, Traces};
 use super::diagnosis::prefixes::Prefixes;
 use super::diagnosis::proof::Prover;
-use super::direct_anomalies::{Cause, Oddity, wrong_responses};
+use super::direct_anomalies::{Cause, DirectAnomaly, wrong_responses};
 use super::graph::Relation;
 use super::losses::{Missing, completions};
 use super::observations::step::Objects;
-use super::observations::{NONE, Reading, Selection};
+use super::observations::{NONE, ParsedHistory, Selection};
 use super::phenomena::{Level, Within};
 use super::subhistory::Case;
 use super::versions::Versions;
@@ -33,33 +33,33 @@ use crate::verdict::collector::{Findings, KEPT};
 use crate::verdict::{Budget, Report};
 
 /// Checks a complete history.
-pub(crate) fn examine(level: &'static Level, mut reading: Reading<'_, '_>, budget: &Budget) -> Report {
-    let mut analysis = Analysis::new(level, &reading, Exclusions::default(), budget);
+pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_, '_>, budget: &Budget) -> Report {
+    let mut analysis = Analysis::new(level, &parsed, Exclusions::default(), budget);
     let mut reporter = Reporter::new(&analysis);
     if analysis.oddities.is_empty() && analysis.cycles.is_empty() {
         return reporter.report(&analysis);
     }
-    let Causes { lost, unexplained, removal, prefixes, traces } = Causes::new(level, &reading, &analysis);
+    let Causes { lost, unexplained, removal, prefixes, traces } = Causes::new(level, &parsed, &analysis);
     reporter.traces = traces;
-    let prover = Prover { reading: &reading, versions: &analysis.versions };
+    let prover = Prover { parsed: &parsed, versions: &analysis.versions };
     for (missing, symptom) in &lost {
         reporter.findings.add(lost_write(prover, level, missing, symptom.as_ref()));
     }
     reporter.oddities(prover, &unexplained);
-    if let Some(key) = overwritten_yet_read(level, &reading, &analysis.oddities) {
+    if let Some(key) = overwritten_yet_read(level, &parsed, &analysis.oddities) {
         reporter.findings.undecided(format!(
             "key {} could not be checked for lost writes and stale reads, because a value that no committed transaction \
              wrote was read after a later write had completed",
-            reading.name(key)
+            parsed.name(key)
         ));
     }
     if let Some(removal) = &removal {
-        reading.select(Selection::without(&reading, &removal.reads, &removal.writes));
-        analysis = Analysis::new(level, &reading, removal.exclusions.clone(), budget);
-        reporter.oddities(Prover { reading: &reading, versions: &analysis.versions }, &analysis.oddities);
+        parsed.select(Selection::without(&parsed, &removal.reads, &removal.writes));
+        analysis = Analysis::new(level, &parsed, removal.exclusions.clone(), budget);
+        reporter.oddities(Prover { parsed: &parsed, versions: &analysis.versions }, &analysis.oddities);
     }
-    reporter.cycles(Prover { reading: &reading, versions: &analysis.versions }, &analysis.cycles);
-    reporter.unchecked_keys(&reading, &analysis.versions);
+    reporter.cycles(Prover { parsed: &parsed, versions: &analysis.versions }, &analysis.cycles);
+    reporter.unchecked_keys(&parsed, &analysis.versions);
     if let Some((prefixes, removal)) = prefixes.zip(removal) {
         reporter.prefixes(level, &prefixes, removal.exclusions, &analysis.cycles, budget);
     }
@@ -68,26 +68,30 @@ pub(crate) fn examine(level: &'static Level, mut reading: Reading<'_, '_>, budge
 
 /// A register from which an aborted or phantom value was read after a later write had completed. Such values have no place
 /// in the version order, so no cycle shows that the read missed that write.
-fn overwritten_yet_read(level: &Level, reading: &Reading<'_, '_>, oddities: &[Oddity]) -> Option<u32> {
-    if reading.objects == Objects::Lists || level.within == Within::Nothing {
+fn overwritten_yet_read(
+    level: &Level,
+    parsed: &ParsedHistory<'_, '_>,
+    oddities: &[DirectAnomaly],
+) -> Option<u32> {
+    if parsed.objects == Objects::Lists || level.within == Within::Nothing {
         return None;
     }
     // For each such value, the event by which it was written, and the start of its last read.
     let mut spans: FxHashMap<_, (u32, u32)> = FxHashMap::default();
     for &oddity in oddities {
         let (read, failed) = match oddity {
-            Oddity::Aborted { read, write } => {
-                (read, reading.operation(reading.writes[write as usize].by).ret)
+            DirectAnomaly::Aborted { read, write } => {
+                (read, parsed.operation(parsed.writes[write as usize].by).ret)
             }
-            Oddity::Phantom { read, .. } => (read, None),
+            DirectAnomaly::Phantom { read, .. } => (read, None),
             _ => continue,
         };
-        let read = reading.reads[read as usize];
+        let read = parsed.reads[read as usize];
         let (written, last) = spans.entry((read.key, read.seen)).or_insert((NONE, 0));
-        let known = failed.map(|end| end as u32).into_iter().chain(reading.acknowledged(read.by));
-        (*written, *last) = (known.fold(*written, u32::min), reading.began(read.by).max(*last));
+        let known = failed.map(|end| end as u32).into_iter().chain(parsed.acknowledged(read.by));
+        (*written, *last) = (known.fold(*written, u32::min), parsed.began(read.by).max(*last));
     }
-    let writes = completions(reading);
+    let writes = completions(parsed);
     let is_overwritten = |key: u32, (written, last): (u32, u32)| {
         let later = writes.get(writes.partition_point(|&(other, began, _)| (other, began) <= (key, written)));
         later.is_some_and(|&(other, _, end)| other == key && end < last)
@@ -98,11 +102,11 @@ fn overwritten_yet_read(level: &Level, reading: &Reading<'_, '_>, oddities: &[Od
 /// Checks a part of a history that is still running, in which nothing is known to be permanent.
 pub(crate) fn examine_so_far(
     level: &'static Level,
-    reading: &Reading<'_, '_>,
+    parsed: &ParsedHistory<'_, '_>,
     budget: &Budget,
 ) -> (Report, Versions) {
-    let analysis = Analysis::new(level, reading, Exclusions::default(), budget);
-    let (mut reporter, prover) = (Reporter::new(&analysis), Prover { reading, versions: &analysis.versions });
+    let analysis = Analysis::new(level, parsed, Exclusions::default(), budget);
+    let (mut reporter, prover) = (Reporter::new(&analysis), Prover { parsed, versions: &analysis.versions });
     reporter.oddities(prover, &analysis.oddities);
     reporter.cycles(prover, &analysis.cycles);
     (reporter.report(&analysis), analysis.versions)
@@ -110,7 +114,7 @@ pub(crate) fn examine_so_far(
 
 struct Reporter {
     findings: Findings,
-    /// The causes of the oddities that are reported.
+    /// The causes of the direct anomalies that are reported.
     reported: FxHashSet<Cause>,
     traces: Traces,
     /// How many more cycles may be diagnosed. Each may cost a pass over the history.
@@ -125,20 +129,16 @@ impl Reporter {
         Self { findings, reported: FxHashSet::default(), traces: Traces::default(), diagnoses: KEPT }
     }
 
-    /// Reports the first oddity of each new cause.
-    fn oddities(&mut self, prover: Prover<'_, '_, '_>, oddities: &[Oddity]) {
-        let reading = prover.reading;
-        let causes: Vec<Cause> = oddities.iter().map(|oddity| oddity.cause(reading)).collect();
-        let counts = wrong_responses(reading, oddities);
+    /// Reports the first direct anomaly of each new cause.
+    fn oddities(&mut self, prover: Prover<'_, '_, '_>, oddities: &[DirectAnomaly]) {
+        let parsed = prover.parsed;
+        let causes: Vec<Cause> = oddities.iter().map(|oddity| oddity.cause(parsed)).collect();
+        let counts = wrong_responses(parsed, oddities);
         for (&oddity, cause) in oddities.iter().zip(causes).filter(|&(_, cause)| self.reported.insert(cause))
         {
             let facts = prover.oddity(oddity);
-            let mut finding = Finding::new(
-                oddity.kind(),
-                None,
-                prover.indexes(oddity.transactions(reading)),
-                facts.clone(),
-            );
+            let mut finding =
+                Finding::new(oddity.kind(), None, prover.indexes(oddity.transactions(parsed)), facts.clone());
             match facts {
                 IsolationFacts::RepeatedElement { write, persists, .. } => {
                     finding = finding.with_context(write.op.index());
@@ -146,7 +146,7 @@ impl Reporter {
                         finding.specialise(anomaly::DOUBLE_APPLY);
                     }
                 }
-                _ if oddity.victims(reading).iter().any(|&write| self.traces.is_missing(reading, write)) => {
+                _ if oddity.victims(parsed).iter().any(|&write| self.traces.is_missing(parsed, write)) => {
                     finding = finding.named_after_mildest(&[oddity.kind(), anomaly::LOST_WRITE]);
                 }
                 _ => {}
@@ -159,7 +159,7 @@ impl Reporter {
     fn cycles(&mut self, prover: Prover<'_, '_, '_>, cycles: &[Cycles]) {
         let is_merged = |found: &Cycles| !found.others.is_empty() || found.blamed.len() > 1;
         let diagnoser = cycles.iter().find(|found| is_merged(found));
-        let diagnoser = diagnoser.and_then(|_| Diagnoser::new(prover.reading.operations));
+        let diagnoser = diagnoser.and_then(|_| Diagnoser::new(prover.parsed.operations));
         for found in cycles {
             let diagnoser = diagnoser.as_ref().filter(|_| is_merged(found));
             let parts = diagnoser.and_then(|diagnoser| self.split(prover, diagnoser, found));
@@ -198,7 +198,7 @@ impl Reporter {
             }
         }
         // A read without a traced cycle cannot be diagnosed. It is taken to be like a traced one only if its API call is.
-        let api = |(transaction, _): (u32, u32)| prover.reading.operation(transaction).api();
+        let api = |(transaction, _): (u32, u32)| prover.parsed.operation(transaction).api();
         let traced = found.cases.iter().map(|case| &case.steps).chain(&found.others);
         let apis: FxHashSet<_> = traced.flat_map(|steps| blame(steps)).map(api).collect();
         undiagnosed += found.blamed.iter().filter(|&&culprit| !apis.contains(&api(culprit))).count();
@@ -213,24 +213,24 @@ impl Reporter {
     fn prefixes(
         &mut self,
         level: &'static Level,
-        Prefixes { reading, is_complete }: &Prefixes<'_, '_>,
+        Prefixes { parsed, is_complete }: &Prefixes<'_, '_>,
         mut exclusions: Exclusions,
         reported: &[Cycles],
         budget: &Budget,
     ) {
-        exclusions.originals.clone_from(&reading.originals);
+        exclusions.originals.clone_from(&parsed.originals);
         let Analysis { versions, mut oddities, cycles, unknown, .. } =
-            Analysis::new(level, reading, exclusions, budget);
+            Analysis::new(level, parsed, exclusions, budget);
         // A prefix has a transaction's later write only while it existed, so no loss explains an intermediate read there.
         oddities.retain(|oddity| {
-            matches!(oddity, Oddity::Intermediate { .. })
-                || !oddity.victims(reading).iter().any(|&write| self.traces.is_missing(reading, write))
+            matches!(oddity, DirectAnomaly::Intermediate { .. })
+                || !oddity.victims(parsed).iter().any(|&write| self.traces.is_missing(parsed, write))
         });
-        let cycles = unreported(reading, cycles, reported);
-        let prover = Prover { reading, versions: &versions };
+        let cycles = unreported(parsed, cycles, reported);
+        let prover = Prover { parsed, versions: &versions };
         self.oddities(prover, &oddities);
         self.cycles(prover, &cycles);
-        let is_unclear = (0..reading.keys.len() as u32).any(|key| !versions.is_clear(key));
+        let is_unclear = (0..parsed.keys.len() as u32).any(|key| !versions.is_clear(key));
         if !is_complete || !unknown.is_empty() || is_unclear {
             let why =
                 "some reads of writes that later disappeared could not be checked for further anomalies";
@@ -239,16 +239,16 @@ impl Reporter {
     }
 
     /// A key without a version order could hide other anomalies. Repeated values are reported by the analysis.
-    fn unchecked_keys(&mut self, reading: &Reading<'_, '_>, versions: &Versions) {
-        let mut keys = (0..reading.keys.len() as u32).filter(|&key| !versions.is_clear(key));
-        if let Some(key) = keys.next().filter(|_| reading.repeated.is_empty()) {
+    fn unchecked_keys(&mut self, parsed: &ParsedHistory<'_, '_>, versions: &Versions) {
+        let mut keys = (0..parsed.keys.len() as u32).filter(|&key| !versions.is_clear(key));
+        if let Some(key) = keys.next().filter(|_| parsed.repeated.is_empty()) {
             let others = match keys.count() {
                 0 => String::new(),
                 count => format!(" and {count} more"),
             };
             self.findings.undecided(format!(
                 "key {}{others} could not be checked for further anomalies, because the reads give no order of the writes",
-                reading.name(key)
+                parsed.name(key)
             ));
         }
     }
@@ -261,7 +261,7 @@ impl Reporter {
 
 /// The cycles that share no culprit with a reported one of their kind. The kind alone does not tell, since a diagnosis may
 /// give two cycles of one kind different names.
-fn unreported(reading: &Reading<'_, '_>, cycles: Vec<Cycles>, reported: &[Cycles]) -> Vec<Cycles> {
+fn unreported(parsed: &ParsedHistory<'_, '_>, cycles: Vec<Cycles>, reported: &[Cycles]) -> Vec<Cycles> {
     let mut known = FxHashSet::default();
     for found in reported {
         let all = found.cases.iter().map(|case| &case.steps).chain(&found.others);
@@ -270,7 +270,7 @@ fn unreported(reading: &Reading<'_, '_>, cycles: Vec<Cycles>, reported: &[Cycles
     }
     let rest = |mut found: Cycles| {
         let name = found.name;
-        let is_new = |(transaction, key)| !known.contains(&(name, transaction, reading.original(key)));
+        let is_new = |(transaction, key)| !known.contains(&(name, transaction, parsed.original(key)));
         found.blamed.retain(|&culprit| is_new(culprit));
         found.others.retain(|steps| blame(steps).all(is_new));
         if !found.cases.iter().flat_map(|case| blame(&case.steps)).all(is_new) {
@@ -291,10 +291,10 @@ fn is_stale_read(steps: &[Step]) -> bool {
 }
 
 fn cycle_finding(prover: Prover<'_, '_, '_>, traces: &Traces, found: &Cycles) -> Finding {
-    let (reading, steps) = (prover.reading, &found.cases[0].steps);
-    let missed = || steps.iter().flat_map(|step| step.missed_writes(reading));
-    let vanished = || missed().filter(|&write| traces.is_missing(reading, write));
-    let unseen = vanished().chain(missed()).find(|&write| traces.is_unseen(reading, write));
+    let (parsed, steps) = (prover.parsed, &found.cases[0].steps);
+    let missed = || steps.iter().flat_map(|step| step.missed_writes(parsed));
+    let vanished = || missed().filter(|&write| traces.is_missing(parsed, write));
+    let unseen = vanished().chain(missed()).find(|&write| traces.is_unseen(parsed, write));
     let (anomaly, facts) = cycle(prover, found, &found.cases, unseen);
     let mut finding = Finding { count: found.count(), ..Finding::of(anomaly, facts) };
     // A cycle keeps its name, which says what level it violates.
@@ -331,8 +331,8 @@ fn lost_write(
     };
     let (mut proof, contradiction) = match symptom.filter(|_| !level.forbids_stale_reads()) {
         None => (Anomaly::claim(anomaly::LOST_WRITE, &[]), None),
-        Some(Symptom::Oddity(oddity)) => {
-            let ops = prover.indexes(oddity.transactions(prover.reading));
+        Some(Symptom::DirectAnomaly(oddity)) => {
+            let ops = prover.indexes(oddity.transactions(prover.parsed));
             (Anomaly::claim(oddity.kind(), &ops), Some(prover.oddity(*oddity)))
         }
         Some(Symptom::Cycle(found, cases)) => {
@@ -349,16 +349,15 @@ fn lost_write(
 
     // The names of cycles must not match, since they also stand for stale reads. Under real time, a lost update has one too.
     let general = symptom.and_then(|symptom| match symptom {
-        Symptom::Oddity(Oddity::LostUpdate { .. }) if level.forbids_stale_reads() => None,
-        Symptom::Oddity(oddity) => Some(oddity.kind()),
+        Symptom::DirectAnomaly(DirectAnomaly::LostUpdate { .. }) if level.forbids_stale_reads() => None,
+        Symptom::DirectAnomaly(oddity) => Some(oddity.kind()),
         Symptom::Cycle(..) => None,
     });
     let general_names = general.into_iter().chain([anomaly::NONSERIALIZABLE]).map(str::to_owned).collect();
     let (cause, count) =
         (Some(loss.write.op), if loss.write.is_append { loss.later_reads as u64 } else { 1 });
     // An older value also comes back if its write is applied again.
-    let may_be_repeated =
-        !loss.write.is_append && !prover.reading.reads[missing.read as usize].seen.is_null();
+    let may_be_repeated = !loss.write.is_append && !prover.parsed.reads[missing.read as usize].seen.is_null();
     let facts =
         IsolationFacts::LostWrite { loss: Box::new(loss), contradiction: contradiction.map(Box::new) };
     let mut finding = Finding { general_names, cause, count, ..Finding::of(proof, facts) };

@@ -6,19 +6,19 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::observations::atom::Atom;
 use super::observations::step::Objects;
-use super::observations::{Reading, Write};
+use super::observations::{ParsedHistory, Write};
 use super::phenomena::Phenomenon;
 use crate::anomaly;
 use crate::dynamodb::pagination::is_paged;
 
 /// What anomalies with one cause have in common: their kind, and a transaction or a key with a value.
 /// The flag marks an item that pages repeat, since that name is not true of other reads of the same value.
-pub(crate) type Cause = (Discriminant<Oddity>, u32, Atom, bool);
+pub(crate) type Cause = (Discriminant<DirectAnomaly>, u32, Atom, bool);
 
-/// An anomaly that needs no cycle. Numbers are indexes into the reads and writes of a [`Reading`].
+/// An anomaly that needs no cycle. Numbers are indexes into the reads and writes of a [`ParsedHistory`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Oddity {
-    /// A transaction missed its own write. `at` is an index into [`Reading::odd`].
+pub(crate) enum DirectAnomaly {
+    /// A transaction missed its own write. `at` is an index into [`ParsedHistory::odd`].
     Internal { at: u32 },
     /// A read returned a value, or an element at `place`, that was never written.
     Phantom { read: u32, place: u32 },
@@ -38,7 +38,7 @@ pub(crate) enum Oddity {
     LostUpdate { one: u32, other: u32 },
 }
 
-impl Oddity {
+impl DirectAnomaly {
     /// Its name in the catalogue.
     pub(crate) fn kind(self) -> &'static str {
         match self {
@@ -64,11 +64,11 @@ impl Oddity {
     }
 
     /// The transactions involved, as indexes into the operations.
-    pub(crate) fn transactions(self, reading: &Reading<'_, '_>) -> Vec<u32> {
+    pub(crate) fn transactions(self, parsed: &ParsedHistory<'_, '_>) -> Vec<u32> {
         let (reader, writer) =
-            (|read: u32| reading.reads[read as usize].by, |write: u32| reading.writes[write as usize].by);
+            (|read: u32| parsed.reads[read as usize].by, |write: u32| parsed.writes[write as usize].by);
         match self {
-            Self::Internal { at } => vec![reading.odd[at as usize].by],
+            Self::Internal { at } => vec![parsed.odd[at as usize].by],
             Self::Phantom { read, .. } | Self::Future { read, .. } => vec![reader(read)],
             Self::Duplicate { read, earlier, .. } if read == earlier => vec![reader(read)],
             Self::Duplicate { read, earlier, .. } => vec![reader(read), reader(earlier)],
@@ -81,46 +81,46 @@ impl Oddity {
     }
 
     /// The value or the element at a place of a read.
-    pub(crate) fn value(reading: &Reading<'_, '_>, read: u32, place: u32) -> Atom {
-        let read = &reading.reads[read as usize];
-        if reading.objects == Objects::Lists { reading.element(read, place) } else { read.seen }
+    pub(crate) fn value(parsed: &ParsedHistory<'_, '_>, read: u32, place: u32) -> Atom {
+        let read = &parsed.reads[read as usize];
+        if parsed.objects == Objects::Lists { parsed.element(read, place) } else { read.seen }
     }
 
-    pub(crate) fn cause(self, reading: &Reading<'_, '_>) -> Cause {
+    pub(crate) fn cause(self, parsed: &ParsedHistory<'_, '_>) -> Cause {
         let (read_at, writer) =
-            (|at: u32| &reading.reads[at as usize], |at: u32| reading.writes[at as usize].by);
-        let key = |read: u32| reading.original(read_at(read).key);
+            (|at: u32| &parsed.reads[at as usize], |at: u32| parsed.writes[at as usize].by);
+        let key = |read: u32| parsed.original(read_at(read).key);
         let (number, value) = match self {
-            Self::Internal { at } => (reading.odd[at as usize].by, Atom::NULL),
+            Self::Internal { at } => (parsed.odd[at as usize].by, Atom::NULL),
             Self::Future { read, .. } => (read_at(read).by, Atom::NULL),
-            Self::Phantom { read, place } => (key(read), Self::value(reading, read, place)),
+            Self::Phantom { read, place } => (key(read), Self::value(parsed, read, place)),
             Self::Duplicate { write, .. }
             | Self::Aborted { write, .. }
             | Self::Intermediate { write, .. }
             | Self::Reordered { write, .. } => (writer(write), Atom::NULL),
             Self::Incompatible { read, .. } => (key(read), Atom::NULL),
             Self::LostUpdate { one, .. } => {
-                let read = reading.writes[one as usize].after;
+                let read = parsed.writes[one as usize].after;
                 (key(read), read_at(read).seen)
             }
         };
         let is_repeated_item = matches!(self, Self::Phantom { read, .. } if {
-            let reader = reading.operation(read_at(read).by);
+            let reader = parsed.operation(read_at(read).by);
             is_paged(reader) && reader.result().is_some_and(|steps| steps[0][2].is_array())
         });
         (discriminant(&self), number, value, is_repeated_item)
     }
 
     /// The writes whose loss would explain it.
-    pub(crate) fn victims(self, reading: &Reading<'_, '_>) -> Vec<u32> {
+    pub(crate) fn victims(self, parsed: &ParsedHistory<'_, '_>) -> Vec<u32> {
         match self {
             Self::Incompatible { read, longest, place } => {
                 let writer = |read: u32| {
-                    reading.writer(reading.reads[read as usize].key, Self::value(reading, read, place))
+                    parsed.writer(parsed.reads[read as usize].key, Self::value(parsed, read, place))
                 };
                 [read, longest].into_iter().filter_map(writer).collect()
             }
-            Self::Reordered { write, .. } => vec![reading.writes[write as usize].before],
+            Self::Reordered { write, .. } => vec![parsed.writes[write as usize].before],
             Self::Intermediate { next, .. } => vec![next],
             Self::LostUpdate { one, other } => vec![one, other],
             _ => Vec::new(),
@@ -128,31 +128,35 @@ impl Oddity {
     }
 }
 
-/// For each cause of these oddities, the number of transactions whose responses show it.
-pub(crate) fn wrong_responses(reading: &Reading<'_, '_>, oddities: &[Oddity]) -> FxHashMap<Cause, u64> {
-    // A wrong element of a list is one oddity, however many reads return it. A duplicate is wrong only at its position.
+/// For each cause of these direct anomalies, the number of transactions whose responses show it.
+pub(crate) fn wrong_responses(
+    parsed: &ParsedHistory<'_, '_>,
+    oddities: &[DirectAnomaly],
+) -> FxHashMap<Cause, u64> {
+    // A wrong element of a list is one direct anomaly, however many reads return it. A duplicate is wrong only at its position.
     let mut elements: FxHashMap<(u32, Atom, Option<u32>), Cause> = FxHashMap::default();
     let mut responses: FxHashSet<(Cause, u32)> = FxHashSet::default();
     for &oddity in oddities {
-        let (cause, transactions) = (oddity.cause(reading), oddity.transactions(reading));
-        responses.insert((cause, transactions[usize::from(matches!(oddity, Oddity::LostUpdate { .. }))]));
+        let (cause, transactions) = (oddity.cause(parsed), oddity.transactions(parsed));
+        responses
+            .insert((cause, transactions[usize::from(matches!(oddity, DirectAnomaly::LostUpdate { .. }))]));
         let (read, value, place) = match oddity {
-            _ if reading.objects == Objects::Registers => continue,
-            Oddity::Aborted { read, write } => (read, reading.writes[write as usize].value, None),
-            Oddity::Phantom { read, place } => (read, Oddity::value(reading, read, place), None),
-            Oddity::Duplicate { read, write, place, .. } => {
-                (read, reading.writes[write as usize].value, Some(place))
+            _ if parsed.objects == Objects::Registers => continue,
+            DirectAnomaly::Aborted { read, write } => (read, parsed.writes[write as usize].value, None),
+            DirectAnomaly::Phantom { read, place } => (read, DirectAnomaly::value(parsed, read, place), None),
+            DirectAnomaly::Duplicate { read, write, place, .. } => {
+                (read, parsed.writes[write as usize].value, Some(place))
             }
             _ => continue,
         };
-        elements.insert((reading.reads[read as usize].key, value, place), cause);
+        elements.insert((parsed.reads[read as usize].key, value, place), cause);
     }
     let mut counts: FxHashMap<Cause, u64> = FxHashMap::default();
     responses.iter().for_each(|&(cause, _)| *counts.entry(cause).or_default() += 1);
     let keys: FxHashSet<u32> = elements.keys().map(|&(key, ..)| key).collect();
     let mut last_reader: FxHashMap<Cause, u32> = FxHashMap::default();
-    for read in reading.reads.iter().filter(|read| keys.contains(&read.key)) {
-        for (&value, place) in reading.others(read).iter().zip(read.skipped..) {
+    for read in parsed.reads.iter().filter(|read| keys.contains(&read.key)) {
+        for (&value, place) in parsed.others(read).iter().zip(read.skipped..) {
             for &cause in
                 [None, Some(place)].iter().filter_map(|&place| elements.get(&(read.key, value, place)))
             {
@@ -168,11 +172,14 @@ pub(crate) fn wrong_responses(reading: &Reading<'_, '_>, oddities: &[Oddity]) ->
 }
 
 /// The keys where a failed but applied transaction and another one wrote the same value. Reads of that value are ambiguous.
-pub(crate) fn written_again(reading: &Reading<'_, '_>, odd: &[Oddity]) -> impl Iterator<Item = u32> {
+pub(crate) fn written_again(
+    parsed: &ParsedHistory<'_, '_>,
+    odd: &[DirectAnomaly],
+) -> impl Iterator<Item = u32> {
     let took_place = odd.iter().filter_map(|oddity| match oddity {
-        Oddity::Aborted { write, .. } => Some(reading.writes[*write as usize].by),
+        DirectAnomaly::Aborted { write, .. } => Some(parsed.writes[*write as usize].by),
         _ => None,
     });
-    let again = |(write, at): &(&Write, u32)| reading.writer(write.key, write.value) != Some(*at);
-    took_place.flat_map(|by| reading.writes_of(by)).filter(again).map(|(write, _)| write.key)
+    let again = |(write, at): &(&Write, u32)| parsed.writer(write.key, write.value) != Some(*at);
+    took_place.flat_map(|by| parsed.writes_of(by)).filter(again).map(|(write, _)| write.key)
 }

@@ -11,7 +11,7 @@ pub(crate) mod visibility;
 
 use super::cycles::exclusion::Excluded;
 use super::graph::Relation;
-use super::observations::Reading;
+use super::observations::ParsedHistory;
 use super::phenomena::{Phenomenon, Strength, Within};
 use super::subhistory::{Case, Decision, Subhistory};
 use super::versions::Versions;
@@ -57,13 +57,13 @@ pub(crate) struct Inferred {
 
 /// Decides `wanted` for these committed transactions. Levels for which `is_open` is false are already decided.
 pub(crate) fn infer(
-    (reading, versions, excluded): (&Reading<'_, '_>, &Versions, Excluded<'_>),
+    (parsed, versions, excluded): (&ParsedHistory<'_, '_>, &Versions, Excluded<'_>),
     members: &[u32],
     wanted: Strength,
     is_open: impl Fn(Strength) -> bool,
     budget: &Budget,
 ) -> Inferred {
-    let history = std::cell::LazyCell::new(|| Subhistory::new(reading, versions, members, excluded));
+    let history = std::cell::LazyCell::new(|| Subhistory::new(parsed, versions, members, excluded));
     let brief =
         |members: usize| Budget { steps: budget.steps.min(STEPS.1.max(STEPS.0 * members as u64)), ..*budget };
     let (mut inferred, mut satisfied) = (Inferred::default(), Vec::<Strength>::new());
@@ -91,7 +91,7 @@ pub(crate) fn infer(
         }
     }
     for refutation in inferred.refutations.iter_mut().filter(|found| wanted.includes(found.strength)) {
-        refutation.minimize(reading, versions, excluded, &brief(0));
+        refutation.minimize(parsed, versions, excluded, &brief(0));
         // Writes are numbered in order of invocation.
         let inversions =
             |case: &Case| case.assumptions.iter().filter(|(earlier, later)| earlier > later).count();
@@ -126,10 +126,10 @@ impl Refutation {
     }
 
     /// The transactions involved, sorted.
-    fn members(&self, reading: &Reading<'_, '_>) -> Vec<u32> {
+    fn members(&self, parsed: &ParsedHistory<'_, '_>) -> Vec<u32> {
         let mut members = Vec::new();
         for case in &self.cases {
-            members.extend(case.steps.iter().map(|step| step.from).chain(case.writers(reading)));
+            members.extend(case.steps.iter().map(|step| step.from).chain(case.writers(parsed)));
         }
         members.sort_unstable();
         members.dedup();
@@ -139,21 +139,21 @@ impl Refutation {
     /// Removes each transaction without which the level still fails.
     fn minimize(
         &mut self,
-        reading: &Reading<'_, '_>,
+        parsed: &ParsedHistory<'_, '_>,
         versions: &Versions,
         excluded: Excluded<'_>,
         budget: &Budget,
     ) {
-        let candidates = self.members(reading);
+        let candidates = self.members(parsed);
         self.is_minimal = candidates.len() <= MINIMIZED;
         for candidate in candidates {
-            let mut rest = self.members(reading);
+            let mut rest = self.members(parsed);
             let Ok(at) = rest.binary_search(&candidate) else { continue };
             if !self.is_minimal {
                 return;
             }
             rest.remove(at);
-            match decide(&Subhistory::new(reading, versions, &rest, excluded), self.strength, budget) {
+            match decide(&Subhistory::new(parsed, versions, &rest, excluded), self.strength, budget) {
                 Decision::Refuted(cases) => self.cases = cases,
                 Decision::Unknown => self.is_minimal = false,
                 Decision::Satisfied => {}

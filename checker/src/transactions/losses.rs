@@ -6,20 +6,20 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::observations::atom::Atom;
-use super::observations::{NONE, Read, Reading};
+use super::observations::{NONE, ParsedHistory, Read};
 use super::versions::Versions;
 use super::versions::lists::Lists;
 use super::versions::registers::Registers;
 use crate::collections::groups::Groups;
 use crate::history::Outcome;
 
-/// So many elements at the end of a list are searched for a later append.
+/// The number of elements at the end of a list that are searched for a later append.
 const TAIL: usize = 16;
 
-/// Of the elements that reads show at one position, so many on each side of a read may be in its list.
+/// Of the elements that reads show at one position, this many on each side of a read may be in its list.
 const RIVALS: usize = 8;
 
-/// A write that disappeared. Numbers are indexes into the reads and writes of a [`Reading`].
+/// A write that disappeared. Numbers are indexes into the reads and writes of a [`ParsedHistory`].
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Missing {
     pub(crate) write: u32,
@@ -53,7 +53,7 @@ struct Sighting {
     last: Option<(u32, u32)>,
 }
 
-/// The fate of all writes.
+/// Which writes were read, and which disappeared.
 pub(crate) struct Losses {
     sightings: Vec<Sighting>,
     /// Sorted by write.
@@ -62,12 +62,12 @@ pub(crate) struct Losses {
 
 impl Losses {
     /// Linear in the size of the responses, but for a binary search per write.
-    pub(crate) fn new(reading: &Reading<'_, '_>, versions: &Versions) -> Self {
-        let mut search = Search { reading, sightings: sightings(reading) };
-        let keys = reading.keys.len();
-        let reads = reading.reads.iter().zip(0..).filter(|(read, _)| reading.acknowledged(read.by).is_some());
+    pub(crate) fn new(parsed: &ParsedHistory<'_, '_>, versions: &Versions) -> Self {
+        let mut search = Search { parsed, sightings: sightings(parsed) };
+        let keys = parsed.keys.len();
+        let reads = parsed.reads.iter().zip(0..).filter(|(read, _)| parsed.acknowledged(read.by).is_some());
         let reads = Groups::new(keys, &reads.map(|(read, at)| (read.key, at)).collect::<Vec<(u32, u32)>>());
-        let writes = reading.writes.iter().zip(0..).filter(|&(_, at)| reading.is_removable(at));
+        let writes = parsed.writes.iter().zip(0..).filter(|&(_, at)| parsed.is_removable(at));
         let writes =
             Groups::new(keys, &writes.map(|(write, at)| (write.key, at)).collect::<Vec<(u32, u32)>>());
         let (mut missing, mut misses) = (Vec::new(), FxHashMap::default());
@@ -75,7 +75,7 @@ impl Losses {
             let (reads, writes) = (reads.of(key), writes.of(key));
             match versions {
                 Versions::Lists(lists) if !lists.is_ambiguous(key) => {
-                    if reading.partial.contains(&key) {
+                    if parsed.partial.contains(&key) {
                         search.follow_tails(key, reads);
                     }
                     missing.extend(writes.iter().filter_map(|&write| search.append(lists, write, reads)));
@@ -87,8 +87,7 @@ impl Losses {
             }
         }
         for one in &mut missing {
-            one.is_lost &=
-                reading.operation(reading.writes[one.write as usize].by).outcome() != Outcome::Fail;
+            one.is_lost &= parsed.operation(parsed.writes[one.write as usize].by).outcome() != Outcome::Fail;
         }
         if matches!(versions, Versions::Registers(_)) {
             search.add_dependents(&mut missing, &misses);
@@ -107,18 +106,18 @@ impl Losses {
     }
 }
 
-fn sightings(reading: &Reading<'_, '_>) -> Vec<Sighting> {
-    let mut sightings = vec![Sighting::default(); reading.writes.len()];
-    let ordinary = reading.reads.iter().zip((0..).map(Some));
-    for (read, at) in ordinary.chain(reading.odd.iter().map(|read| (read, None))) {
-        let end = reading.acknowledged(read.by);
-        let until = Some(end.unwrap_or(reading.began(read.by)));
-        for (write, place) in reading.returned(read) {
+fn sightings(parsed: &ParsedHistory<'_, '_>) -> Vec<Sighting> {
+    let mut sightings = vec![Sighting::default(); parsed.writes.len()];
+    let ordinary = parsed.reads.iter().zip((0..).map(Some));
+    for (read, at) in ordinary.chain(parsed.odd.iter().map(|read| (read, None))) {
+        let end = parsed.acknowledged(read.by);
+        let until = Some(end.unwrap_or(parsed.began(read.by)));
+        for (write, place) in parsed.returned(read) {
             let sighting = &mut sightings[write as usize];
             sighting.until = sighting.until.max(until);
-            sighting.began = sighting.began.max(reading.began(read.by));
+            sighting.began = sighting.began.max(parsed.began(read.by));
             let latest =
-                sighting.last.and_then(|(last, _)| reading.acknowledged(reading.reads[last as usize].by));
+                sighting.last.and_then(|(last, _)| parsed.acknowledged(parsed.reads[last as usize].by));
             if let Some(at) = at.filter(|_| end > latest) {
                 sighting.last = Some((at, place));
             }
@@ -160,12 +159,12 @@ struct Tails {
 }
 
 impl Tails {
-    fn new(reading: &Reading<'_, '_>, reads: &[u32]) -> Self {
+    fn new(parsed: &ParsedHistory<'_, '_>, reads: &[u32]) -> Self {
         let (mut elements, mut numbers) = (Vec::new(), FxHashMap::default());
-        for read in reads.iter().map(|&read| &reading.reads[read as usize]) {
-            let Some(ended) = reading.acknowledged(read.by) else { continue };
-            let (span, mut previous) = (Span { began: reading.began(read.by), ended }, None);
-            let shown = reading.others(read);
+        for read in reads.iter().map(|&read| &parsed.reads[read as usize]) {
+            let Some(ended) = parsed.acknowledged(read.by) else { continue };
+            let (span, mut previous) = (Span { began: parsed.began(read.by), ended }, None);
+            let shown = parsed.others(read);
             let unknown = (shown.is_empty() && read.skipped > 0).then_some(Atom::NULL);
             for (value, place) in shown.iter().copied().chain(unknown).zip(read.skipped..) {
                 let at = *numbers.entry((place, value)).or_insert(elements.len());
@@ -188,16 +187,16 @@ impl Tails {
     }
 
     /// The nearest elements that may precede this one in its list. After a loss, a position has several.
-    fn predecessors(&self, reading: &Reading<'_, '_>, key: u32, element: &Element) -> Vec<usize> {
+    fn predecessors(&self, parsed: &ParsedHistory<'_, '_>, key: u32, element: &Element) -> Vec<usize> {
         if !element.previous.is_empty() {
             return element.previous.clone();
         }
-        let write = |element: &Element| Some(reading.writes[reading.writer(key, element.value)? as usize]);
+        let write = |element: &Element| Some(parsed.writes[parsed.writer(key, element.value)? as usize]);
         let appended_to = write(element)
-            .and_then(|write| reading.reads.get(write.after as usize))
+            .and_then(|write| parsed.reads.get(write.after as usize))
             .filter(|read| read.length() == element.place as usize)
             .and_then(|read| {
-                self.numbers.get(&(element.place.checked_sub(1)?, *reading.others(read).last()?))
+                self.numbers.get(&(element.place.checked_sub(1)?, *parsed.others(read).last()?))
             });
         if let Some(&previous) = appended_to {
             return vec![previous];
@@ -211,7 +210,7 @@ impl Tails {
         // It follows neither an element that another had replaced, nor one that was appended after it was read.
         let is_possible = |&at: &usize| {
             self.elements[at].last.ended > replaced
-                && write(&self.elements[at]).is_none_or(|write| reading.began(write.by) < element.first.ended)
+                && write(&self.elements[at]).is_none_or(|write| parsed.began(write.by) < element.first.ended)
         };
         let possible: Vec<usize> = near.iter().copied().filter(is_possible).collect();
         if possible.is_empty() { near.to_vec() } else { possible }
@@ -219,7 +218,7 @@ impl Tails {
 }
 
 struct Search<'s, 'a, 'h> {
-    reading: &'s Reading<'a, 'h>,
+    parsed: &'s ParsedHistory<'a, 'h>,
     sightings: Vec<Sighting>,
 }
 
@@ -234,25 +233,25 @@ struct Oldest {
 
 impl Search<'_, '_, '_> {
     fn read(&self, at: u32) -> &Read {
-        &self.reading.reads[at as usize]
+        &self.parsed.reads[at as usize]
     }
 
     fn began(&self, write: u32) -> u32 {
-        self.reading.began(self.reading.writes[write as usize].by)
+        self.parsed.began(self.parsed.writes[write as usize].by)
     }
 
     /// Counts a read of a list's tail as a sighting of the elements before that tail.
     fn follow_tails(&mut self, key: u32, reads: &[u32]) {
-        let tails = Tails::new(self.reading, reads);
+        let tails = Tails::new(self.parsed, reads);
         let mut spans: Vec<Span> = tails.elements.iter().map(|element| element.last).collect();
         let mut order: Vec<usize> = (0..spans.len()).collect();
         order.sort_unstable_by_key(|&at| tails.elements[at].place);
         for &at in order.iter().rev() {
             let (element, span) = (&tails.elements[at], spans[at]);
-            for previous in tails.predecessors(self.reading, key, element) {
+            for previous in tails.predecessors(self.parsed, key, element) {
                 spans[previous] = spans[previous].merge(span, u32::max);
             }
-            if let Some(write) = self.reading.writer(key, element.value) {
+            if let Some(write) = self.parsed.writer(key, element.value) {
                 let sighting = &mut self.sightings[write as usize];
                 sighting.until = sighting.until.map(|until| until.max(span.ended));
                 sighting.began = sighting.began.max(span.began);
@@ -282,32 +281,32 @@ impl Search<'_, '_, '_> {
         let Sighting { until, last, .. } = self.sightings[write as usize];
         let known = match last {
             Some(_) => self.began(write),
-            None => self.reading.acknowledged(self.reading.writes[write as usize].by)?,
+            None => self.parsed.acknowledged(self.parsed.writes[write as usize].by)?,
         };
         let since = known.max(until.unwrap_or(0));
-        let first = reads.partition_point(|&read| self.reading.began(self.read(read).by) <= since);
+        let first = reads.partition_point(|&read| self.parsed.began(self.read(read).by) <= since);
         let (read, later_reads) = (*reads.get(first)?, reads.len() - first);
         let is_lost = self.read(read).by != self.read(*reads.last()?).by;
         Some((Missing { since, later_reads, is_lost, ..self.missed(write, read) }, first))
     }
 
     fn append(&self, lists: &Lists, write: u32, reads: &[u32]) -> Option<Missing> {
-        let (reading, (mut missing, first)) = (self.reading, self.suspect(write, reads)?);
+        let (parsed, (mut missing, first)) = (self.parsed, self.suspect(write, reads)?);
         let Sighting { until, last, .. } = self.sightings[write as usize];
         // Only a read that is too short, or that shows its position, proves that it is gone.
         if let Some((_, place)) = last {
             missing.read = *reads[first..].iter().find(|&&read| self.read(read).skipped <= place)?;
         }
         let read = self.read(missing.read);
-        let may_be_hidden = reading.partial.contains(&read.key)
+        let may_be_hidden = parsed.partial.contains(&read.key)
             && last.is_none()
             && (until.is_some() || !lists.is_clear(read.key) || lists.has_gaps(read.key));
         // Its own transaction may have read it too early, which is an anomaly of its own.
         if may_be_hidden || (until.is_none() && lists.place(write) != NONE) {
             return None;
         }
-        let tail = reading.others(read).iter().rev().take(TAIL);
-        let appends = tail.filter_map(|&element| reading.writer(read.key, element));
+        let tail = parsed.others(read).iter().rev().take(TAIL);
+        let appends = tail.filter_map(|&element| parsed.writer(read.key, element));
         missing.successor = appends.rev().find(|&other| self.began(other) > missing.since);
         missing.is_lost |= missing.successor.is_some() && until.is_none();
         Some(missing)
@@ -319,8 +318,8 @@ impl Search<'_, '_, '_> {
         if seen.is_null() {
             return if registers.begins_empty(key) { None } else { Some(NONE) };
         }
-        let writer = self.reading.writer(key, seen).map(|write| self.reading.writes[write as usize].by);
-        Some(writer.and_then(|by| self.reading.acknowledged(by)).unwrap_or(NONE))
+        let writer = self.parsed.writer(key, seen).map(|write| self.parsed.writes[write as usize].by);
+        Some(writer.and_then(|by| self.parsed.acknowledged(by)).unwrap_or(NONE))
     }
 
     /// [`Oldest`] of each suffix of these reads. Of equally old ones, the earliest counts.
@@ -347,8 +346,8 @@ impl Search<'_, '_, '_> {
 
     /// The value that a write replaced, if its transaction read one.
     fn replaced(&self, registers: &Registers, write: u32) -> Option<Atom> {
-        let write = self.reading.writes[write as usize];
-        let seen = self.reading.reads.get(write.after as usize)?.seen;
+        let write = self.parsed.writes[write as usize];
+        let seen = self.parsed.reads.get(write.after as usize)?.seen;
         (seen != write.value && (!seen.is_null() || registers.begins_empty(write.key))).then_some(seen)
     }
 
@@ -360,9 +359,9 @@ impl Search<'_, '_, '_> {
         reads: &[u32],
         misses: &mut FxHashMap<u32, u32>,
     ) -> Vec<Missing> {
-        let (reading, oldest) = (self.reading, self.oldest(registers, reads));
+        let (parsed, oldest) = (self.parsed, self.oldest(registers, reads));
         let mut replacements: FxHashMap<Atom, usize> = FxHashMap::default();
-        let last = || writes.iter().filter(|&&write| reading.writes[write as usize].is_last);
+        let last = || writes.iter().filter(|&&write| parsed.writes[write as usize].is_last);
         last()
             .filter_map(|&write| self.replaced(registers, write))
             .for_each(|value| *replacements.entry(value).or_default() += 1);
@@ -374,27 +373,27 @@ impl Search<'_, '_, '_> {
                 is_earlier(read) || Some(self.read(read).seen) == self.replaced(registers, write)
             };
             let suspect =
-                self.suspect(write, reads).filter(|_| !reading.writes[write as usize].value.is_null());
+                self.suspect(write, reads).filter(|_| !parsed.writes[write as usize].value.is_null());
             let missing = suspect.and_then(|(mut missing, first)| {
                 let Oldest { reads: [one, other], update } = oldest[first];
                 let update = update
                     .filter(is_older)
-                    .filter(|&read| overwritten.is_none_or(|end| reading.began(self.read(read).by) < end));
+                    .filter(|&read| overwritten.is_none_or(|end| parsed.began(self.read(read).by) < end));
                 missing.read = update.or(one.filter(is_older))?;
                 let Read { by, key, seen, .. } = *self.read(missing.read);
-                missing.older = reading.writer(key, seen).filter(|_| is_earlier(missing.read));
-                let own = reading.writes_of(by).filter(|(own, _)| own.key == key && update.is_some());
+                missing.older = parsed.writer(key, seen).filter(|_| is_earlier(missing.read));
+                let own = parsed.writes_of(by).filter(|(own, _)| own.key == key && update.is_some());
                 missing.successor = own.last().map(|(_, at)| at);
                 let is_forked = self.replaced(registers, write) == Some(seen) && replacements[&seen] > 1;
                 let is_final = other.is_some_and(|read| is_older(&read)) && overwritten.is_none();
                 missing.is_lost &= update.is_some() || is_forked || is_final;
                 Some(missing)
             });
-            let acknowledged = reading.acknowledged(reading.writes[write as usize].by);
+            let acknowledged = parsed.acknowledged(parsed.writes[write as usize].by);
             if let (Some(end), None) = (acknowledged, missing) {
                 let after = end.max(self.sightings[write as usize].began);
                 let [later, last] = [end, after]
-                    .map(|event| reads.partition_point(|&read| reading.began(self.read(read).by) <= event));
+                    .map(|event| reads.partition_point(|&read| parsed.began(self.read(read).by) <= event));
                 let candidates = [last, later].into_iter().filter_map(|first| oldest.get(first));
                 let mut older =
                     candidates.flat_map(|one| [one.update, one.reads[0]]).flatten().filter(is_older);
@@ -411,29 +410,29 @@ impl Search<'_, '_, '_> {
     /// Whether a write and all reads of it began before this read completed, so that a crash may lie between them.
     fn may_precede(&self, write: u32, read: u32) -> bool {
         let began = self.began(write).max(self.sightings[write as usize].began);
-        self.reading.acknowledged(self.read(read).by) > Some(began)
+        self.parsed.acknowledged(self.read(read).by) > Some(began)
     }
 
     /// A crash that loses a write also loses its transaction, and those that read it. Marks or adds their writes to registers
     /// that went back to an earlier value: those that a read missed, and those that replaced such a write.
     fn add_dependents(&self, missing: &mut Vec<Missing>, misses: &FxHashMap<u32, u32>) {
-        let reading = self.reading;
+        let parsed = self.parsed;
         let mut open: Vec<Missing> = missing.iter().copied().filter(|one| one.is_lost).collect();
         let sources =
-            reading.reads.iter().flat_map(|read| reading.returned(read).map(|(write, _)| (write, read.by)));
+            parsed.reads.iter().flat_map(|read| parsed.returned(read).map(|(write, _)| (write, read.by)));
         let readers: Groups<u32, u32> =
-            Groups::new(reading.writes.len(), &sources.collect::<Vec<(u32, u32)>>());
+            Groups::new(parsed.writes.len(), &sources.collect::<Vec<(u32, u32)>>());
         let known: FxHashMap<u32, usize> = missing.iter().map(|one| one.write).zip(0..).collect();
         let mut gone: FxHashSet<u32> = open.iter().map(|one| one.write).collect();
         while let Some(cause) = open.pop() {
-            let source = reading.writes[cause.write as usize];
+            let source = parsed.writes[cause.write as usize];
             let transactions = readers.of(cause.write).iter().chain([&source.by]);
-            let committed = transactions.filter(|&&by| reading.operation(by).outcome() != Outcome::Fail);
-            for (write, at) in committed.flat_map(|&by| reading.writes_of(by)) {
-                if gone.contains(&at) || !write.is_last || !reading.is_removable(at) {
+            let committed = transactions.filter(|&&by| parsed.operation(by).outcome() != Outcome::Fail);
+            for (write, at) in committed.flat_map(|&by| parsed.writes_of(by)) {
+                if gone.contains(&at) || !write.is_last || !parsed.is_removable(at) {
                     continue;
                 }
-                let replaced = reading.reads.get(write.after as usize).map(|read| (read.key, read.seen));
+                let replaced = parsed.reads.get(write.after as usize).map(|read| (read.key, read.seen));
                 let inherited = (replaced == Some((source.key, source.value))).then_some(cause.read);
                 let miss = inherited.filter(|&read| self.may_precede(at, read)).or(misses.get(&at).copied());
                 let index = match (known.get(&at), miss) {
@@ -453,11 +452,9 @@ impl Search<'_, '_, '_> {
 }
 
 /// The key of each acknowledged write, when it began, and when the first of it and its successors completed. Sorted.
-pub(crate) fn completions(reading: &Reading<'_, '_>) -> Vec<(u32, u32, u32)> {
-    let spans = reading
-        .writes
-        .iter()
-        .map(|write| (write.key, reading.began(write.by), reading.acknowledged(write.by)));
+pub(crate) fn completions(parsed: &ParsedHistory<'_, '_>) -> Vec<(u32, u32, u32)> {
+    let spans =
+        parsed.writes.iter().map(|write| (write.key, parsed.began(write.by), parsed.acknowledged(write.by)));
     let mut writes: Vec<_> = spans.filter_map(|(key, began, end)| Some((key, began, end?))).collect();
     writes.sort_unstable();
     for at in (1..writes.len()).rev() {
@@ -469,14 +466,14 @@ pub(crate) fn completions(reading: &Reading<'_, '_>) -> Vec<(u32, u32, u32)> {
 }
 
 /// The reads of registers that returned a value although a later write had completed, as a transaction and a key.
-pub(crate) fn stale_reads(reading: &Reading<'_, '_>, registers: &Registers) -> Vec<(u32, u32)> {
-    let writes = completions(reading);
-    let search = Search { reading, sightings: Vec::new() };
+pub(crate) fn stale_reads(parsed: &ParsedHistory<'_, '_>, registers: &Registers) -> Vec<(u32, u32)> {
+    let writes = completions(parsed);
+    let search = Search { parsed, sightings: Vec::new() };
     let is_stale = |&(read, at): &(&Read, u32)| {
         let age = (read.key, search.age(registers, at));
         let later = writes.get(writes.partition_point(|&(key, began, _)| (key, Some(began)) <= age));
         registers.is_clear(read.key)
-            && later.is_some_and(|&(key, _, end)| key == read.key && end < reading.began(read.by))
+            && later.is_some_and(|&(key, _, end)| key == read.key && end < parsed.began(read.by))
     };
-    reading.reads.iter().zip(0..).filter(is_stale).map(|(read, _)| (read.by, read.key)).collect()
+    parsed.reads.iter().zip(0..).filter(is_stale).map(|(read, _)| (read.by, read.key)).collect()
 }

@@ -1,13 +1,13 @@
-//! What a history of transactions says: who wrote what where, and who read what.
+//! Parses a history of transactions into its reads and writes, in one pass.
 //!
-//! Every step of every transaction is looked at once. A transaction that is not known to have happened has its writes
-//! here all the same: somebody may have read them. Its reads say nothing, and neither do those that promise no more than
-//! eventual consistency. But where a transaction says beforehand what it has to meet, and somebody read what it wrote, it met that.
+//! The writes of an indeterminate transaction are kept, because others may have read them. Its reads are ignored, as are
+//! eventually consistent ones. The exception is a condition: if one of the transaction's writes was read, it committed, so
+//! the value that the condition required counts as read.
 //!
-//! What a transaction reads of a key after it wrote to it has two parts: what was there before, and what is its own. Its
-//! own must be there, in its order; that is looked at here ([`Reading::odd`]). The rest is a read like any other.
+//! A transaction that reads a key after writing it must see its own writes, in order ([`ParsedHistory::odd`]). The rest of the
+//! result is an ordinary read. For example, if T appends 3 and then reads `[1, 2, 3]`, it has read `[1, 2]` from others.
 //!
-//! A list may be too long to be read whole: then a read shows its length, and its end.
+//! A long list may be abbreviated to its length and its last elements.
 
 pub(crate) mod atom;
 pub(crate) mod read_lists;
@@ -21,52 +21,52 @@ use serde_json::Value;
 
 use super::graph::Relation;
 use super::observations::atom::{Atom, Atoms};
-use super::observations::read_lists::Shown;
-use super::observations::step::{Act, Objects, Step};
+use super::observations::read_lists::ReadLists;
+use super::observations::step::{Objects, Step, StepKind};
 use super::observations::writers::Writers;
 use crate::history::{LazyValue, Operation, Outcome};
 use crate::linearizability::modelled::VocabularyError;
 
-/// No such place.
+/// The absence of an index.
 pub(crate) const NONE: u32 = u32::MAX;
 
-/// A list may be said to have so many elements more than twice what was appended to it.
+/// A reported length may exceed twice the number of appends by this much.
 const SPARE: usize = 64;
 
-/// Of transactions that were never answered, so many may each say that the next one took place.
+/// The longest chain of indeterminate transactions in which each one's condition proves that the next committed.
 const LINKS: usize = 4;
 
-/// So many operations, reads and writes can be judged.
+/// The limit on the total number of operations, reads and writes.
 const MOST: usize = 1 << 30;
 
-/// A value that a transaction brought into an object.
+/// A value that a transaction wrote or appended.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Write {
     pub(crate) value: Atom,
-    /// The transaction: its place among the operations.
+    /// The transaction, as an index into the operations.
     pub(crate) by: u32,
     pub(crate) key: u32,
-    /// The write to the same key before this one, in the same transaction.
+    /// The same transaction's previous write to the key.
     pub(crate) before: u32,
-    /// What the transaction read of the key before: a place in [`Reading::reads`]. Of a register the last read before its first write
-    /// there; of a list the one that shows most, since none may show this element.
+    /// The transaction's earlier read of the key, as an index into [`ParsedHistory::reads`]. For a register, this is the last read
+    /// before its first write. For a list it is the longest, since no earlier read may contain this element.
     pub(crate) after: u32,
-    /// Whether the transaction did not write to the key again.
+    /// Whether this is the transaction's last write to the key.
     pub(crate) is_last: bool,
 }
 
-/// What a transaction was shown of an object.
+/// What a transaction observed of one object.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Read {
-    /// Of a register: its value.
+    /// The value of a register.
     pub(crate) seen: Atom,
-    /// Of a list: where the elements are, and how many are shown.
+    /// The offset and number of a list's returned elements.
     pub(crate) list: (u32, u32),
     pub(crate) by: u32,
     pub(crate) key: u32,
-    /// So many elements of a list stood before those that are shown.
+    /// The number of omitted elements before the returned ones.
     pub(crate) skipped: u32,
-    /// So many elements at the end of a list are the reader's own. In [`Reading::odd`], its earlier writes to the key.
+    /// The number of the reader's own elements at the end of a list. In [`ParsedHistory::odd`], of its earlier writes to the key.
     pub(crate) own: u32,
     /// Its position among the transaction's steps.
     pub(crate) step: u32,
@@ -75,97 +75,97 @@ pub(crate) struct Read {
 }
 
 impl Read {
-    /// How many elements others had appended.
+    /// The number of elements that other transactions had appended.
     pub(crate) fn length(&self) -> usize {
         (self.skipped + self.list.1 - self.own) as usize
     }
 
-    /// What it means that it does not show a write: that the reader came first; if it wrote there too, so did its write.
+    /// The dependency on a write that this read missed: the reader precedes it, and so does the reader's write, if any.
     pub(crate) fn missed(&self) -> Relation {
         if self.updates { Relation::Update } else { Relation::Anti }
     }
 }
 
-/// What went before a history that begins in the middle: transactions of which it says nothing any more.
+/// A summary of the transactions that the online check has dropped from the start of a history.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Past {
-    /// All of them that were answered had ended before this event. None if there were none.
+pub(crate) struct DroppedPrefix {
+    /// The event before which all determinate ones had completed. None if there were none.
     pub(crate) until: Option<usize>,
-    /// They wrote so much.
+    /// The number of their writes.
     pub(crate) writes: usize,
-    /// Whether some were never answered, so that they may still take place.
+    /// Whether some are indeterminate, and so may still commit.
     pub(crate) open: bool,
-    /// Whether they emptied a register.
+    /// Whether one wrote null to a register.
     pub(crate) emptied: bool,
-    /// Whether the history goes on, so that what has no answer yet may still fail.
+    /// Whether the run continues, so that a pending transaction may still fail.
     pub(crate) goes_on: bool,
 }
 
-/// All steps of a history.
+/// The reads and writes of a history.
 #[derive(Clone)]
-pub(crate) struct Reading<'a, 'h> {
+pub(crate) struct ParsedHistory<'a, 'h> {
     pub(crate) objects: Objects,
-    pub(crate) past: Past,
+    pub(crate) past: DroppedPrefix,
     pub(crate) operations: &'a [Operation<'h>],
-    /// The keys, in the order in which they are first named.
+    /// The keys, in order of first use.
     pub(crate) keys: Vec<Atom>,
     /// In the order of the operations.
     pub(crate) writes: Vec<Write>,
     /// In the order of the operations.
     pub(crate) reads: Vec<Read>,
-    /// Keys that a transaction asked for without an answer that counts.
+    /// The transaction and key of each read whose result is unknown or ignored.
     asked: Vec<(u32, u32)>,
-    /// Answers in which what the transaction had written itself is missing.
+    /// The reads that lack their transaction's own writes.
     pub(crate) odd: Vec<Read>,
-    /// Transactions that were never answered, and took place: what they had asked to meet counts as read.
+    /// Indeterminate transactions that are known to have committed. Their conditions count as reads.
     held: FxHashSet<u32>,
-    /// Whether there are others that asked to meet something.
+    /// Whether any other indeterminate transaction has a condition.
     asks: bool,
-    /// Lists of which some read shows the end only.
+    /// The lists that some read returned abbreviated.
     pub(crate) partial: FxHashSet<u32>,
-    /// Writes of one value to one key that may both have happened: the first one, and another.
+    /// Pairs of writes of one value to one key, neither of which failed: the first, and a later one.
     pub(crate) repeated: Vec<(u32, u32)>,
-    /// See [`Reading::original`].
+    /// See [`ParsedHistory::original`].
     pub(crate) originals: Vec<u32>,
     atoms: Atoms,
-    shown: Shown,
+    shown: ReadLists,
     numbers: FxHashMap<Atom, u32>,
     writers: Writers,
 }
 
-impl<'a, 'h> Reading<'a, 'h> {
-    /// Reads the steps of all operations. Linear.
+impl<'a, 'h> ParsedHistory<'a, 'h> {
+    /// Parses all operations, in linear time.
     ///
     /// # Errors
     ///
-    /// The first operation that is no transaction of such objects.
+    /// The first operation that is not a transaction on these objects.
     pub(crate) fn new(objects: Objects, operations: &'a [Operation<'h>]) -> Result<Self, VocabularyError> {
-        Self::after(Past::default(), objects, operations)
+        Self::after(DroppedPrefix::default(), objects, operations)
     }
 
-    /// The same, of what came after this past.
+    /// Parses the operations that follow the dropped ones.
     pub(crate) fn after(
-        past: Past,
+        past: DroppedPrefix,
         objects: Objects,
         operations: &'a [Operation<'h>],
     ) -> Result<Self, VocabularyError> {
-        let mut reading = Self::with(past, objects, operations, FxHashSet::default())?;
-        // What one of them had asked to meet may show that another took place.
+        let mut parsed = Self::with(past, objects, operations, FxHashSet::default())?;
+        // The condition of a committed transaction may prove that another one committed.
         for _ in 0..LINKS {
-            let held = if reading.asks { reading.observed() } else { FxHashSet::default() };
-            if held.is_subset(&reading.held) {
+            let held = if parsed.asks { parsed.observed() } else { FxHashSet::default() };
+            if held.is_subset(&parsed.held) {
                 break;
             }
-            reading = Self::with(past, objects, operations, held)?;
+            parsed = Self::with(past, objects, operations, held)?;
         }
-        Ok(reading)
+        Ok(parsed)
     }
 
-    /// Those that were never answered and of which an answer shows a write.
+    /// The indeterminate transactions with a write that was read.
     fn observed(&self) -> FxHashSet<u32> {
         let mut lengths = vec![0; self.keys.len()];
         let mut observed = FxHashSet::default();
-        // Of a value that was written twice nobody knows whose it is.
+        // A value that was written twice does not identify its writer.
         let repeated: FxHashSet<u32> = self.repeated.iter().map(|&(first, _)| first).collect();
         let mut note = |key, value: Atom| {
             let by = self
@@ -183,7 +183,7 @@ impl<'a, 'h> Reading<'a, 'h> {
                 note(read.key, read.seen);
                 continue;
             }
-            // What a shorter read has shown need not be looked up again, if it was shown whole.
+            // Skips the elements of an earlier, shorter read, unless reads are abbreviated.
             let known = &mut lengths[read.key as usize];
             let fresh = if self.partial.contains(&read.key) { 0 } else { read.length().min(*known) };
             self.others(read)[fresh..].iter().for_each(|&element| note(read.key, element));
@@ -193,12 +193,12 @@ impl<'a, 'h> Reading<'a, 'h> {
     }
 
     fn with(
-        past: Past,
+        past: DroppedPrefix,
         objects: Objects,
         operations: &'a [Operation<'h>],
         held: FxHashSet<u32>,
     ) -> Result<Self, VocabularyError> {
-        let mut reading = Self {
+        let mut parsed = Self {
             objects,
             past,
             operations,
@@ -213,28 +213,28 @@ impl<'a, 'h> Reading<'a, 'h> {
             repeated: Vec::new(),
             originals: Vec::new(),
             atoms: Atoms::default(),
-            shown: Shown::default(),
+            shown: ReadLists::default(),
             numbers: FxHashMap::default(),
             writers: Writers::new(operations.len()),
         };
         let mut list = Vec::new();
         for (operation, by) in operations.iter().zip(0..) {
             if !operation.is_replica_read() {
-                reading.transaction(operation, by, &mut list)?;
+                parsed.transaction(operation, by, &mut list)?;
             }
-            // Joints and edges are numbered, too.
-            if reading.writes.len() + reading.reads.len() + by as usize > MOST || reading.is_full() {
+            // Joints and edges need numbers too.
+            if parsed.writes.len() + parsed.reads.len() + by as usize > MOST || parsed.is_full() {
                 return Err(VocabularyError::TooLong);
             }
         }
-        match reading.endless() {
-            Some(read) => Err(mismatch(objects, reading.operation(read.by))),
-            None => Ok(reading),
+        match parsed.endless() {
+            Some(read) => Err(mismatch(objects, parsed.operation(read.by))),
+            None => Ok(parsed),
         }
     }
 
-    /// A read of a list that is said to be much longer than anybody made it. There is room for each of its elements, so that a number that
-    /// a server made up would take all memory.
+    /// An abbreviated read whose length far exceeds the number of appends. Memory is allocated for every position, so a
+    /// length that a server invented could exhaust it.
     fn endless(&self) -> Option<&Read> {
         if self.partial.is_empty() {
             return None;
@@ -244,7 +244,7 @@ impl<'a, 'h> Reading<'a, 'h> {
         self.reads.iter().find(|read| read.skipped > 0 && read.length() > appended[read.key as usize])
     }
 
-    /// Takes the steps of a transaction. `list` is room for what they show.
+    /// Adds the steps of a transaction. `list` is a scratch buffer.
     fn transaction(
         &mut self,
         operation: &Operation<'h>,
@@ -257,16 +257,16 @@ impl<'a, 'h> Reading<'a, 'h> {
         let held = self.held.contains(&by);
         let (first_read, first_write) = (self.reads.len(), self.writes.len());
         let (objects, mut steps) = (self.objects, 0..);
-        let taken = objects.each(answer.unwrap_or_else(|| operation.argument_told()), |step| {
+        let taken = objects.each(answer.unwrap_or_else(|| operation.lazy_argument()), |step| {
             let (Step { act, key, value }, step) = (step, steps.next()?);
             let key = key.atom(&mut self.atoms);
             let key = self.key(key);
             match act {
-                Act::Read if !says && (!held || value.is_null()) => {
+                StepKind::Read if !says && (!held || value.is_null()) => {
                     self.asks |= asks && !value.is_null();
                     self.asked.push((by, key));
                 }
-                Act::Read => {
+                StepKind::Read => {
                     let mut read = Read {
                         seen: Atom::NULL,
                         list: (0, 0),
@@ -283,7 +283,7 @@ impl<'a, 'h> Reading<'a, 'h> {
                     }
                     self.read(read, list, first_read, first_write)?;
                 }
-                Act::Write => {
+                StepKind::Write => {
                     let value = value.atom(&mut self.atoms);
                     self.write(value, by, key, first_read, first_write);
                 }
@@ -314,7 +314,7 @@ impl<'a, 'h> Reading<'a, 'h> {
         }
         let before = before.map_or(NONE, |at| at as u32);
         self.writes.push(Write { value, by, key, before, after, is_last: true });
-        // Of two, one that certainly failed was not it.
+        // A failed write cannot be the origin of a value that another write has too.
         let failed =
             |write: u32| self.operations[self.writes[write as usize].by as usize].outcome() == Outcome::Fail;
         let place = place as u32;
@@ -328,7 +328,7 @@ impl<'a, 'h> Reading<'a, 'h> {
         }
     }
 
-    /// What a transaction that writes to a key read there: see [`Write::after`].
+    /// Finds [`Write::after`], and marks the transaction's reads of the key as updates.
     fn read_before(&mut self, key: u32, first_read: usize) -> u32 {
         let (mut found, mut most) = (NONE, 0);
         for (read, at) in self.reads[first_read..].iter_mut().zip(first_read as u32..) {
@@ -344,8 +344,7 @@ impl<'a, 'h> Reading<'a, 'h> {
         found
     }
 
-    /// Takes what a read shows, of a list these elements. None where that is the end only, and not even all that the reader had
-    /// appended itself.
+    /// Adds a read, whose elements are `list`. None if it is abbreviated to fewer elements than the reader had appended.
     fn read(&mut self, mut read: Read, list: &[Atom], first_read: usize, first_write: usize) -> Option<()> {
         let own = self.writes[first_write..].iter().filter(|write| write.key == read.key);
         let is_odd = match self.objects {
@@ -372,7 +371,7 @@ impl<'a, 'h> Reading<'a, 'h> {
             self.odd.push(read);
             return Some(());
         }
-        // To look twice and see the same says nothing new.
+        // A repeated read with the same result adds nothing.
         let mut earlier = self.reads[first_read..].iter().filter(|earlier| earlier.key == read.key);
         let says_the_same = |earlier: &Read| match self.objects {
             Objects::Lists => earlier.length() == read.length() && self.others(earlier) == self.others(&read),
@@ -387,48 +386,48 @@ impl<'a, 'h> Reading<'a, 'h> {
         Some(())
     }
 
-    /// Whether there is nearly more than can be numbered.
+    /// Whether a table is close to running out of numbers.
     fn is_full(&self) -> bool {
         self.shown.is_full() || self.atoms.is_full()
     }
 
-    /// What a read shows of a list.
+    /// The elements that a read returned.
     pub(crate) fn elements(&self, read: &Read) -> &[Atom] {
         self.shown.elements(self.original(read.key), read.list)
     }
 
-    /// The elements of a list that others had appended, as far as they are shown.
+    /// The returned elements that other transactions had appended.
     pub(crate) fn others(&self, read: &Read) -> &[Atom] {
         let list = self.elements(read);
         &list[..list.len() - read.own as usize]
     }
 
-    /// The element at a place of a list, counted from the list's beginning.
+    /// The element at a position, counted from the start of the full list.
     pub(crate) fn element(&self, read: &Read, place: u32) -> Atom {
         self.elements(read)[(place - read.skipped) as usize]
     }
 
-    /// A value, as the history has it.
+    /// The JSON value of an atom.
     pub(crate) fn value(&self, atom: Atom) -> Value {
         self.atoms.value(atom)
     }
 
-    /// The key with this number, as the history has it.
+    /// The JSON value of a key.
     pub(crate) fn name(&self, key: u32) -> Value {
         self.value(self.keys[key as usize])
     }
 
-    /// Whether a transaction took place, and what it read is known.
-    pub(crate) fn is_told(&self, transaction: u32) -> bool {
+    /// Whether a transaction is known to have committed, so that its reads count.
+    pub(crate) fn is_committed(&self, transaction: u32) -> bool {
         self.operation(transaction).outcome() == Outcome::Ok || self.held.contains(&transaction)
     }
 
-    /// The write that brought this value to a key.
+    /// The write of this value to this key.
     pub(crate) fn writer(&self, key: u32, value: Atom) -> Option<u32> {
         self.writers.get(key, value)
     }
 
-    /// The writes of a transaction, each with its place among all.
+    /// The writes of a transaction, each with its index.
     pub(crate) fn writes_of(&self, transaction: u32) -> impl Iterator<Item = (&Write, u32)> {
         let start = self.writes.partition_point(|write| write.by < transaction);
         self.writes[start..].iter().zip(start as u32..).take_while(move |(write, _)| write.by == transaction)
@@ -451,14 +450,14 @@ impl<'a, 'h> Reading<'a, 'h> {
         operation.ret.filter(|_| operation.outcome() == Outcome::Ok).map(|end| end as u32)
     }
 
-    /// What a transaction read.
+    /// The reads of a transaction.
     pub(crate) fn reads_of(&self, transaction: u32) -> &[Read] {
         let start = self.reads.partition_point(|read| read.by < transaction);
         let end = self.reads.partition_point(|read| read.by <= transaction);
         &self.reads[start..end]
     }
 
-    /// The keys that a transaction has to do with, sorted.
+    /// The keys that a transaction accesses, sorted.
     pub(crate) fn keys_of(&self, transaction: u32) -> Vec<u32> {
         let asked = self.asked.partition_point(|&(by, _)| by < transaction);
         let asked = self.asked[asked..].iter().take_while(|&&(by, _)| by == transaction);
@@ -470,30 +469,30 @@ impl<'a, 'h> Reading<'a, 'h> {
         keys
     }
 
-    /// Who read which key, or asked for it.
+    /// The transaction and key of every read, including those whose result is unknown.
     pub(crate) fn keys_read(&self) -> impl Iterator<Item = (u32, u32)> {
         self.asked.iter().copied().chain(self.reads.iter().map(|read| (read.by, read.key)))
     }
 
-    /// The transaction at a place.
+    /// The operation of a transaction.
     pub(crate) fn operation(&self, transaction: u32) -> &Operation<'h> {
         &self.operations[transaction as usize]
     }
 }
 
-/// What an acknowledged transaction was told; none where the answer says nothing.
+/// The result of an acknowledged transaction, unless it is null.
 fn answer<'h>(operation: &Operation<'h>) -> Option<&'h LazyValue> {
     let is_ok = operation.outcome() == Outcome::Ok;
     operation.completion.filter(|_| is_ok).map(|event| &event.value).filter(|value| !value.is_null())
 }
 
-/// An operation says what no transaction on such objects does.
+/// The error for an operation that is not a transaction on these objects.
 fn mismatch(objects: Objects, operation: &Operation<'_>) -> VocabularyError {
     VocabularyError::Shape {
         index: operation.index,
         f: operation.f().to_owned(),
         model: objects.model(),
         expected: objects.steps(),
-        found: answer(operation).unwrap_or_else(|| operation.argument_told()).to_string(),
+        found: answer(operation).unwrap_or_else(|| operation.lazy_argument()).to_string(),
     }
 }

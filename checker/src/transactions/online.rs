@@ -7,7 +7,7 @@
 //! not grow with the run, and every transaction is checked twice.
 //!
 //! **It is sound**: the retained transactions are unchanged, so a cycle among them is a cycle of the whole history. Only a
-//! value with no known writer may come from a dropped transaction ([`Past`]). **It is not complete**: it misses cycles that
+//! value with no known writer may come from a dropped transaction ([`DroppedPrefix`]). **It is not complete**: it misses cycles that
 //! span more than a generation and that real time does not shorten, and reads of register values overwritten long ago. The
 //! check of the whole history finds those.
 //!
@@ -15,7 +15,7 @@
 
 use super::diagnosis::examine_so_far;
 use super::observations::step::Objects;
-use super::observations::{Past, Reading};
+use super::observations::{DroppedPrefix, ParsedHistory};
 use super::versions::Versions;
 use super::{Isolation, Phenomenon, Within};
 use crate::history::{Event, History, Outcome, Process};
@@ -39,7 +39,7 @@ pub struct Monitor {
     events: Vec<Event>,
     /// Where the younger generation begins.
     young: usize,
-    past: Past,
+    past: DroppedPrefix,
 }
 
 impl Monitor {
@@ -48,8 +48,12 @@ impl Monitor {
     pub fn new(check: Isolation, generation: usize) -> Self {
         // If the level allows reading a later write, a value with no known writer may yet be written.
         let is_timed = check.level.is_refuted_by(Phenomenon::CircularInformation, Within::Items);
-        let past =
-            Past { goes_on: true, open: !is_timed, until: (!is_timed).then_some(0), ..Past::default() };
+        let past = DroppedPrefix {
+            goes_on: true,
+            open: !is_timed,
+            until: (!is_timed).then_some(0),
+            ..DroppedPrefix::default()
+        };
         Self { check, generation, events: Vec::new(), young: 0, past }
     }
 
@@ -75,17 +79,17 @@ impl Monitor {
 
     fn judge(&mut self, forgets: bool) -> CheckResult {
         let judged = History::new(&self.events).map_err(|error| error.to_string()).and_then(|history| {
-            let reading = Reading::after(self.past, self.check.objects, history.operations());
-            let reading = reading.map_err(|error| error.to_string())?;
-            let (report, versions) = examine_so_far(self.check.level, &reading, &BUDGET);
-            Ok((report.into_result(&history), forgets.then(|| self.sort_out(&reading, &versions))))
+            let parsed = ParsedHistory::after(self.past, self.check.objects, history.operations());
+            let parsed = parsed.map_err(|error| error.to_string())?;
+            let (report, versions) = examine_so_far(self.check.level, &parsed, &BUDGET);
+            Ok((report.into_result(&history), forgets.then(|| self.sort_out(&parsed, &versions))))
         });
         let (answer, sorted) = match judged {
             Ok(judged) => judged,
             // The events are not valid transactions, so assume nothing about the past.
             Err(why) => {
                 let writes = self.past.writes + self.events.len();
-                let past = Past { until: Some(0), writes, open: true, emptied: true, ..self.past };
+                let past = DroppedPrefix { until: Some(0), writes, open: true, emptied: true, ..self.past };
                 (CheckResult::undecided(why), Some((Vec::new(), past)))
             }
         };
@@ -99,21 +103,21 @@ impl Monitor {
     }
 
     /// Which events to retain, and a summary of the dropped ones.
-    fn sort_out(&self, reading: &Reading<'_, '_>, versions: &Versions) -> (Vec<bool>, Past) {
-        let is_young = |by: u32| reading.operation(by).ret.is_none_or(|ret| ret >= self.young);
-        let mut is_read = vec![false; reading.keys.len()];
-        reading.keys_read().filter(|&(by, _)| is_young(by)).for_each(|(_, key)| is_read[key as usize] = true);
-        let mut stays: Vec<bool> = (0..reading.operations.len() as u32).map(is_young).collect();
-        versions.newest(reading, &is_read, VERSIONS).into_iter().for_each(|by| stays[by as usize] = true);
+    fn sort_out(&self, parsed: &ParsedHistory<'_, '_>, versions: &Versions) -> (Vec<bool>, DroppedPrefix) {
+        let is_young = |by: u32| parsed.operation(by).ret.is_none_or(|ret| ret >= self.young);
+        let mut is_read = vec![false; parsed.keys.len()];
+        parsed.keys_read().filter(|&(by, _)| is_young(by)).for_each(|(_, key)| is_read[key as usize] = true);
+        let mut stays: Vec<bool> = (0..parsed.operations.len() as u32).map(is_young).collect();
+        versions.newest(parsed, &is_read, VERSIONS).into_iter().for_each(|by| stays[by as usize] = true);
 
         let mut past = self.past;
-        for write in reading.writes.iter().filter(|write| !stays[write.by as usize]) {
+        for write in parsed.writes.iter().filter(|write| !stays[write.by as usize]) {
             past.writes += 1;
-            past.emptied |= reading.objects == Objects::Registers && write.value.is_null();
-            past.open |= reading.operation(write.by).outcome() == Outcome::Info;
+            past.emptied |= parsed.objects == Objects::Registers && write.value.is_null();
+            past.open |= parsed.operation(write.by).outcome() == Outcome::Info;
         }
         let mut kept = vec![false; self.events.len()];
-        for (operation, _) in reading.operations.iter().zip(stays).filter(|(_, stays)| *stays) {
+        for (operation, _) in parsed.operations.iter().zip(stays).filter(|(_, stays)| *stays) {
             kept[operation.call] = true;
             operation.ret.into_iter().for_each(|ret| kept[ret] = true);
         }

@@ -28,7 +28,7 @@ pub enum Phenomenon {
 }
 
 impl Phenomenon {
-    /// All, the worst first.
+    /// All phenomena, the most severe first.
     pub(crate) const ALL: [Self; 7] = [
         Self::DirtyWrite,
         Self::CircularInformation,
@@ -54,7 +54,7 @@ pub enum Within {
 }
 
 impl Within {
-    /// All, weaker ones before those that include them.
+    /// All orders, weaker ones before those that include them.
     pub(crate) const ALL: [Self; 4] = [Self::Nothing, Self::Sessions, Self::Items, Self::RealTime];
 
     /// Whether respecting `self` implies respecting `other`.

@@ -7,7 +7,7 @@ use super::cycles::exclusion::Excluded;
 use super::cycles::real_time::Span;
 use super::cycles::search::Step;
 use super::graph::{Edge, Relation};
-use super::observations::{NONE, Read, Reading};
+use super::observations::{NONE, ParsedHistory, Read};
 use super::versions::Versions;
 
 /// A write that other transactions may observe.
@@ -16,7 +16,7 @@ pub(crate) struct Version {
     pub(crate) key: u32,
     /// Its position in a list, or [`NONE`] if no read reveals its order.
     pub(crate) place: u32,
-    /// An index into [`Reading::writes`].
+    /// An index into [`ParsedHistory::writes`].
     pub(crate) write: u32,
     pub(crate) writer: u32,
 }
@@ -32,7 +32,7 @@ pub(crate) struct Observation {
 /// A cycle that exists if some writes are in a certain order.
 #[derive(Debug, Clone)]
 pub(crate) struct Case {
-    /// Pairs of an earlier and a later write to one key, as indexes into [`Reading::writes`].
+    /// Pairs of an earlier and a later write to one key, as indexes into [`ParsedHistory::writes`].
     pub(crate) assumptions: Vec<(u32, u32)>,
     pub(crate) steps: Vec<Step>,
 }
@@ -44,9 +44,9 @@ impl Case {
     }
 
     /// The transactions whose writes the assumptions order.
-    pub(crate) fn writers(&self, reading: &Reading<'_, '_>) -> impl Iterator<Item = u32> {
+    pub(crate) fn writers(&self, parsed: &ParsedHistory<'_, '_>) -> impl Iterator<Item = u32> {
         let writes = self.assumptions.iter().flat_map(|&(earlier, later)| [earlier, later]);
-        writes.map(|write| reading.writes[write as usize].by)
+        writes.map(|write| parsed.writes[write as usize].by)
     }
 }
 
@@ -54,7 +54,7 @@ impl Case {
 #[derive(Debug)]
 pub(crate) enum Decision {
     Satisfied,
-    /// Every version order meets the assumptions of one of these cases.
+    /// Every version order satisfies the assumptions of one of these cases.
     Refuted(Vec<Case>),
     /// The budget ran out.
     Unknown,
@@ -62,8 +62,8 @@ pub(crate) enum Decision {
 
 /// Writers and readers are numbered by their index in `members`.
 pub(crate) struct Subhistory<'s, 'a, 'h> {
-    pub(crate) reading: &'s Reading<'a, 'h>,
-    /// Sorted indexes into [`Reading::operations`].
+    pub(crate) parsed: &'s ParsedHistory<'a, 'h>,
+    /// Sorted indexes into [`ParsedHistory::operations`].
     pub(crate) members: &'s [u32],
     pub(crate) spans: Vec<Span>,
     /// Sorted.
@@ -74,17 +74,17 @@ pub(crate) struct Subhistory<'s, 'a, 'h> {
 
 impl<'s, 'a, 'h> Subhistory<'s, 'a, 'h> {
     pub(crate) fn new(
-        reading: &'s Reading<'a, 'h>,
+        parsed: &'s ParsedHistory<'a, 'h>,
         known: &Versions,
         members: &'s [u32],
         excluded: Excluded<'_>,
     ) -> Self {
         let mut history =
-            Self { reading, members, spans: Vec::new(), versions: Vec::new(), reads: Vec::new() };
+            Self { parsed, members, spans: Vec::new(), versions: Vec::new(), reads: Vec::new() };
         for (&member, writer) in members.iter().zip(0..) {
-            history.spans.push(Span::of(reading.operation(member), writer));
+            history.spans.push(Span::of(parsed.operation(member), writer));
             let counts = |key: u32| known.is_clear(key) && !excluded.has_write(member, key);
-            for (write, at) in reading.writes_of(member).filter(|(write, _)| counts(write.key)) {
+            for (write, at) in parsed.writes_of(member).filter(|(write, _)| counts(write.key)) {
                 let place = match known {
                     Versions::Lists(lists) if lists.may_be_unseen(write.key, at) => continue,
                     Versions::Lists(lists) => lists.place(at),
@@ -98,7 +98,7 @@ impl<'s, 'a, 'h> Subhistory<'s, 'a, 'h> {
         history.versions.sort_unstable();
         for (&member, reader) in members.iter().zip(0..) {
             let counts = |key: u32| known.is_clear(key) && !excluded.has_read(member, key);
-            for read in reading.reads_of(member).iter().filter(|read| counts(read.key)) {
+            for read in parsed.reads_of(member).iter().filter(|read| counts(read.key)) {
                 let version =
                     history.observed(known, read).filter(|&version| history.writer(version) != reader);
                 history.reads.extend(version.map(|version| Observation { reader, key: read.key, version }));
@@ -122,7 +122,7 @@ impl<'s, 'a, 'h> Subhistory<'s, 'a, 'h> {
                 registers.begins_empty(read.key).then_some(NONE)
             }
             Versions::Registers(_) => {
-                let write = (read.key, self.reading.writer(read.key, read.seen)?);
+                let write = (read.key, self.parsed.writer(read.key, read.seen)?);
                 let found =
                     self.versions.binary_search_by_key(&write, |version| (version.key, version.write));
                 found.ok().map(|at| at as u32)

@@ -4,10 +4,10 @@ pub(crate) mod group_edges;
 pub(crate) mod lists;
 pub(crate) mod registers;
 
-use super::direct_anomalies::Oddity;
+use super::direct_anomalies::DirectAnomaly;
 use super::graph::Edges;
 use super::observations::step::Objects;
-use super::observations::{Read, Reading};
+use super::observations::{ParsedHistory, Read};
 use super::versions::lists::Lists;
 use super::versions::registers::Registers;
 use crate::history::Outcome;
@@ -20,19 +20,19 @@ pub(crate) enum Versions {
 
 impl Versions {
     /// Infers the version order, and adds the anomalies that contradict it to `odd`.
-    pub(crate) fn new(reading: &Reading<'_, '_>, odd: &mut Vec<Oddity>) -> Self {
-        odd.extend((0..reading.odd.len() as u32).map(|at| Oddity::Internal { at }));
-        match reading.objects {
-            Objects::Lists => Self::Lists(Lists::new(reading, odd)),
-            Objects::Registers => Self::Registers(Registers::new(reading, odd)),
+    pub(crate) fn new(parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) -> Self {
+        odd.extend((0..parsed.odd.len() as u32).map(|at| DirectAnomaly::Internal { at }));
+        match parsed.objects {
+            Objects::Lists => Self::Lists(Lists::new(parsed, odd)),
+            Objects::Registers => Self::Registers(Registers::new(parsed, odd)),
         }
     }
 
     /// Which transactions committed: those that were acknowledged, and those with a write that was read.
-    pub(crate) fn happened(&self, reading: &Reading<'_, '_>) -> Vec<bool> {
+    pub(crate) fn happened(&self, parsed: &ParsedHistory<'_, '_>) -> Vec<bool> {
         let mut happened: Vec<bool> =
-            reading.operations.iter().map(|operation| operation.outcome() == Outcome::Ok).collect();
-        let mut note = |write: u32| happened[reading.writes[write as usize].by as usize] = true;
+            parsed.operations.iter().map(|operation| operation.outcome() == Outcome::Ok).collect();
+        let mut note = |write: u32| happened[parsed.writes[write as usize].by as usize] = true;
         match self {
             Self::Lists(lists) => lists.shown().for_each(&mut note),
             Self::Registers(registers) => registers.shown().for_each(&mut note),
@@ -49,27 +49,32 @@ impl Versions {
     }
 
     /// Adds the dependencies that the reads and writes imply.
-    pub(crate) fn relate(&self, reading: &Reading<'_, '_>, happened: &[bool], edges: &mut Edges) {
+    pub(crate) fn relate(&self, parsed: &ParsedHistory<'_, '_>, happened: &[bool], edges: &mut Edges) {
         match self {
-            Self::Lists(lists) => lists.relate(reading, happened, edges),
-            Self::Registers(registers) => registers.relate(reading, happened, edges),
+            Self::Lists(lists) => lists.relate(parsed, happened, edges),
+            Self::Registers(registers) => registers.relate(parsed, happened, edges),
         }
     }
 
     /// The transactions that wrote or read the last `count` versions of the wanted keys.
-    pub(crate) fn newest(&self, reading: &Reading<'_, '_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
+    pub(crate) fn newest(
+        &self,
+        parsed: &ParsedHistory<'_, '_>,
+        is_wanted: &[bool],
+        count: usize,
+    ) -> Vec<u32> {
         match self {
-            Self::Lists(lists) => lists.newest(reading, is_wanted, count),
-            Self::Registers(registers) => registers.newest(reading, is_wanted, count),
+            Self::Lists(lists) => lists.newest(parsed, is_wanted, count),
+            Self::Registers(registers) => registers.newest(parsed, is_wanted, count),
         }
     }
 
     /// Whether a read includes a write to its key: false if the write is definitely later, and `None` if that is unknown.
-    pub(crate) fn shows(&self, reading: &Reading<'_, '_>, read: &Read, write: u32) -> Option<bool> {
+    pub(crate) fn shows(&self, parsed: &ParsedHistory<'_, '_>, read: &Read, write: u32) -> Option<bool> {
         match self {
             Self::Lists(lists) if !lists.is_clear(read.key) || lists.may_be_unseen(read.key, write) => None,
             Self::Lists(lists) => Some((lists.place(write) as usize) < read.length()),
-            Self::Registers(registers) => match reading.writer(read.key, read.seen) {
+            Self::Registers(registers) => match parsed.writer(read.key, read.seen) {
                 _ if read.seen.is_null() => registers.begins_empty(read.key).then_some(false),
                 Some(shown) if shown == write => Some(true),
                 Some(shown) if registers.next(shown) == write => Some(false),

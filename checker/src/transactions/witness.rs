@@ -14,7 +14,7 @@ use std::collections::BinaryHeap;
 
 use super::graph::Graph;
 use super::observations::atom::Atom;
-use super::observations::{NONE, Reading};
+use super::observations::{NONE, ParsedHistory};
 use crate::history::Outcome;
 
 /// The state of one register during the simulation.
@@ -30,7 +30,7 @@ struct Register {
 
 /// A serial execution under construction.
 struct Schedule<'s, 'a, 'h> {
-    reading: &'s Reading<'a, 'h>,
+    parsed: &'s ParsedHistory<'a, 'h>,
     members: &'s [u32],
     registers: Vec<Register>,
     /// For each write, the number of transactions that read it.
@@ -42,12 +42,12 @@ struct Schedule<'s, 'a, 'h> {
 }
 
 /// Whether the search finds a serial order that respects the graph, whose first nodes are `members`.
-pub(crate) fn explained(reading: &Reading<'_, '_>, graph: &Graph, members: &[u32]) -> bool {
+pub(crate) fn explained(parsed: &ParsedHistory<'_, '_>, graph: &Graph, members: &[u32]) -> bool {
     let mut before = vec![0_u32; graph.nodes()];
     for node in 0..graph.nodes() as u32 {
         graph.from(node).iter().for_each(|&(to, _)| before[to as usize] += 1);
     }
-    let mut schedule = Schedule::new(reading, members, deadlines(reading, graph, members, &before));
+    let mut schedule = Schedule::new(parsed, members, deadlines(parsed, graph, members, &before));
     let mut joints: Vec<u32> = Vec::new();
     let free = |schedule: &mut Schedule<'_, '_, '_>, joints: &mut Vec<u32>, node: u32| {
         if (node as usize) < members.len() { schedule.offer(node) } else { joints.push(node) }
@@ -78,7 +78,7 @@ pub(crate) fn explained(reading: &Reading<'_, '_>, graph: &Graph, members: &[u32
 }
 
 /// See [`Schedule::deadlines`]. `before` counts the edges that lead to each node.
-fn deadlines(reading: &Reading<'_, '_>, graph: &Graph, members: &[u32], before: &[u32]) -> Vec<u32> {
+fn deadlines(parsed: &ParsedHistory<'_, '_>, graph: &Graph, members: &[u32], before: &[u32]) -> Vec<u32> {
     let mut left = before.to_vec();
     let mut order: Vec<u32> = (0..graph.nodes() as u32).filter(|&node| before[node as usize] == 0).collect();
     let mut next = 0;
@@ -92,7 +92,7 @@ fn deadlines(reading: &Reading<'_, '_>, graph: &Graph, members: &[u32], before: 
         }
     }
     let end = |member: &u32| {
-        let operation = reading.operation(*member);
+        let operation = parsed.operation(*member);
         operation.ret.filter(|_| operation.outcome() == Outcome::Ok).map_or(NONE, |end| end as u32)
     };
     let mut deadlines: Vec<u32> = members.iter().map(end).collect();
@@ -105,16 +105,16 @@ fn deadlines(reading: &Reading<'_, '_>, graph: &Graph, members: &[u32], before: 
 }
 
 impl<'s, 'a, 'h> Schedule<'s, 'a, 'h> {
-    fn new(reading: &'s Reading<'a, 'h>, members: &'s [u32], deadlines: Vec<u32>) -> Self {
-        let mut registers = vec![Register::default(); reading.keys.len()];
-        let mut readers = vec![0; reading.writes.len()];
-        for read in &reading.reads {
-            match reading.writer(read.key, read.seen).filter(|_| !read.seen.is_null()) {
+    fn new(parsed: &'s ParsedHistory<'a, 'h>, members: &'s [u32], deadlines: Vec<u32>) -> Self {
+        let mut registers = vec![Register::default(); parsed.keys.len()];
+        let mut readers = vec![0; parsed.writes.len()];
+        for read in &parsed.reads {
+            match parsed.writer(read.key, read.seen).filter(|_| !read.seen.is_null()) {
                 Some(write) => readers[write as usize] += 1,
                 None => registers[read.key as usize].readers += 1,
             }
         }
-        Self { reading, members, registers, readers, deadlines, ready: BinaryHeap::new() }
+        Self { parsed, members, registers, readers, deadlines, ready: BinaryHeap::new() }
     }
 
     /// Queues a transaction whose predecessors have all run.
@@ -126,21 +126,21 @@ impl<'s, 'a, 'h> Schedule<'s, 'a, 'h> {
     fn next(&mut self) -> Option<Option<u32>> {
         while let Some(Reverse((_, node))) = self.ready.pop() {
             let transaction = self.members[node as usize];
-            let reading = self.reading;
+            let parsed = self.parsed;
             let shows = |key: u32, seen: Atom| {
-                if seen.is_null() { None } else { reading.writer(key, seen) }
+                if seen.is_null() { None } else { parsed.writer(key, seen) }
             };
-            let reads = reading.reads_of(transaction);
+            let reads = parsed.reads_of(transaction);
             let is_gone = |read: &super::observations::Read| {
                 let current = self.registers[read.key as usize].current;
                 // A write of null reads like the initial state.
-                let current = current.filter(|&write| !reading.writes[write as usize].value.is_null());
+                let current = current.filter(|&write| !parsed.writes[write as usize].value.is_null());
                 current != shows(read.key, read.seen)
             };
             if reads.iter().any(is_gone) {
                 return Some(None);
             }
-            let last = || reading.writes_of(transaction).filter(|(write, _)| write.is_last);
+            let last = || parsed.writes_of(transaction).filter(|(write, _)| write.is_last);
             let held_up = last().find(|(write, _)| {
                 let own = reads.iter().filter(|read| read.key == write.key).count() as u32;
                 self.registers[write.key as usize].readers > own

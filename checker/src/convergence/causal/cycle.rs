@@ -14,26 +14,30 @@
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
 
-use super::path::{Hop, Pasts};
+use super::path::{CausalOrder, Hop};
 use crate::collections::counter_search::upto;
 use crate::collections::groups::Groups;
 use crate::collections::ids::IdVec;
 use crate::convergence::session_view::observed_writes::ObservedWrites;
-use crate::history::version_index::{Act, Book, Entry, KeyId, Order, Place};
+use crate::history::version_index::{Action, Entry, KeyId, OpId, Order, VersionIndex};
 
 /// The number of version edges per component, earliest first, through which a cycle is sought.
 const TRIES: usize = 32;
 
 /// For each write, its direct predecessors in version order.
-type Superseded = Groups<Place, Place>;
+type Superseded = Groups<OpId, OpId>;
 
 /// For each operation, the number of edges that keep it from being pruned.
-type Holders = IdVec<Place, u32>;
+type Holders = IdVec<OpId, u32>;
 
 /// The shortest cycle found in each component. Each hop follows the previous one, and a version edge leads from the last
 /// hop to the first.
-pub(super) fn find(book: &Book<'_>, shown: &ObservedWrites<'_>, pasts: &Pasts<'_, '_>) -> Vec<Vec<Hop>> {
-    let superseded = version_order(book, shown);
+pub(super) fn find(
+    index: &VersionIndex<'_>,
+    shown: &ObservedWrites<'_>,
+    pasts: &CausalOrder<'_, '_>,
+) -> Vec<Vec<Hop>> {
+    let superseded = version_order(index, shown);
     if superseded.is_empty() {
         return Vec::new();
     }
@@ -47,24 +51,24 @@ pub(super) fn find(book: &Book<'_>, shown: &ObservedWrites<'_>, pasts: &Pasts<'_
 }
 
 /// The edges of version order.
-fn version_order(book: &Book<'_>, shown: &ObservedWrites<'_>) -> Superseded {
+fn version_order(index: &VersionIndex<'_>, shown: &ObservedWrites<'_>) -> Superseded {
     let mut steps = Vec::new();
-    let mut lines: Vec<(KeyId, u64, Place)> = Vec::new();
-    for (place, entry) in book.entries.pairs() {
+    let mut lines: Vec<(KeyId, u64, OpId)> = Vec::new();
+    for (place, entry) in index.entries.pairs() {
         if !entry.is_ok() || !entry.act.writes() {
             continue;
         }
-        match book.order(place) {
-            Order::Clock => covered(book, shown, place, &mut steps),
-            Order::Timestamp | Order::Integer if book.needs(place) > 0 && !book.is_deleted(entry.key) => {
-                lines.push((entry.key, book.needs(place), place));
+        match index.order(place) {
+            Order::Clock => covered(index, shown, place, &mut steps),
+            Order::Timestamp | Order::Integer if index.needs(place) > 0 && !index.is_deleted(entry.key) => {
+                lines.push((entry.key, index.needs(place), place));
             }
             Order::Timestamp | Order::Integer | Order::RealTime | Order::Nothing => {}
         }
     }
-    for actor in book.actors() {
+    for actor in index.actors() {
         let minted = shown.of_actor(actor);
-        if minted.first().is_some_and(|write| book.order(write.place) == Order::Clock) {
+        if minted.first().is_some_and(|write| index.order(write.place) == Order::Clock) {
             steps.extend(minted.windows(2).map(|pair| (pair[1].place, pair[0].place)));
         }
     }
@@ -75,12 +79,12 @@ fn version_order(book: &Book<'_>, shown: &ObservedWrites<'_>) -> Superseded {
     let alone: Vec<_> = alone.map(|group| group[0]).collect();
     let neighbours = alone.windows(2).filter(|pair| pair[0].0 == pair[1].0);
     steps.extend(neighbours.map(|pair| (pair[1].2, pair[0].2)));
-    Superseded::new(book.entries.len(), &steps)
+    Superseded::new(index.entries.len(), &steps)
 }
 
 /// Adds an edge to `write` from the greatest known write of each actor that its clock covers.
-fn covered(book: &Book<'_>, shown: &ObservedWrites<'_>, write: Place, steps: &mut Vec<(Place, Place)>) {
-    for &dot in book.clock(write).unwrap_or_default() {
+fn covered(index: &VersionIndex<'_>, shown: &ObservedWrites<'_>, write: OpId, steps: &mut Vec<(OpId, OpId)>) {
+    for &dot in index.clock(write).unwrap_or_default() {
         let minted = shown.of_actor(dot.actor);
         let covered = upto(minted, dot.counter, |earlier| earlier.stand);
         let earlier = minted[..covered].iter().rev().map(|earlier| earlier.place);
@@ -89,9 +93,9 @@ fn covered(book: &Book<'_>, shown: &ObservedWrites<'_>, write: Place, steps: &mu
 }
 
 /// The operations that may be on a cycle: what remains after repeatedly pruning those without predecessors or successors.
-fn peel(pasts: &Pasts<'_, '_>, superseded: &Superseded) -> Vec<Place> {
-    let operations = pasts.book.entries.len();
-    let mut steps: Vec<(Place, Place)> = Vec::with_capacity(2 * operations);
+fn peel(pasts: &CausalOrder<'_, '_>, superseded: &Superseded) -> Vec<OpId> {
+    let operations = pasts.index.entries.len();
+    let mut steps: Vec<(OpId, OpId)> = Vec::with_capacity(2 * operations);
     for place in nodes(pasts) {
         steps.extend(direct(pasts, superseded, place).map(|earlier| (earlier, place)));
     }
@@ -102,7 +106,7 @@ fn peel(pasts: &Pasts<'_, '_>, superseded: &Superseded) -> Vec<Place> {
     let later = Superseded::new(operations, &steps);
     drop(steps);
     strip(nodes(pasts), &mut before, |place| later.of(place).iter().copied());
-    let left: Vec<Place> = nodes(pasts).filter(|&place| before[place] > 0).collect();
+    let left: Vec<OpId> = nodes(pasts).filter(|&place| before[place] > 0).collect();
     let mut after = Holders::from(vec![0; operations]);
     for &place in &left {
         let held_by = later.of(place).iter().filter(|&&next| before[next] > 0);
@@ -117,12 +121,12 @@ fn peel(pasts: &Pasts<'_, '_>, superseded: &Superseded) -> Vec<Place> {
 
 /// Repeatedly removes the operations whose count in `holders` is 0. Removing one decrements the count of each operation
 /// that `held` returns for it.
-fn strip<I: IntoIterator<Item = Place>>(
-    among: impl Iterator<Item = Place>,
+fn strip<I: IntoIterator<Item = OpId>>(
+    among: impl Iterator<Item = OpId>,
     holders: &mut Holders,
-    held: impl Fn(Place) -> I,
+    held: impl Fn(OpId) -> I,
 ) {
-    let mut free: Vec<Place> = among.filter(|&place| holders[place] == 0).collect();
+    let mut free: Vec<OpId> = among.filter(|&place| holders[place] == 0).collect();
     while let Some(place) = free.pop() {
         for other in held(place) {
             holders[other] -= 1;
@@ -134,29 +138,29 @@ fn strip<I: IntoIterator<Item = Place>>(
 }
 
 /// All operations that took effect, or may have.
-fn nodes<'p>(pasts: &'p Pasts<'_, '_>) -> impl Iterator<Item = Place> + use<'p> {
-    pasts.book.entries.ids().filter(|&place| pasts.book.entry_at(place).act != Act::Other)
+fn nodes<'p>(pasts: &'p CausalOrder<'_, '_>) -> impl Iterator<Item = OpId> + use<'p> {
+    pasts.index.entries.ids().filter(|&place| pasts.index.entry_at(place).act != Action::Other)
 }
 
 /// The direct predecessors of an operation.
 fn direct<'p>(
-    pasts: &'p Pasts<'_, '_>,
+    pasts: &'p CausalOrder<'_, '_>,
     superseded: &'p Superseded,
-    place: Place,
-) -> impl Iterator<Item = Place> + use<'p> {
-    let &Entry { session, before, .. } = pasts.book.entry_at(place);
+    place: OpId,
+) -> impl Iterator<Item = OpId> + use<'p> {
+    let &Entry { session, before, .. } = pasts.index.entry_at(place);
     let last = (before as usize).checked_sub(1).map(|at| pasts.lines[session][at]);
     last.into_iter().chain(pasts.cause(place)).chain(superseded.of(place).iter().copied())
 }
 
 /// The strongly connected components of more than one operation.
-fn components(pasts: &Pasts<'_, '_>, superseded: &Superseded, left: &[Place]) -> Vec<Vec<Place>> {
-    let mut graph = DiGraph::<Place, (), u32>::new();
+fn components(pasts: &CausalOrder<'_, '_>, superseded: &Superseded, left: &[OpId]) -> Vec<Vec<OpId>> {
+    let mut graph = DiGraph::<OpId, (), u32>::new();
     for &place in left {
         graph.add_node(place);
     }
     // `left` is sorted, and an operation's index in it is its node index.
-    let node_of = |place: Place| left.binary_search(&place).ok().map(NodeIndex::new);
+    let node_of = |place: OpId| left.binary_search(&place).ok().map(NodeIndex::new);
     for (node, &place) in left.iter().enumerate() {
         for earlier in direct(pasts, superseded, place).filter_map(node_of) {
             graph.add_edge(earlier, NodeIndex::new(node), ());
@@ -166,10 +170,10 @@ fn components(pasts: &Pasts<'_, '_>, superseded: &Superseded, left: &[Place]) ->
     components.map(|component| component.into_iter().map(|node| graph[node]).collect()).collect()
 }
 
-fn shortest(pasts: &Pasts<'_, '_>, superseded: &Superseded, component: &[Place]) -> Option<Vec<Hop>> {
+fn shortest(pasts: &CausalOrder<'_, '_>, superseded: &Superseded, component: &[OpId]) -> Option<Vec<Hop>> {
     let mut component = component.to_vec();
     component.sort_unstable();
-    let within = |place: &Place| component.binary_search(place).is_ok();
+    let within = |place: &OpId| component.binary_search(place).is_ok();
     let steps =
         component.iter().flat_map(|&later| superseded.of(later).iter().map(move |&earlier| (earlier, later)));
     let ways = steps.filter(|(earlier, _)| within(earlier)).take(TRIES).filter_map(|(earlier, later)| {

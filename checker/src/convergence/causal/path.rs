@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 
 use super::Causes;
 use crate::collections::ids::IdVec;
-use crate::history::version_index::{Book, Entry, Place, SessionId};
+use crate::history::version_index::{Entry, OpId, SessionId, VersionIndex};
 
 /// The kind of dependency between two operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,37 +24,37 @@ pub(super) enum Step {
 }
 
 /// An operation on a path, with the edge that leads to it.
-pub(super) type Hop = (Step, Place);
+pub(super) type Hop = (Step, OpId);
 
 /// The causal order: session order and writes-into.
-pub(super) struct Pasts<'b, 'h> {
-    pub(super) book: &'b Book<'h>,
+pub(super) struct CausalOrder<'b, 'h> {
+    pub(super) index: &'b VersionIndex<'h>,
     pub(super) causes: &'b Causes,
     /// The successful operations of each session.
-    pub(super) lines: IdVec<SessionId, Vec<Place>>,
+    pub(super) lines: IdVec<SessionId, Vec<OpId>>,
 }
 
-impl<'b, 'h> Pasts<'b, 'h> {
+impl<'b, 'h> CausalOrder<'b, 'h> {
     /// The write that a read shows, if it was invoked before the read ended.
-    pub(super) fn cause(&self, read: Place) -> Option<Place> {
-        self.causes[read].filter(|&cause| self.book.entry_at(cause).call < self.book.entry_at(read).end)
+    pub(super) fn cause(&self, read: OpId) -> Option<OpId> {
+        self.causes[read].filter(|&cause| self.index.entry_at(cause).call < self.index.entry_at(read).end)
     }
 
     /// The shortest path to `effect` from a `wanted` operation, including both. `superseded` returns a write's predecessors
     /// in version order. The edge of the first hop is meaningless.
-    pub(super) fn way<I: IntoIterator<Item = Place>>(
+    pub(super) fn way<I: IntoIterator<Item = OpId>>(
         &self,
-        effect: Place,
-        superseded: impl Fn(Place) -> I,
-        wanted: impl Fn(Place) -> bool,
+        effect: OpId,
+        superseded: impl Fn(OpId) -> I,
+        wanted: impl Fn(OpId) -> bool,
     ) -> Option<Vec<Hop>> {
         // For each operation reached, the next hop towards `effect`.
-        let mut reached: FxHashMap<Place, Hop> = HashMap::default();
+        let mut reached: FxHashMap<OpId, Hop> = HashMap::default();
         let mut lines: FxHashMap<SessionId, u32> = HashMap::default();
         let (mut queue, mut found) = (VecDeque::from([effect]), Vec::new());
         while let Some(place) = queue.pop_front() {
             found.extend(self.cause(place).map(|cause| (Step::Read, cause)));
-            let &Entry { session, before, .. } = self.book.entry_at(place);
+            let &Entry { session, before, .. } = self.index.entry_at(place);
             let until = lines.entry(session).or_insert(0);
             for at in *until..before {
                 found.push((Step::Session, self.lines[session][at as usize]));
@@ -76,7 +76,7 @@ impl<'b, 'h> Pasts<'b, 'h> {
     }
 }
 
-fn unwind(reached: &FxHashMap<Place, Hop>, from: Place, effect: Place) -> Vec<Hop> {
+fn unwind(reached: &FxHashMap<OpId, Hop>, from: OpId, effect: OpId) -> Vec<Hop> {
     let mut way = vec![(Step::Session, from)];
     let mut at = from;
     while let Some(&hop) = reached.get(&at).filter(|_| at != effect || way.len() == 1) {

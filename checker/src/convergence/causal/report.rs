@@ -3,7 +3,7 @@
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::path::{Hop, Pasts, Step};
+use super::path::{CausalOrder, Hop, Step};
 use crate::anomaly::{self, CAUSALITY_VIOLATED};
 use crate::convergence::proof::{Tally, finding, name_of_unwritten, op, state};
 use crate::convergence::session_view::observed_writes::written;
@@ -11,76 +11,81 @@ use crate::convergence::stats::Rate;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::{CausalLink, CausalStep, EventualFacts};
 use crate::history::Outcome;
-use crate::history::version_index::{Act, Book, Place};
+use crate::history::version_index::{Action, OpId, VersionIndex};
 use crate::verdict::collector::Findings;
 
 /// A response that lacks an operation of its causal past.
 #[derive(Clone, Copy)]
-pub(super) struct Lack {
-    pub(super) response: Place,
-    pub(super) missed: Place,
+pub(super) struct MissedCause {
+    pub(super) response: OpId,
+    pub(super) missed: OpId,
 }
 
 /// Reports reads of values that had not been written, each with its write if that was invoked too late.
-pub(super) fn unwritten(book: &Book<'_>, reads: &[(Place, Option<Place>)], findings: &mut Findings) {
+pub(super) fn unwritten(index: &VersionIndex<'_>, reads: &[(OpId, Option<OpId>)], findings: &mut Findings) {
     findings.stat("baseless_reads", reads.len());
     if reads.is_empty() {
         return;
     }
-    let failed = book.entries.pairs().filter(|(_, entry)| entry.outcome == Outcome::Fail);
+    let failed = index.entries.pairs().filter(|(_, entry)| entry.outcome == Outcome::Fail);
     let mut first_failed = FxHashMap::default();
     for (place, entry) in failed {
-        first_failed.entry((entry.key, written(book, place))).or_insert(place);
+        first_failed.entry((entry.key, written(index, place))).or_insert(place);
     }
     let mut values = Tally::new();
     for &(read, late) in reads {
-        let value = (book.entry_at(read).key, book.operation(read).result());
+        let value = (index.entry_at(read).key, index.operation(read).result());
         let failed = first_failed.get(&value).copied();
-        let failed = failed.filter(|&write| book.entry_at(write).call < book.entry_at(read).end);
+        let failed = failed.filter(|&write| index.entry_at(write).call < index.entry_at(read).end);
         values.add(value, (read, late, failed));
     }
     for ((read, late, failed), count) in values.into_proofs() {
         let write = failed.or(late);
-        let name = name_of_unwritten(write.map(|write| book.operation(write)));
+        let name = name_of_unwritten(write.map(|write| index.operation(write)));
         findings.add_with(name, || {
-            let cause = write.map(|write| op(book, write));
-            let facts = EventualFacts::UnwrittenValue { write: cause, observed: state(book, read) };
-            let proof: Vec<Place> = late.into_iter().chain([read]).collect();
-            let mut finding = finding(book, CAUSALITY_VIOLATED, &proof, facts);
+            let cause = write.map(|write| op(index, write));
+            let facts = EventualFacts::UnwrittenValue { write: cause, observed: state(index, read) };
+            let proof: Vec<OpId> = late.into_iter().chain([read]).collect();
+            let mut finding = finding(index, CAUSALITY_VIOLATED, &proof, facts);
             finding.specialise(name);
-            Finding { count, cause, ..finding.with_context(failed.map(|write| book.operation(write).index)) }
+            Finding { count, cause, ..finding.with_context(failed.map(|write| index.operation(write).index)) }
         });
     }
 }
 
-pub(super) fn lacking(pasts: &Pasts<'_, '_>, lacking: &[Lack], rates: &[Rate], findings: &mut Findings) {
-    let book = pasts.book;
+pub(super) fn lacking(
+    pasts: &CausalOrder<'_, '_>,
+    lacking: &[MissedCause],
+    rates: &[Rate],
+    findings: &mut Findings,
+) {
+    let index = pasts.index;
     let by_kind = rates.iter().enumerate().filter(|(_, rate)| rate.judged > 0);
-    let by_kind = by_kind.map(|(kind, rate)| (book.kinds.name(kind), rate.json())).collect();
+    let by_kind = by_kind.map(|(kind, rate)| (index.kinds.name(kind), rate.json())).collect();
     findings.stat("by", Value::Object(by_kind));
     findings.stat("lacking", lacking.len());
     let mut missed = Tally::new();
-    lacking.iter().for_each(|&lack| missed.add((lack.name(book), lack.missed), lack));
+    lacking.iter().for_each(|&lack| missed.add((lack.name(index), lack.missed), lack));
     for (lack, count) in missed.into_proofs() {
-        let (name, Lack { response, missed }) = (lack.name(book), lack);
+        let (name, MissedCause { response, missed }) = (lack.name(index), lack);
         findings.add_with(name, || {
-            let key = book.entry_at(response).key;
-            let is_lacked = |earlier: Place| {
-                book.entry_at(earlier).key == key && super::lacks(book, pasts.causes, response, earlier)
+            let key = index.entry_at(response).key;
+            let is_lacked = |earlier: OpId| {
+                index.entry_at(earlier).key == key && super::lacks(index, pasts.causes, response, earlier)
             };
             let way = (name == CAUSALITY_VIOLATED).then(|| pasts.way(response, |_| [], is_lacked)).flatten();
             let way = way.unwrap_or_else(|| vec![(Step::Session, missed), (Step::Session, response)]);
-            let mut finding = along(book, &way, |steps| EventualFacts::CauseMissed { steps });
+            let mut finding = along(index, &way, |steps| EventualFacts::CauseMissed { steps });
             finding.specialise(name);
-            Finding { count, ..finding.caused_by(book.operation(missed).index) }
+            Finding { count, ..finding.caused_by(index.operation(missed).index) }
         });
     }
 }
 
-impl Lack {
-    fn name(self, book: &Book<'_>) -> &'static str {
-        let (missed, response) = (book.entry_at(self.missed), book.entry_at(self.response));
-        match (missed.act == Act::Read, response.act == Act::Read) {
+impl MissedCause {
+    fn name(self, index: &VersionIndex<'_>) -> &'static str {
+        let (missed, response) = (index.entry_at(self.missed), index.entry_at(self.response));
+        match (missed.act == Action::Read, response.act == Action::Read) {
             _ if missed.session != response.session => CAUSALITY_VIOLATED,
             (false, true) => anomaly::READ_YOUR_WRITES_VIOLATED,
             (true, true) => anomaly::MONOTONIC_READS_VIOLATED,
@@ -90,24 +95,24 @@ impl Lack {
     }
 }
 
-pub(super) fn cycles(book: &Book<'_>, cycles: &[Vec<Hop>], findings: &mut Findings) {
+pub(super) fn cycles(index: &VersionIndex<'_>, cycles: &[Vec<Hop>], findings: &mut Findings) {
     findings.stat("circles", cycles.len());
     for way in cycles {
         findings
-            .add_with(CAUSALITY_VIOLATED, || along(book, way, |steps| EventualFacts::CausalCycle { steps }));
+            .add_with(CAUSALITY_VIOLATED, || along(index, way, |steps| EventualFacts::CausalCycle { steps }));
     }
 }
 
 /// The finding whose proof is a path from cause to effect.
-fn along(book: &Book<'_>, way: &[Hop], facts: fn(Vec<CausalStep>) -> EventualFacts) -> Finding {
+fn along(index: &VersionIndex<'_>, way: &[Hop], facts: fn(Vec<CausalStep>) -> EventualFacts) -> Finding {
     let step = |(at, &(step, place)): (usize, &Hop)| {
         let link = match step {
             Step::Session => CausalLink::Session,
             Step::Read => CausalLink::Read,
             Step::Version => CausalLink::Version,
         };
-        CausalStep { link: (at > 0).then_some(link), state: state(book, place) }
+        CausalStep { link: (at > 0).then_some(link), state: state(index, place) }
     };
-    let proof: Vec<Place> = way.iter().map(|&(_, place)| place).collect();
-    finding(book, CAUSALITY_VIOLATED, &proof, facts(way.iter().enumerate().map(step).collect()))
+    let proof: Vec<OpId> = way.iter().map(|&(_, place)| place).collect();
+    finding(index, CAUSALITY_VIOLATED, &proof, facts(way.iter().enumerate().map(step).collect()))
 }

@@ -2,7 +2,7 @@
 
 use super::Causes;
 use crate::collections::ids::{Id, IdVec, ids};
-use crate::history::version_index::{Book, Place, SessionId};
+use crate::history::version_index::{OpId, SessionId, VersionIndex};
 
 ids! {
     /// The number of a write that another session reads.
@@ -16,19 +16,19 @@ pub(super) struct Vectors {
     /// A matrix with one vector clock per session.
     rows: Vec<u32>,
     /// For each write that another session reads, its row in [`Vectors::carried`].
-    carriers: IdVec<Place, Option<CarrierId>>,
+    carriers: IdVec<OpId, Option<CarrierId>>,
     carried: Vec<u32>,
 }
 
 impl Vectors {
     /// Allocates the vectors of a history. Fails if they need more than `bytes`.
-    pub(super) fn new(book: &Book<'_>, causes: &Causes, bytes: u64) -> Result<Self, String> {
-        let sessions = book.sessions.len();
-        let mut carriers = IdVec::from(vec![None; book.entries.len()]);
+    pub(super) fn new(index: &VersionIndex<'_>, causes: &Causes, bytes: u64) -> Result<Self, String> {
+        let sessions = index.sessions.len();
+        let mut carriers = IdVec::from(vec![None; index.entries.len()]);
         let mut count = 0;
         for (read, cause) in causes.pairs().filter_map(|(read, &cause)| Some((read, cause?))) {
             let carrier = &mut carriers[cause];
-            if carrier.is_none() && book.entry_at(cause).session != book.entry_at(read).session {
+            if carrier.is_none() && index.entry_at(cause).session != index.entry_at(read).session {
                 *carrier = Some(CarrierId::new(count));
                 count += 1;
             }
@@ -55,7 +55,7 @@ impl Vectors {
     }
 
     /// Stores the session's vector with a write at its invocation, if another session reads the write.
-    pub(super) fn keep(&mut self, session: SessionId, write: Place) {
+    pub(super) fn keep(&mut self, session: SessionId, write: OpId) {
         if let Some(carrier) = self.carriers[write] {
             let row = &self.rows[session.index() * self.sessions..][..self.sessions];
             self.carried[carrier.index() * self.sessions..][..self.sessions].copy_from_slice(row);
@@ -67,7 +67,7 @@ impl Vectors {
     pub(super) fn learn(
         &mut self,
         session: SessionId,
-        write: Place,
+        write: OpId,
         writer: SessionId,
         answered: Option<u32>,
     ) {

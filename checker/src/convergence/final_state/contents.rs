@@ -6,13 +6,13 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use super::responses::End;
-use crate::history::version_index::{Act, Book, Dot, Moment, Place};
-use crate::history::{Operation, Outcome};
+use crate::history::version_index::{Action, Dot, Moment, OpId, VersionIndex};
+use crate::history::{Operation, Outcome, elements};
 
 /// Whether the operation is a successful read or replica read.
-pub(in crate::convergence) fn shows(book: &Book<'_>, place: Place) -> bool {
-    let is_read = book.entry_at(place).act == Act::Read || book.operation(place).is_replica_read();
-    is_read && book.entry_at(place).is_ok()
+pub(in crate::convergence) fn shows(index: &VersionIndex<'_>, place: OpId) -> bool {
+    let is_read = index.entry_at(place).act == Action::Read || index.operation(place).is_replica_read();
+    is_read && index.entry_at(place).is_ok()
 }
 
 /// The value and versions in a response.
@@ -29,20 +29,20 @@ pub(in crate::convergence) struct Contents<'b> {
 #[derive(Debug)]
 pub(in crate::convergence) enum Agreement {
     /// All agree with this response, which is empty only if all are.
-    Same(Place),
+    Same(OpId),
     /// These two responses disagree.
-    Differ(Place, Place),
+    Differ(OpId, OpId),
     /// They differ, but an open write may have been applied between them.
     Undecided,
 }
 
 impl<'b> Contents<'b> {
-    pub(in crate::convergence) fn of(book: &'b Book<'_>, place: Place) -> Self {
+    pub(in crate::convergence) fn of(index: &'b VersionIndex<'_>, place: OpId) -> Self {
         Self {
-            value: book.operation(place).result().unwrap_or(&Value::Null),
-            dots: book.dots(place),
-            number: book.entry_at(place).number,
-            is_set: book.is_set(book.entry_at(place).key),
+            value: index.operation(place).result().unwrap_or(&Value::Null),
+            dots: index.dots(place),
+            number: index.entry_at(place).number,
+            is_set: index.is_set(index.entry_at(place).key),
         }
     }
 
@@ -94,16 +94,16 @@ impl<'b> Contents<'b> {
 
 /// Whether the final responses agree. Linear in their number if they do, and otherwise also in the operations of the key.
 pub(in crate::convergence) fn agreement(
-    book: &Book<'_>,
-    places: &[Place],
+    index: &VersionIndex<'_>,
+    places: &[OpId],
     end: &End,
     lww: bool,
 ) -> Agreement {
-    let whole = match differing(book, &end.answers) {
+    let whole = match differing(index, &end.answers) {
         Ok(same) => return Agreement::Same(same),
         Err((one, other)) => Agreement::Differ(one, other),
     };
-    let unsure = OpenWrites::new(book, places, end, lww);
+    let unsure = OpenWrites::new(index, places, end, lww);
     if unsure.open.is_empty() {
         return whole;
     }
@@ -113,9 +113,9 @@ pub(in crate::convergence) fn agreement(
     let proven = if unsure.are_bare_lists() {
         unsure.differing_lists()
     } else {
-        let settled: Vec<Place> =
+        let settled: Vec<OpId> =
             end.answers.iter().copied().filter(|&place| unsure.is_settled(place)).collect();
-        differing(book, &settled).err()
+        differing(index, &settled).err()
     };
     proven.map_or(Agreement::Undecided, |(one, other)| Agreement::Differ(one, other))
 }
@@ -123,15 +123,15 @@ pub(in crate::convergence) fn agreement(
 /// Returns a response that all agree with (arbitrary if there are none), or two that disagree. A response without versions
 /// can agree with two others that differ, so the reference is one with versions, if there is any. A response has dots, a
 /// number, or neither.
-fn differing(book: &Book<'_>, answers: &[Place]) -> Result<Place, (Place, Place)> {
-    let holding = |place: Place| Contents::of(book, place);
-    let holds = |place: Place| !holding(place).is_empty();
-    let first = |is: &dyn Fn(Place) -> bool| answers.iter().copied().find(|&place| is(place));
+fn differing(index: &VersionIndex<'_>, answers: &[OpId]) -> Result<OpId, (OpId, OpId)> {
+    let holding = |place: OpId| Contents::of(index, place);
+    let holds = |place: OpId| !holding(place).is_empty();
+    let first = |is: &dyn Fn(OpId) -> bool| answers.iter().copied().find(|&place| is(place));
     let with_dots = first(&|place| holds(place) && holding(place).dots.is_some());
     let with_number = first(&|place| holds(place) && holding(place).number.is_some());
     let all = [with_dots, with_number].into_iter().flatten();
     let Some(reference) = all.clone().next().or(first(&holds)).or(first(&|_| true)) else {
-        return Ok(Place::default());
+        return Ok(OpId::default());
     };
     for one in std::iter::once(reference).chain(all.skip(1)) {
         if let Some(other) = first(&|other| !holding(other).agrees_with(&holding(one))) {
@@ -143,9 +143,9 @@ fn differing(book: &Book<'_>, answers: &[Place]) -> Result<Place, (Place, Place)
 
 /// The writes that may have been applied during the final reads, and what is certain despite them.
 struct OpenWrites<'b, 'h> {
-    book: &'b Book<'h>,
+    index: &'b VersionIndex<'h>,
     end: &'b End,
-    open: Vec<Place>,
+    open: Vec<OpId>,
     seen: Seen<'b>,
     /// Whether no element is ever removed from the key's lists, and no list overwrites another.
     only_grow: bool,
@@ -162,11 +162,11 @@ struct Seen<'b> {
 }
 
 impl<'b> Seen<'b> {
-    fn new(book: &'b Book<'_>, places: &[Place], end: &End) -> Self {
+    fn new(index: &'b VersionIndex<'_>, places: &[OpId], end: &End) -> Self {
         let mut seen = Self::default();
         for &place in places {
-            if shows(book, place) && book.entry_at(place).end < end.since {
-                let holding = Contents::of(book, place);
+            if shows(index, place) && index.entry_at(place).end < end.since {
+                let holding = Contents::of(index, place);
                 seen.dots.extend(holding.dots.unwrap_or_default());
                 seen.values.insert(holding.value);
                 seen.elements.extend(elements(holding.value));
@@ -177,26 +177,26 @@ impl<'b> Seen<'b> {
 }
 
 impl<'b, 'h> OpenWrites<'b, 'h> {
-    fn new(book: &'b Book<'h>, places: &[Place], end: &'b End, lww: bool) -> Self {
-        let is_open = |&place: &Place| {
-            let entry = book.entry_at(place);
+    fn new(index: &'b VersionIndex<'h>, places: &[OpId], end: &'b End, lww: bool) -> Self {
+        let is_open = |&place: &OpId| {
+            let entry = index.entry_at(place);
             entry.act.writes() && entry.outcome != Outcome::Fail && entry.end > end.since
         };
-        let open: Vec<Place> = places.iter().copied().filter(is_open).collect();
-        let seen = if open.is_empty() { Seen::default() } else { Seen::new(book, places, end) };
-        let removes = |&place: &Place| book.operation(place).f() == "remove";
+        let open: Vec<OpId> = places.iter().copied().filter(is_open).collect();
+        let seen = if open.is_empty() { Seen::default() } else { Seen::new(index, places, end) };
+        let removes = |&place: &OpId| index.operation(place).f() == "remove";
         let only_grow = !lww && !places.iter().any(removes);
-        let repeated = if open.is_empty() { HashSet::default() } else { written_twice(book, places) };
-        Self { book, end, open, seen, only_grow, repeated }
+        let repeated = if open.is_empty() { HashSet::default() } else { written_twice(index, places) };
+        Self { index, end, open, seen, only_grow, repeated }
     }
 
-    fn holding(&self, place: Place) -> Contents<'b> {
-        Contents::of(self.book, place)
+    fn holding(&self, place: OpId) -> Contents<'b> {
+        Contents::of(self.index, place)
     }
 
     /// Two responses with the same versions and different values.
-    fn torn(&self) -> Option<(Place, Place)> {
-        let mut known: BTreeMap<&[Dot], (Place, &Value)> = BTreeMap::new();
+    fn torn(&self) -> Option<(OpId, OpId)> {
+        let mut known: BTreeMap<&[Dot], (OpId, &Value)> = BTreeMap::new();
         for &place in &self.end.answers {
             let Contents { value, dots: Some(dots), .. } = self.holding(place) else { continue };
             let &mut (other, held) = known.entry(dots).or_insert((place, value));
@@ -219,9 +219,9 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
     /// Two lists that differ in a settled element: one that no open write adds, or that was observed before the final
     /// reads. That suffices if lists only grow. Otherwise an open `add` may write back a list that lacks other elements or
     /// has removed ones, so all open adds must already have been applied.
-    fn differing_lists(&self) -> Option<(Place, Place)> {
+    fn differing_lists(&self) -> Option<(OpId, OpId)> {
         let is_sure = self.is_sure_element()?;
-        let sure = |place: Place| -> FxHashSet<&Value> {
+        let sure = |place: OpId| -> FxHashSet<&Value> {
             elements(self.holding(place).value).iter().filter(|element| is_sure(element)).collect()
         };
         let (&first, others) = self.end.answers.split_first()?;
@@ -232,7 +232,7 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
     /// A predicate for the elements that no open write can have added during the final reads. `None` if open writes may
     /// have changed the lists in other ways.
     fn is_sure_element(&self) -> Option<impl Fn(&Value) -> bool> {
-        let open = || self.open.iter().map(|&place| self.book.operation(place));
+        let open = || self.open.iter().map(|&place| self.index.operation(place));
         let has_come = |element: &Value| {
             self.seen.elements.contains(element) && (self.only_grow || !self.repeated.contains(element))
         };
@@ -244,10 +244,10 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
         Some(move |element: &Value| !added.contains(element) || has_come(element))
     }
 
-    fn is_settled(&self, place: Place) -> bool {
+    fn is_settled(&self, place: OpId) -> bool {
         let holding = self.holding(place);
-        let deletes = || self.open.iter().any(|&place| self.book.entry_at(place).act == Act::Delete);
-        let removes = || self.open.iter().any(|&place| self.book.operation(place).f() == "remove");
+        let deletes = || self.open.iter().any(|&place| self.index.entry_at(place).act == Action::Delete);
+        let removes = || self.open.iter().any(|&place| self.index.operation(place).f() == "remove");
         match holding.dots {
             Some([]) => !deletes() && !removes(),
             Some(dots) => dots.iter().all(|&dot| self.is_settled_dot(dot)),
@@ -257,7 +257,7 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
                 self.is_sure_element().is_some_and(|is_sure| elements(holding.value).iter().all(is_sure))
             }
             None => {
-                let writes = |&place: &Place| written(self.book.operation(place)) == Some(holding.value);
+                let writes = |&place: &OpId| self.index.operation(place).written() == Some(holding.value);
                 let has_come =
                     || self.seen.values.contains(holding.value) && !self.repeated.contains(holding.value);
                 !self.open.iter().any(writes) || has_come()
@@ -266,47 +266,40 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
     }
 
     fn is_settled_dot(&self, dot: Dot) -> bool {
-        let ended = |writer| self.book.entry_at(writer).end < self.end.since;
-        self.book.writer(dot).is_some_and(ended) || self.seen.dots.contains(&dot)
-    }
-}
-
-/// The elements of a list. Anything else has none.
-pub(in crate::convergence) fn elements(value: &Value) -> &[Value] {
-    value.as_array().map(Vec::as_slice).unwrap_or_default()
-}
-
-/// The value that an operation writes into a register.
-pub(in crate::convergence) fn written<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
-    match operation.f() {
-        "write" => Some(operation.argument()),
-        "cas" => operation.argument().get(1),
-        _ => None,
+        let ended = |writer| self.index.entry_at(writer).end < self.end.since;
+        self.index.writer(dot).is_some_and(ended) || self.seen.dots.contains(&dot)
     }
 }
 
 /// When the first response ended that shows this value of a register, as a result or an old image. It was stored by then,
 /// even if no write accounts for it.
-pub(in crate::convergence) fn first_seen(book: &Book<'_>, places: &[Place], value: &Value) -> Option<Moment> {
+pub(in crate::convergence) fn first_seen(
+    index: &VersionIndex<'_>,
+    places: &[OpId],
+    value: &Value,
+) -> Option<Moment> {
     let is_whole =
-        |&place: &Place| !book.entry_at(place).act.writes() || written(book.operation(place)).is_some();
-    let has_it = |&&place: &&Place| {
-        let operation = book.operation(place);
-        (shows(book, place) && operation.result() == Some(value)) || operation.observed() == Some(value)
+        |&place: &OpId| !index.entry_at(place).act.writes() || index.operation(place).written().is_some();
+    let has_it = |&&place: &&OpId| {
+        let operation = index.operation(place);
+        (shows(index, place) && operation.result() == Some(value)) || operation.observed() == Some(value)
     };
     // Different adds and removes can lead to the same set.
     places.iter().all(is_whole).then_some(())?;
-    places.iter().filter(has_it).map(|&place| book.entry_at(place).end).min()
+    places.iter().filter(has_it).map(|&place| index.entry_at(place).end).min()
 }
 
 /// The values and list elements that more than one of these writes may have written, ignoring failed writes. They do not
 /// identify their writer.
-pub(in crate::convergence) fn written_twice<'h>(book: &Book<'h>, places: &[Place]) -> FxHashSet<&'h Value> {
+pub(in crate::convergence) fn written_twice<'h>(
+    index: &VersionIndex<'h>,
+    places: &[OpId],
+) -> FxHashSet<&'h Value> {
     let mut once: FxHashSet<&Value> = HashSet::default();
-    let may_be = places.iter().filter(|&&place| book.entry_at(place).outcome != Outcome::Fail);
+    let may_be = places.iter().filter(|&&place| index.entry_at(place).outcome != Outcome::Fail);
     let brought = |operation: &Operation<'h>| match operation.f() {
         "add" => Some(operation.argument()),
-        _ => written(operation),
+        _ => operation.written(),
     };
-    may_be.filter_map(|&place| brought(book.operation(place))).filter(|&value| !once.insert(value)).collect()
+    may_be.filter_map(|&place| brought(index.operation(place))).filter(|&value| !once.insert(value)).collect()
 }

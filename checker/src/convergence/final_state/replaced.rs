@@ -21,7 +21,7 @@
 
 use crate::collections::groups::Groups;
 use crate::history::Outcome;
-use crate::history::version_index::{Act, Book, Dot, KeyId, Place, add, covers};
+use crate::history::version_index::{Action, Dot, KeyId, OpId, VersionIndex, add, covers};
 
 /// What one or several writes replaced, their own versions included.
 #[derive(Debug, Clone)]
@@ -67,58 +67,58 @@ pub(in crate::convergence) fn join(clock: &mut Vec<Dot>, other: &[Dot]) {
 }
 
 /// Whether a write that may have taken effect was sent with a context.
-pub(in crate::convergence) fn is_sent_with_context(book: &Book<'_>, place: Place) -> bool {
-    let (entry, operation) = (book.entry_at(place), book.operation(place));
+pub(in crate::convergence) fn is_sent_with_context(index: &VersionIndex<'_>, place: OpId) -> bool {
+    let (entry, operation) = (index.entry_at(place), index.operation(place));
     let found_out = || operation.completion.is_some_and(|event| event.extra().sent.is_some());
     let with_context = operation.invocation.extra().context.is_some() || found_out();
     with_context && entry.act.writes() && entry.outcome != Outcome::Fail
 }
 
 /// An upper bound on the dots that a write replaced, or `None` if there is no bound.
-pub(in crate::convergence) fn at_most<'b>(book: &'b Book<'_>, place: Place) -> Option<&'b [Dot]> {
-    book.sent(place).or_else(|| book.clock(place))
+pub(in crate::convergence) fn at_most<'b>(index: &'b VersionIndex<'_>, place: OpId) -> Option<&'b [Dot]> {
+    index.sent(place).or_else(|| index.clock(place))
 }
 
 /// The dots that a write has replaced for certain, if it took effect.
-pub(in crate::convergence) fn at_least<'b>(book: &'b Book<'_>, place: Place) -> Option<&'b [Dot]> {
-    if let Some(sent) = book.sent(place) {
+pub(in crate::convergence) fn at_least<'b>(index: &'b VersionIndex<'_>, place: OpId) -> Option<&'b [Dot]> {
+    if let Some(sent) = index.sent(place) {
         return Some(sent);
     }
-    let operation = book.operation(place);
+    let operation = index.operation(place);
     let is_blind = matches!(operation.f(), "write" | "cas") && operation.invocation.extra().context.is_none();
     let siblings = operation.completion.and_then(|event| event.extra().siblings);
-    if is_blind && siblings.is_none_or(|siblings| siblings <= 1) { book.clock(place) } else { None }
+    if is_blind && siblings.is_none_or(|siblings| siblings <= 1) { index.clock(place) } else { None }
 }
 
 /// Whether a write replaced this version for certain, if it took effect.
-pub(in crate::convergence) fn replaced(book: &Book<'_>, place: Place, dot: Dot) -> bool {
-    book.own_dot(place) != Some(dot) && at_least(book, place).is_some_and(|clock| covers(clock, dot))
+pub(in crate::convergence) fn replaced(index: &VersionIndex<'_>, place: OpId, dot: Dot) -> bool {
+    index.own_dot(place) != Some(dot) && at_least(index, place).is_some_and(|clock| covers(clock, dot))
 }
 
 /// What the deletes among these operations can have replaced. Their tombstones may have been collected, leaving no other
 /// record.
-pub(in crate::convergence) fn of_deletes(book: &Book<'_>, places: &[Place]) -> Causes {
+pub(in crate::convergence) fn of_deletes(index: &VersionIndex<'_>, places: &[OpId]) -> Causes {
     let mut causes = Causes::nothing();
     for &place in places {
-        let entry = book.entry_at(place);
-        if entry.act == Act::Delete && entry.outcome != Outcome::Fail {
-            causes.join(at_most(book, place));
+        let entry = index.entry_at(place);
+        if entry.act == Action::Delete && entry.outcome != Outcome::Fail {
+            causes.join(at_most(index, place));
         }
     }
     causes
 }
 
 /// What a state with these versions can have replaced in all its past, deletes excepted ([`of_deletes`]).
-pub(in crate::convergence) fn of_versions(book: &Book<'_>, versions: &[Dot]) -> Causes {
+pub(in crate::convergence) fn of_versions(index: &VersionIndex<'_>, versions: &[Dot]) -> Causes {
     let mut causes = Causes::nothing();
     for &dot in versions {
-        causes.join(book.writer(dot).and_then(|writer| at_most(book, writer)));
+        causes.join(index.writer(dot).and_then(|writer| at_most(index, writer)));
     }
     causes
 }
 
 /// The operations of each key, in order of invocation.
-pub(in crate::convergence) fn by_key(book: &Book<'_>) -> Groups<KeyId, Place> {
-    let pairs: Vec<(KeyId, Place)> = book.entries.pairs().map(|(place, entry)| (entry.key, place)).collect();
-    Groups::new(book.keys.len(), &pairs)
+pub(in crate::convergence) fn by_key(index: &VersionIndex<'_>) -> Groups<KeyId, OpId> {
+    let pairs: Vec<(KeyId, OpId)> = index.entries.pairs().map(|(place, entry)| (entry.key, place)).collect();
+    Groups::new(index.keys.len(), &pairs)
 }

@@ -10,9 +10,9 @@
 //!
 //! Responses are not final while a fault that keeps nodes from responding is active.
 
-pub(in crate::convergence) use crate::convergence::final_reads::Quiet;
+pub(in crate::convergence) use crate::convergence::final_reads::QuietPeriods;
 use crate::convergence::final_reads::{Timing, superseded};
-use crate::history::version_index::{Book, Moment, Place};
+use crate::history::version_index::{Moment, OpId, VersionIndex};
 use crate::history::{Operation, Outcome};
 
 /// The origin of the final responses.
@@ -28,9 +28,9 @@ pub(in crate::convergence) enum Source {
 #[derive(Debug)]
 pub(in crate::convergence) struct End {
     /// In order of invocation, never empty.
-    pub(in crate::convergence) answers: Vec<Place>,
+    pub(in crate::convergence) answers: Vec<OpId>,
     /// The final reads whose nodes were read again. They must agree with `answers`, but do not show what survived.
-    pub(in crate::convergence) superseded: Vec<Place>,
+    pub(in crate::convergence) superseded: Vec<OpId>,
     /// When the first of all these was invoked.
     pub(in crate::convergence) since: Moment,
     pub(in crate::convergence) source: Source,
@@ -40,24 +40,24 @@ pub(in crate::convergence) struct End {
 
 impl End {
     /// A copy with other responses, and no superseded ones.
-    pub(in crate::convergence) fn with_answers(&self, answers: Vec<Place>) -> Self {
+    pub(in crate::convergence) fn with_answers(&self, answers: Vec<OpId>) -> Self {
         Self { answers, superseded: Vec::new(), ..*self }
     }
 
     /// All final reads, in order of invocation.
-    pub(in crate::convergence) fn all(&self) -> Vec<Place> {
+    pub(in crate::convergence) fn all(&self) -> Vec<OpId> {
         let mut all = [&self.answers[..], &self.superseded].concat();
         all.sort_unstable();
         all
     }
 
-    pub(in crate::convergence) fn last(&self) -> Place {
+    pub(in crate::convergence) fn last(&self) -> OpId {
         self.answers.last().copied().unwrap_or_default()
     }
 
     /// The indexes of the final reads.
-    pub(in crate::convergence) fn indexes(&self, book: &Book<'_>) -> Vec<u64> {
-        self.answers.iter().map(|&read| book.operation(read).index).collect()
+    pub(in crate::convergence) fn indexes(&self, index: &VersionIndex<'_>) -> Vec<u64> {
+        self.answers.iter().map(|&read| index.operation(read).index).collect()
     }
 }
 
@@ -70,7 +70,7 @@ pub(in crate::convergence) enum Ending {
     /// The key has no final read.
     Unread,
     /// The node that this operation read is not covered.
-    Uncovered(Place),
+    Uncovered(OpId),
     /// The fault that began at the event with this index was still active.
     Unhealed(u64),
 }
@@ -84,78 +84,78 @@ impl Ending {
     }
 }
 
-impl Quiet<'_> {
+impl QuietPeriods<'_> {
     /// The final responses of the key with these operations.
-    pub(in crate::convergence) fn ending(&self, book: &Book<'_>, places: &[Place]) -> Ending {
-        let Some(written_ns) = last_write_ns(book, places) else { return Ending::Unwritten };
-        let (answers, source) = match last_round(book, places) {
-            Some(Ok(round)) => match self.active_at(book.operation(round[0]).call).next() {
+    pub(in crate::convergence) fn ending(&self, index: &VersionIndex<'_>, places: &[OpId]) -> Ending {
+        let Some(written_ns) = last_write_ns(index, places) else { return Ending::Unwritten };
+        let (answers, source) = match last_round(index, places) {
+            Some(Ok(round)) => match self.active_at(index.operation(round[0]).call).next() {
                 Some(fault) => return Ending::Unhealed(fault.index),
                 None => (round, Source::Replicas),
             },
             Some(Err(place)) => return Ending::Uncovered(place),
             None => {
-                let last = self.final_reads(places.iter().map(|&place| book.operation(place)));
+                let last = self.final_reads(places.iter().map(|&place| index.operation(place)));
                 match last.timing {
                     Timing::Settled => {}
                     Timing::Early => return Ending::Unread,
                     Timing::DuringFault(fault) => return Ending::Unhealed(fault),
                 }
                 let place = |read: &&Operation<'_>| {
-                    places[places.partition_point(|&place| book.operation(place).call < read.call)]
+                    places[places.partition_point(|&place| index.operation(place).call < read.call)]
                 };
                 (last.reads.iter().map(place).collect(), Source::Reads)
             }
         };
         let Some(&first) = answers.first() else { return Ending::Unread };
-        let since = book.entry_at(first).call;
+        let since = index.entry_at(first).call;
         let quiet_ns = written_ns.max(self.healed_before(since.position()));
-        let is_superseded = superseded(answers.iter().map(|&read| book.operation(read)));
-        let (superseded, answers) = answers.iter().partition(|&&read| is_superseded(book.operation(read)));
+        let is_superseded = superseded(answers.iter().map(|&read| index.operation(read)));
+        let (superseded, answers) = answers.iter().partition(|&&read| is_superseded(index.operation(read)));
         Ending::Seen(End { answers, superseded, since, source, quiet_ns })
     }
 }
 
 /// When the last write of a key ended, or was invoked if it never did.
-fn last_write_ns(book: &Book<'_>, places: &[Place]) -> Option<u64> {
-    let is_write = |&&place: &&Place| {
-        let entry = book.entry_at(place);
+fn last_write_ns(index: &VersionIndex<'_>, places: &[OpId]) -> Option<u64> {
+    let is_write = |&&place: &&OpId| {
+        let entry = index.entry_at(place);
         entry.act.writes() && entry.outcome != Outcome::Fail
     };
     let end = |operation: &Operation<'_>| operation.completion.unwrap_or(operation.invocation).time;
-    places.iter().filter(is_write).map(|&place| end(book.operation(place))).max()
+    places.iter().filter(is_write).map(|&place| end(index.operation(place))).max()
 }
 
 /// A node's last `replica-read`, and the invocation of its previous one.
 struct NodeReads<'b> {
     node: &'b str,
-    last: Place,
+    last: OpId,
     before: Option<Moment>,
 }
 
 /// The last `replica-read` of every node, or one that shows that a node is not covered. None where there are
 /// no such reads.
-fn last_round(book: &Book<'_>, places: &[Place]) -> Option<Result<Vec<Place>, Place>> {
+fn last_round(index: &VersionIndex<'_>, places: &[OpId]) -> Option<Result<Vec<OpId>, OpId>> {
     let mut nodes: Vec<NodeReads<'_>> = Vec::new();
-    for &place in places.iter().filter(|&&place| book.operation(place).is_replica_read()) {
-        let node = book.operation(place).node().unwrap_or_default();
+    for &place in places.iter().filter(|&&place| index.operation(place).is_replica_read()) {
+        let node = index.operation(place).node().unwrap_or_default();
         match nodes.iter_mut().find(|asked| asked.node == node) {
             Some(asked) => {
-                (asked.before, asked.last) = (Some(book.entry_at(asked.last).call), place);
+                (asked.before, asked.last) = (Some(index.entry_at(asked.last).call), place);
             }
             None => nodes.push(NodeReads { node, last: place, before: None }),
         }
     }
     let is_replica = |asked: &NodeReads<'_>| {
-        let answer = book.operation(asked.last);
+        let answer = index.operation(asked.last);
         !(answer.outcome() == Outcome::Fail && answer.error().is_some_and(|error| *error == "not-a-replica"))
     };
     nodes.retain(is_replica);
     let asked_before = nodes.iter().filter_map(|asked| asked.before).max();
-    let mut answers: Vec<Place> = nodes.iter().map(|asked| asked.last).collect();
+    let mut answers: Vec<OpId> = nodes.iter().map(|asked| asked.last).collect();
     answers.sort_unstable();
-    let is_uncovered = |&&place: &&Place| {
-        let entry = book.entry_at(place);
+    let is_uncovered = |&&place: &&OpId| {
+        let entry = index.entry_at(place);
         !entry.is_ok() || asked_before.is_some_and(|before| entry.call < before)
     };
     answers.first()?;

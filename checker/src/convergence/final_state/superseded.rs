@@ -13,7 +13,7 @@ use rustc_hash::FxHashMap;
 
 use crate::collections::counter_search::upto;
 use crate::history::Outcome;
-use crate::history::version_index::{ActorId, Book, Dot, Place, Stamp};
+use crate::history::version_index::{ActorId, Dot, OpId, Stamp, VersionIndex};
 
 /// The greatest timestamp that may have won over others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,11 +56,11 @@ pub(in crate::convergence) struct CoveredStamps<'h> {
 }
 
 impl<'h> CoveredStamps<'h> {
-    pub(in crate::convergence) fn new(book: &Book<'h>, places: &[Place]) -> Self {
+    pub(in crate::convergence) fn new(index: &VersionIndex<'h>, places: &[OpId]) -> Self {
         let mut outdone = Self { lines: HashMap::default(), nameless: false };
         for &place in places {
-            let entry = book.entry_at(place);
-            let dot = book.own_dot(place).filter(|dot| dot.counter > 0);
+            let entry = index.entry_at(place);
+            let dot = index.own_dot(place).filter(|dot| dot.counter > 0);
             outdone.nameless |= entry.act.writes() && entry.outcome != Outcome::Fail && dot.is_none();
             if let Some(dot) = dot {
                 let known = Known { counter: dot.counter, number: 1, newest: Newest::of(entry.stamp) };

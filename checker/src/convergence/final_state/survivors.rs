@@ -3,12 +3,12 @@
 
 use serde_json::Value;
 
-use super::contents::{first_seen, written};
+use super::contents::first_seen;
 use super::replaced::{self, Causes};
 use super::responses::End;
 use super::superseded::{CoveredStamps, Newest};
 use crate::history::Outcome;
-use crate::history::version_index::{Act, Book, Dot, Moment, Place, Rules};
+use crate::history::version_index::{Action, Dot, Moment, OpId, Rules, VersionIndex};
 
 /// What the final responses prove about the surviving writes of a key.
 pub(in crate::convergence) enum Survivors<'h> {
@@ -26,26 +26,26 @@ pub(in crate::convergence) enum Survivors<'h> {
 impl<'h> Survivors<'h> {
     /// Derives the state from the final responses. `None` if they carry too little information.
     pub(in crate::convergence) fn new(
-        book: &Book<'h>,
-        places: &[Place],
+        index: &VersionIndex<'h>,
+        places: &[OpId],
         end: &End,
         rules: Rules,
     ) -> Option<Self> {
         let lww = rules.lww;
-        if let Some(versions) = versions_of(book, &end.answers) {
-            let mut replaced = replaced::of_deletes(book, places);
+        if let Some(versions) = versions_of(index, &end.answers) {
+            let mut replaced = replaced::of_deletes(index, places);
             for &answer in &end.answers {
-                for &dot in book.dots(answer)? {
-                    let known = book.writer(dot).map(|writer| replaced::at_most(book, writer));
-                    replaced.join(known.unwrap_or_else(|| book.clock(answer)));
+                for &dot in index.dots(answer)? {
+                    let known = index.writer(dot).map(|writer| replaced::at_most(index, writer));
+                    replaced.join(known.unwrap_or_else(|| index.clock(answer)));
                 }
             }
             let mut newest = None;
             if lww {
-                let sent = sent(book, places);
-                newest = newest_of(book, places, &end.answers).max(match &sent {
+                let sent = sent(index, places);
+                newest = newest_of(index, places, &end.answers).max(match &sent {
                     Causes::Covered(clock) if clock.is_empty() => None,
-                    Causes::Covered(clock) => CoveredStamps::new(book, places).newest(clock),
+                    Causes::Covered(clock) => CoveredStamps::new(index, places).newest(clock),
                     Causes::Anything => Some(Newest::Unknown),
                 });
                 replaced.join(sent.clock());
@@ -54,28 +54,28 @@ impl<'h> Survivors<'h> {
         }
         if rules.ordered_writes
             && !lww
-            && let Some(latest) = shown_last(book, places, end)
+            && let Some(latest) = shown_last(index, places, end)
         {
             return Some(Self::Before(latest));
         }
-        let may_be = |place: Place| book.entry_at(place).outcome != Outcome::Fail;
-        if places.iter().any(|&place| book.entry_at(place).act == Act::Delete && may_be(place)) {
+        let may_be = |place: OpId| index.entry_at(place).outcome != Outcome::Fail;
+        if places.iter().any(|&place| index.entry_at(place).act == Action::Delete && may_be(place)) {
             return None;
         }
-        let numbers = end.answers.iter().map(|&place| book.entry_at(place).number);
+        let numbers = end.answers.iter().map(|&place| index.entry_at(place).number);
         if let Some(numbers) = numbers.collect::<Option<Vec<i64>>>() {
             return numbers.into_iter().max().map(Self::Number);
         }
-        let is_absent = |&place: &Place| book.operation(place).result().is_none_or(Value::is_null);
-        let emptied = places.iter().any(|&place| book.operation(place).f() == "remove" && may_be(place));
+        let is_absent = |&place: &OpId| index.operation(place).result().is_none_or(Value::is_null);
+        let emptied = places.iter().any(|&place| index.operation(place).f() == "remove" && may_be(place));
         end.answers.iter().all(is_absent).then_some(Self::Absent { emptied })
     }
 
     /// Whether an acknowledged write is absent from the state, although nothing can have replaced it.
-    pub(in crate::convergence) fn lack(&self, book: &Book<'h>, place: Place) -> bool {
-        let entry = book.entry_at(place);
+    pub(in crate::convergence) fn lack(&self, index: &VersionIndex<'h>, place: OpId) -> bool {
+        let entry = index.entry_at(place);
         match self {
-            Self::Versions { versions, replaced, newest } => book.own_dot(place).is_some_and(|dot| {
+            Self::Versions { versions, replaced, newest } => index.own_dot(place).is_some_and(|dot| {
                 let is_there = versions.binary_search(&dot).is_ok();
                 let lost_out = newest.is_some_and(|newest| newest.may_beat(entry.stamp));
                 !is_there && !replaced.may_have(dot) && !lost_out
@@ -83,7 +83,7 @@ impl<'h> Survivors<'h> {
             Self::Number(last) => entry.number.is_some_and(|number| number > *last),
             Self::Before(latest) => entry.call > *latest,
             // A set that has been emptied may be no item at all.
-            Self::Absent { emptied } => match book.operation(place).f() {
+            Self::Absent { emptied } => match index.operation(place).f() {
                 "write" | "cas" => true,
                 "add" => !emptied,
                 _ => false,
@@ -95,23 +95,24 @@ impl<'h> Survivors<'h> {
 /// The latest completion of the writes that the final responses show: a value's only writer, or any delete for an absent
 /// item. `None` if the responses carry versions, if the writer is not identifiable, or if the item is absent without a
 /// delete.
-fn shown_last<'h>(book: &Book<'h>, places: &[Place], end: &End) -> Option<Moment> {
+fn shown_last<'h>(index: &VersionIndex<'h>, places: &[OpId], end: &End) -> Option<Moment> {
     let ends = |value: &'h Value, is_failed: bool| {
-        let writers = places.iter().filter(move |&&place| written(book.operation(place)) == Some(value));
-        let entries = writers.map(move |&place| book.entry_at(place));
+        let writers = places.iter().filter(move |&&place| index.operation(place).written() == Some(value));
+        let entries = writers.map(move |&place| index.entry_at(place));
         entries.filter(move |entry| (entry.outcome == Outcome::Fail) == is_failed).map(|entry| entry.end)
     };
     let mut latest = Moment::START;
     for &answer in &end.answers {
-        let entry = book.entry_at(answer);
-        let value = book.operation(answer).result().unwrap_or(&Value::Null);
+        let entry = index.entry_at(answer);
+        let value = index.operation(answer).result().unwrap_or(&Value::Null);
         let mut writers = ends(value, false);
         // Neither an applied failed write nor a value without a writer can replace a later write.
         let unwritten = || {
-            (!value.is_null()).then(|| ends(value, true).max().or_else(|| first_seen(book, places, value)))?
+            (!value.is_null())
+                .then(|| ends(value, true).max().or_else(|| first_seen(index, places, value)))?
         };
         let (first, others) = (writers.next().or_else(unwritten)?, writers.max());
-        if entry.number.is_some() || book.dots(answer).is_some() || (others.is_some() && !value.is_null()) {
+        if entry.number.is_some() || index.dots(answer).is_some() || (others.is_some() && !value.is_null()) {
             return None;
         }
         latest = latest.max(first).max(others.unwrap_or_default());
@@ -120,10 +121,10 @@ fn shown_last<'h>(book: &Book<'h>, places: &[Place], end: &End) -> Option<Moment
 }
 
 /// The dots of all responses, sorted, if all of them have dots.
-pub(in crate::convergence) fn versions_of(book: &Book<'_>, answers: &[Place]) -> Option<Vec<Dot>> {
+pub(in crate::convergence) fn versions_of(index: &VersionIndex<'_>, answers: &[OpId]) -> Option<Vec<Dot>> {
     let mut versions = Vec::new();
     for &answer in answers {
-        versions.extend_from_slice(book.dots(answer)?);
+        versions.extend_from_slice(index.dots(answer)?);
     }
     versions.sort_unstable();
     versions.dedup();
@@ -131,21 +132,21 @@ pub(in crate::convergence) fn versions_of(book: &Book<'_>, answers: &[Place]) ->
 }
 
 /// The greatest timestamp of the responses and the deletes, or `None` if there are neither.
-fn newest_of<'h>(book: &Book<'h>, places: &[Place], answers: &[Place]) -> Option<Newest<'h>> {
-    let held = answers.iter().filter(|&&answer| book.dots(answer).is_some_and(|dots| !dots.is_empty()));
+fn newest_of<'h>(index: &VersionIndex<'h>, places: &[OpId], answers: &[OpId]) -> Option<Newest<'h>> {
+    let held = answers.iter().filter(|&&answer| index.dots(answer).is_some_and(|dots| !dots.is_empty()));
     let deletes = places.iter().filter(|&&place| {
-        let entry = book.entry_at(place);
-        entry.act == Act::Delete && entry.outcome != Outcome::Fail
+        let entry = index.entry_at(place);
+        entry.act == Action::Delete && entry.outcome != Outcome::Fail
     });
-    held.chain(deletes).map(|&place| Newest::of(book.entry_at(place).stamp)).max()
+    held.chain(deletes).map(|&place| Newest::of(index.entry_at(place).stamp)).max()
 }
 
 /// The join of all contexts that writes were sent with. Under last-writer-wins, such a write may have replaced one with a
 /// greater timestamp than its own, and then lost to a third.
-fn sent(book: &Book<'_>, places: &[Place]) -> Causes {
+fn sent(index: &VersionIndex<'_>, places: &[OpId]) -> Causes {
     let mut sent = Causes::nothing();
-    for &place in places.iter().filter(|&&place| replaced::is_sent_with_context(book, place)) {
-        sent.join(book.sent(place));
+    for &place in places.iter().filter(|&&place| replaced::is_sent_with_context(index, place)) {
+        sent.join(index.sent(place));
     }
     sent
 }

@@ -14,12 +14,12 @@ use rustc_hash::FxHashMap;
 use crate::collections::counter_search;
 use crate::collections::span::Span;
 use crate::convergence::final_state::replaced::{at_most, join};
-use crate::history::version_index::{ActorId, Book, Dot, Moment, Place, Stamp};
+use crate::history::version_index::{ActorId, Dot, Moment, OpId, Stamp, VersionIndex};
 
 /// An acknowledged write or delete with a known dot, clock and timestamp.
 #[derive(Clone, Copy)]
 struct Write<'h> {
-    place: Place,
+    place: OpId,
     dot: Dot,
     stamp: Stamp<'h>,
     /// What this write and its actor's earlier writes can have replaced, as a span of [`Losses::clocks`].
@@ -37,7 +37,7 @@ pub(super) struct WritePosition(usize, usize);
 
 /// The writes of one key.
 pub(super) struct Losses<'b, 'h> {
-    book: &'b Book<'h>,
+    index: &'b VersionIndex<'h>,
     lines: Vec<Line<'h>>,
     /// The line of each actor.
     numbers: FxHashMap<ActorId, usize>,
@@ -49,25 +49,25 @@ pub(super) struct Losses<'b, 'h> {
 }
 
 impl<'b, 'h> Losses<'b, 'h> {
-    pub(super) fn new(book: &'b Book<'h>, places: &[Place]) -> Self {
+    pub(super) fn new(index: &'b VersionIndex<'h>, places: &[OpId]) -> Self {
         let (mut lines, mut numbers) = (Vec::<Line<'h>>::new(), FxHashMap::<ActorId, usize>::default());
         let mut ended = Vec::new();
         for &place in places {
-            let stamp = book.entry_at(place).stamp.filter(|_| at_most(book, place).is_some());
-            let (Some(dot), Some(stamp)) = (book.own_dot(place), stamp) else { continue };
+            let stamp = index.entry_at(place).stamp.filter(|_| at_most(index, place).is_some());
+            let (Some(dot), Some(stamp)) = (index.own_dot(place), stamp) else { continue };
             let number = *numbers.entry(dot.actor).or_insert_with(|| {
                 lines.push(Vec::new());
                 lines.len() - 1
             });
             lines[number].push(Write { place, dot, stamp, seen: Span::default(), newest: stamp });
-            ended.push((book.entry_at(place).end, stamp));
+            ended.push((index.entry_at(place).end, stamp));
         }
         ended.sort_unstable();
         for place in 1..ended.len() {
             ended[place].1 = ended[place].1.max(ended[place - 1].1);
         }
         let (clocks, coverers) = (Vec::new(), HashMap::default());
-        let mut losses = Self { book, lines: Vec::new(), numbers, clocks, coverers, ended };
+        let mut losses = Self { index, lines: Vec::new(), numbers, clocks, coverers, ended };
         for (number, line) in lines.into_iter().enumerate() {
             let line = losses.arrange(line);
             let seen = line.last().map_or(Span::default(), |last| last.seen);
@@ -84,7 +84,7 @@ impl<'b, 'h> Losses<'b, 'h> {
         line.sort_by_key(|write| write.dot);
         let (mut seen, mut newest) = (Vec::new(), None);
         for write in &mut line {
-            let saw: Vec<Dot> = saw(self.book, write).collect();
+            let saw: Vec<Dot> = saw(self.index, write).collect();
             join(&mut seen, &saw);
             newest = newest.max(Some(write.stamp));
             write.newest = newest.unwrap_or(write.stamp);
@@ -96,11 +96,11 @@ impl<'b, 'h> Losses<'b, 'h> {
     }
 
     /// The writes, excluding deletes, in arbitrary order.
-    pub(super) fn writes(&self) -> impl Iterator<Item = (WritePosition, Place, Dot, Stamp<'h>)> {
+    pub(super) fn writes(&self) -> impl Iterator<Item = (WritePosition, OpId, Dot, Stamp<'h>)> {
         let all = self.lines.iter().enumerate().flat_map(|(number, line)| {
             line.iter().enumerate().map(move |(at, write)| (WritePosition(number, at), write))
         });
-        let is_write = |write: &Write<'h>| self.book.entry_at(write.place).act == super::Act::Write;
+        let is_write = |write: &Write<'h>| self.index.entry_at(write.place).act == super::Action::Write;
         all.filter(move |(_, write)| is_write(write))
             .map(|(spot, write)| (spot, write.place, write.dot, write.stamp))
     }
@@ -125,8 +125,8 @@ impl<'b, 'h> Losses<'b, 'h> {
     /// Whether `coverer` had seen a write concurrent with `lost` that has a greater timestamp. Searches each actor's writes
     /// before its first that covers `lost`.
     fn had_seen_a_newer(&self, coverer: &Write<'h>, lost: &Write<'h>) -> bool {
-        let known = at_most(self.book, lost.place).unwrap_or_default();
-        saw(self.book, coverer).any(|seen| {
+        let known = at_most(self.index, lost.place).unwrap_or_default();
+        saw(self.index, coverer).any(|seen| {
             let is_own = seen.actor == lost.dot.actor;
             let after = if is_own { lost.dot.counter } else { counter_in(known, seen.actor) };
             let line = self.numbers.get(&seen.actor).map(|&number| &self.lines[number]);
@@ -147,7 +147,7 @@ impl<'b, 'h> Losses<'b, 'h> {
     /// Whether a write began after another one had ended whose timestamp is greater.
     pub(super) fn came_late(&self, WritePosition(number, at): WritePosition) -> bool {
         let write = &self.lines[number][at];
-        let before = self.ended.partition_point(|&(end, _)| end < self.book.entry_at(write.place).call);
+        let before = self.ended.partition_point(|&(end, _)| end < self.index.entry_at(write.place).call);
         before.checked_sub(1).is_some_and(|last| self.ended[last].1 > write.stamp)
     }
 
@@ -167,9 +167,9 @@ impl<'b, 'h> Losses<'b, 'h> {
 }
 
 /// What a write can have replaced.
-fn saw<'b>(book: &'b Book<'_>, write: &Write<'_>) -> impl Iterator<Item = Dot> + use<'b> {
+fn saw<'b>(index: &'b VersionIndex<'_>, write: &Write<'_>) -> impl Iterator<Item = Dot> + use<'b> {
     let own = write.dot;
-    at_most(book, write.place).unwrap_or_default().iter().map(move |&seen| {
+    at_most(index, write.place).unwrap_or_default().iter().map(move |&seen| {
         let most = if seen.actor == own.actor { own.counter.saturating_sub(1) } else { u64::MAX };
         Dot { counter: seen.counter.min(most), ..seen }
     })

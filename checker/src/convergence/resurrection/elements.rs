@@ -14,7 +14,7 @@ use crate::convergence::proof::{final_reads, finding, op};
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
 use crate::finding::wording::{named, shown};
-use crate::history::version_index::{Act, Book, Moment, Place, Rules};
+use crate::history::version_index::{Action, Moment, OpId, Rules, VersionIndex};
 use crate::history::{Operation, Outcome};
 use crate::verdict::collector::Findings;
 
@@ -23,22 +23,27 @@ fn elements<'h>(read: &Operation<'h>) -> &'h [Value] {
 }
 
 /// `absent` is a read that lacked the element after the remove.
-fn resurrected(book: &Book<'_>, end: &End, [add, remove]: [Place; 2], absent: Option<Place>) -> Finding {
+fn resurrected(
+    index: &VersionIndex<'_>,
+    end: &End,
+    [add, remove]: [OpId; 2],
+    absent: Option<OpId>,
+) -> Finding {
     let facts = EventualFacts::ElementResurrected {
-        element: book.operation(add).argument().clone(),
-        add: op(book, add),
-        remove: op(book, remove),
-        absent: absent.map(|read| op(book, read)),
-        read: op(book, end.last()),
-        final_reads: final_reads(book, end),
+        element: index.operation(add).argument().clone(),
+        add: op(index, add),
+        remove: op(index, remove),
+        absent: absent.map(|read| op(index, read)),
+        read: op(index, end.last()),
+        final_reads: final_reads(index, end),
     };
-    let proof: Vec<Place> = [add, remove, end.last()].into_iter().chain(absent).collect();
-    finding(book, RESURRECTED, &proof, facts).caused_by(book.operation(remove).index)
+    let proof: Vec<OpId> = [add, remove, end.last()].into_iter().chain(absent).collect();
+    finding(index, RESURRECTED, &proof, facts).caused_by(index.operation(remove).index)
 }
 
 /// The check of all sets of a history.
 pub(super) struct Sets<'b, 'h> {
-    book: &'b Book<'h>,
+    index: &'b VersionIndex<'h>,
     rules: Rules,
     is_skewed: bool,
     removes: u64,
@@ -47,45 +52,46 @@ pub(super) struct Sets<'b, 'h> {
 }
 
 impl<'b, 'h> Sets<'b, 'h> {
-    pub(super) fn new(book: &'b Book<'h>, rules: Rules, is_skewed: bool) -> Self {
-        Self { book, rules, is_skewed, removes: 0, explained: BTreeMap::new() }
+    pub(super) fn new(index: &'b VersionIndex<'h>, rules: Rules, is_skewed: bool) -> Self {
+        Self { index, rules, is_skewed, removes: 0, explained: BTreeMap::new() }
     }
 
-    pub(super) fn check(&mut self, places: &[Place], end: &End, findings: &mut Findings) {
-        let book = self.book;
-        let may_write = |&place: &Place| {
-            book.entry_at(place).act.writes() && book.entry_at(place).outcome != Outcome::Fail
+    pub(super) fn check(&mut self, places: &[OpId], end: &End, findings: &mut Findings) {
+        let index = self.index;
+        let may_write = |&place: &OpId| {
+            index.entry_at(place).act.writes() && index.entry_at(place).outcome != Outcome::Fail
         };
-        let all: Vec<Place> = places.iter().copied().filter(may_write).collect();
-        let mut writes: FxHashMap<&Value, Vec<Place>> = FxHashMap::default();
+        let all: Vec<OpId> = places.iter().copied().filter(may_write).collect();
+        let mut writes: FxHashMap<&Value, Vec<OpId>> = FxHashMap::default();
         for &place in &all {
-            writes.entry(book.operation(place).argument()).or_default().push(place);
-            self.removes += u64::from(book.operation(place).f() == "remove");
+            writes.entry(index.operation(place).argument()).or_default().push(place);
+            self.removes += u64::from(index.operation(place).f() == "remove");
         }
         // A set with versions is one item, and a write of any element writes all others back.
-        let has_version = |&place: &Place| book.dots(place).is_some() || book.entry_at(place).stamp.is_some();
+        let has_version =
+            |&place: &OpId| index.dots(place).is_some() || index.entry_at(place).stamp.is_some();
         let others = if self.rules.lww || all.iter().any(has_version) { &all[..] } else { &[] };
         let finals: Vec<FxHashSet<_>> =
-            end.answers.iter().map(|&read| elements(book.operation(read)).iter().collect()).collect();
-        let Some(last) = end.answers.last().map(|&read| book.operation(read)) else { return };
+            end.answers.iter().map(|&read| elements(index.operation(read)).iter().collect()).collect();
+        let Some(last) = end.answers.last().map(|&read| index.operation(read)) else { return };
         for element in
             elements(last).iter().filter(|element| finals.iter().all(|read| read.contains(element)))
         {
-            let (adds, mut removes): (Vec<Place>, Vec<Place>) = writes
+            let (adds, mut removes): (Vec<OpId>, Vec<OpId>) = writes
                 .get(element)
                 .into_iter()
                 .flatten()
-                .partition(|&&write| book.operation(write).f() == "add");
+                .partition(|&&write| index.operation(write).f() == "add");
             let Some(&add) = adds.last() else { continue };
-            let acknowledged = adds.iter().map(|&add| book.entry_at(add)).filter(|add| add.is_ok());
+            let acknowledged = adds.iter().map(|&add| index.entry_at(add)).filter(|add| add.is_ok());
             let added = acknowledged.map(|add| add.call).max().unwrap_or(Moment::START);
             // An element that was added again may be present.
             removes.retain(|&remove| {
-                book.entry_at(remove).end > added && book.entry_at(remove).call < end.since
+                index.entry_at(remove).end > added && index.entry_at(remove).call < end.since
             });
             let mut explanation = None;
             for remove in removes {
-                let removed = book.entry_at(remove);
+                let removed = index.entry_at(remove);
                 let after = if removed.is_ok() { removed.end } else { removed.call.max(added) };
                 let gone = self.read_without(element, places, after);
                 let why = match self.excuse(remove, &adds, others) {
@@ -97,7 +103,7 @@ impl<'b, 'h> Sets<'b, 'h> {
                         Some("no read saw it gone, so the remove may have missed the add")
                     }
                     None => {
-                        findings.add_with(RESURRECTED, || resurrected(book, end, [add, remove], gone));
+                        findings.add_with(RESURRECTED, || resurrected(index, end, [add, remove], gone));
                         explanation = None;
                         break;
                     }
@@ -112,28 +118,28 @@ impl<'b, 'h> Sets<'b, 'h> {
     }
 
     /// The first read that began after this moment and lacks the element.
-    fn read_without(&self, element: &Value, places: &[Place], after: Moment) -> Option<Place> {
-        let book = self.book;
-        let later = &places[places.partition_point(|&place| book.entry_at(place).call <= after)..];
+    fn read_without(&self, element: &Value, places: &[OpId], after: Moment) -> Option<OpId> {
+        let index = self.index;
+        let later = &places[places.partition_point(|&place| index.entry_at(place).call <= after)..];
         let reads = later.iter().filter(|&&place| {
-            book.entry_at(place).act == Act::Read || book.operation(place).is_replica_read()
+            index.entry_at(place).act == Action::Read || index.operation(place).is_replica_read()
         });
         let lacks = |read: &Operation<'_>| read.outcome() == Outcome::Ok && !elements(read).contains(element);
-        reads.copied().find(|&place| lacks(book.operation(place)))
+        reads.copied().find(|&place| lacks(index.operation(place)))
     }
 
     /// Why an element may outlive this remove. `others` are the writes that may write it back without naming it.
-    fn excuse(&self, remove: Place, adds: &[Place], others: &[Place]) -> Option<&'static str> {
-        let book = self.book;
-        let removed = book.entry_at(remove);
-        let adds = || adds.iter().map(|&add| book.entry_at(add));
-        let overlaps = |&other: &Place| {
+    fn excuse(&self, remove: OpId, adds: &[OpId], others: &[OpId]) -> Option<&'static str> {
+        let index = self.index;
+        let removed = index.entry_at(remove);
+        let adds = || adds.iter().map(|&add| index.entry_at(add));
+        let overlaps = |&other: &OpId| {
             other != remove
-                && book.entry_at(other).call < removed.end
-                && book.entry_at(other).end > removed.call
+                && index.entry_at(other).call < removed.end
+                && index.entry_at(other).end > removed.call
         };
         // Timestamps without version vectors imply last-writer-wins, even if the rules do not say so.
-        let is_by_timestamp = self.rules.lww || book.dots(remove).is_none();
+        let is_by_timestamp = self.rules.lww || index.dots(remove).is_none();
         let may_be_newer = self.rules.lww && self.is_skewed;
         if adds().any(|add| !add.is_ok()) {
             Some("an add was indeterminate")

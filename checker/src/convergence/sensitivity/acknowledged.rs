@@ -6,26 +6,26 @@
 
 use crate::collections::ids::IdVec;
 use crate::convergence::final_state::replaced;
-use crate::history::version_index::{ActorId, Book, Dot, Moment, Place, counter};
+use crate::history::version_index::{ActorId, Dot, Moment, OpId, VersionIndex, counter};
 
 /// Which versions were acknowledged, and when they were replaced.
 pub(super) struct AcknowledgedVersions<'b, 'h> {
-    book: &'b Book<'h>,
+    index: &'b VersionIndex<'h>,
     /// For each actor: the counters up to which acknowledged writes replaced its versions, each with the invocation of the
     /// first write that did. Both increase.
     replaced: IdVec<ActorId, Vec<(u64, Moment)>>,
 }
 
 impl<'b, 'h> AcknowledgedVersions<'b, 'h> {
-    pub(super) fn new(book: &'b Book<'h>) -> Self {
-        let mut replaced = IdVec::from(vec![Vec::new(); book.actors().len()]);
+    pub(super) fn new(index: &'b VersionIndex<'h>) -> Self {
+        let mut replaced = IdVec::from(vec![Vec::new(); index.actors().len()]);
         // In order of their calls, so that an actor's line grows only where a write replaced more than those before.
-        for (place, entry) in book.entries.pairs() {
+        for (place, entry) in index.entries.pairs() {
             if !entry.act.writes() || !entry.is_ok() {
                 continue;
             }
-            let own = book.own_dot(place);
-            for &dot in replaced::at_least(book, place).unwrap_or_default() {
+            let own = index.own_dot(place);
+            for &dot in replaced::at_least(index, place).unwrap_or_default() {
                 let is_own = own.is_some_and(|own| own == dot);
                 let upto = dot.counter - u64::from(is_own && dot.counter > 0);
                 let line: &mut Vec<_> = &mut replaced[dot.actor];
@@ -34,17 +34,17 @@ impl<'b, 'h> AcknowledgedVersions<'b, 'h> {
                 }
             }
         }
-        Self { book, replaced }
+        Self { index, replaced }
     }
 
     /// The versions in an operation's response.
-    pub(super) fn shown(&self, place: Place) -> &[Dot] {
-        self.book.dots(place).unwrap_or_default()
+    pub(super) fn shown(&self, place: OpId) -> &[Dot] {
+        self.index.dots(place).unwrap_or_default()
     }
 
     /// The name of a version, as it appears in responses.
     pub(super) fn name(&self, dot: Dot) -> String {
-        self.book.show(dot)
+        self.index.show(dot)
     }
 
     /// Whether the version was acknowledged, and not certainly replaced by an acknowledged write invoked before `position`.
@@ -57,8 +57,8 @@ impl<'b, 'h> AcknowledgedVersions<'b, 'h> {
 
     /// Whether the clock of `newer` covers an acknowledged write that the clock of `older` does not. True if either has no
     /// clock.
-    pub(super) fn knows_more(&self, newer: Place, older: Place) -> bool {
-        let (Some(newer), Some(older)) = (self.book.clock(newer), self.book.clock(older)) else {
+    pub(super) fn knows_more(&self, newer: OpId, older: OpId) -> bool {
+        let (Some(newer), Some(older)) = (self.index.clock(newer), self.index.clock(older)) else {
             return true;
         };
         newer.iter().any(|&Dot { actor, counter: upto }| {
@@ -68,6 +68,6 @@ impl<'b, 'h> AcknowledgedVersions<'b, 'h> {
     }
 
     fn is_acknowledged(&self, dot: Dot) -> bool {
-        self.book.writer(dot).is_some_and(|writer| self.book.entry_at(writer).is_ok())
+        self.index.writer(dot).is_some_and(|writer| self.index.entry_at(writer).is_ok())
     }
 }

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use super::FaultKind;
 use super::acknowledged::AcknowledgedVersions;
 use crate::collections::ids::numbered;
-use crate::history::version_index::{Place, Rules};
+use crate::history::version_index::{OpId, Rules};
 use crate::history::{Event, History, Key, Operation, Outcome, Overlaps, Process, REPLICA_READ, Version};
 
 /// The maximum number of distinct states by which a mutation sets a replica back.
@@ -37,7 +37,7 @@ enum Answer {
 
 /// A successful read or replica read.
 struct KeyRead {
-    place: Place,
+    place: OpId,
     call: usize,
     ret: usize,
     /// The node, if this is a replica read.
@@ -98,7 +98,7 @@ impl<'b, 'h> Subject<'b, 'h> {
     }
 
     fn promised(&self) -> &AcknowledgedVersions<'b, 'h> {
-        self.promised.get_or_init(|| AcknowledgedVersions::new(self.history.book(Rules::default())))
+        self.promised.get_or_init(|| AcknowledgedVersions::new(self.history.version_index(Rules::default())))
     }
 
     pub(super) fn keys(&self) -> usize {
@@ -245,7 +245,7 @@ impl<'b, 'h> Subject<'b, 'h> {
 }
 
 impl Seen {
-    fn take(&mut self, place: Place, operation: &Operation<'_>) {
+    fn take(&mut self, place: OpId, operation: &Operation<'_>) {
         self.events.extend([Some(operation.call), operation.ret].into_iter().flatten());
         let ok = operation.outcome() == Outcome::Ok;
         self.look(place, operation, ok);
@@ -255,7 +255,7 @@ impl Seen {
         }
     }
 
-    fn look(&mut self, place: Place, operation: &Operation<'_>, ok: bool) {
+    fn look(&mut self, place: OpId, operation: &Operation<'_>, ok: bool) {
         match (operation.f(), operation.ret) {
             ("read" | REPLICA_READ, Some(ret)) if ok => {
                 let replica = (operation.is_replica_read()).then(|| operation.node().unwrap_or_default());

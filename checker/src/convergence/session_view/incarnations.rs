@@ -10,26 +10,26 @@
 //! A key with totally ordered versions has one incarnation.
 
 use crate::collections::ids::IdVec;
-use crate::history::version_index::{Book, KeyId, LifeId, Moment, Order, Place};
+use crate::history::version_index::{KeyId, LifeId, Moment, OpId, Order, VersionIndex};
 
 /// The incarnations seen so far, by key.
 #[derive(Debug)]
-pub(in crate::convergence) struct Lives {
+pub(in crate::convergence) struct Incarnations {
     known: IdVec<LifeId, bool>,
     /// Each incarnation with the invocation of its last write, sorted by that invocation.
     of_keys: IdVec<KeyId, Vec<(Moment, LifeId)>>,
 }
 
-impl Lives {
-    pub(in crate::convergence) fn new(book: &Book<'_>) -> Self {
-        Self { known: vec![false; book.lives()].into(), of_keys: vec![Vec::new(); book.keys.len()].into() }
+impl Incarnations {
+    pub(in crate::convergence) fn new(index: &VersionIndex<'_>) -> Self {
+        Self { known: vec![false; index.lives()].into(), of_keys: vec![Vec::new(); index.keys.len()].into() }
     }
 
     /// Records that a response belongs to an incarnation.
-    pub(in crate::convergence) fn seen(&mut self, book: &Book<'_>, place: Place, life: LifeId) {
+    pub(in crate::convergence) fn seen(&mut self, index: &VersionIndex<'_>, place: OpId, life: LifeId) {
         if !std::mem::replace(&mut self.known[life], true) {
-            let of_key = &mut self.of_keys[book.entry_at(place).key];
-            let last = (book.last_write(life), life);
+            let of_key = &mut self.of_keys[index.entry_at(place).key];
+            let last = (index.last_write(life), life);
             let at = of_key.partition_point(|&other| other < last);
             of_key.insert(at, last);
         }
@@ -38,16 +38,16 @@ impl Lives {
     /// The incarnations to check a response against: its own, and those whose absence no delete explains.
     pub(in crate::convergence) fn of<'l>(
         &'l self,
-        book: &Book<'_>,
-        place: Place,
+        index: &VersionIndex<'_>,
+        place: OpId,
     ) -> impl Iterator<Item = LifeId> + use<'l> {
-        let own = book.life(place).filter(|&life| self.known[life]);
-        let mut others = self.of_keys[book.entry_at(place).key].as_slice();
-        let comparable = || book.order(place) == Order::Clock && book.clock(place).is_some();
+        let own = index.life(place).filter(|&life| self.known[life]);
+        let mut others = self.of_keys[index.entry_at(place).key].as_slice();
+        let comparable = || index.order(place) == Order::Clock && index.clock(place).is_some();
         if own.is_some() && others.len() == 1 || !comparable() {
             others = &[];
         }
-        let deleted = if others.is_empty() { Moment::START } else { book.deleted_until(place) };
+        let deleted = if others.is_empty() { Moment::START } else { index.deleted_until(place) };
         let others = others.iter().rev().take_while(move |&&(last, _)| last >= deleted);
         own.into_iter().chain(others.map(|&(_, life)| life).filter(move |&life| Some(life) != own))
     }

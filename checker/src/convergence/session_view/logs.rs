@@ -13,13 +13,13 @@
 use crate::collections::ids::Id;
 use crate::collections::rows::Rows;
 use crate::collections::span::Span;
-use crate::history::version_index::{Book, Dot, LifeId, Order, Place, add, counter, includes};
+use crate::history::version_index::{Dot, LifeId, OpId, Order, VersionIndex, add, counter, includes};
 
 /// An operation that a response lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::convergence) struct Missing {
     /// The first operation of the trail with the missing version.
-    pub(in crate::convergence) place: Place,
+    pub(in crate::convergence) place: OpId,
     /// The dot, where versions compare by clocks.
     pub(in crate::convergence) dot: Option<Dot>,
 }
@@ -29,9 +29,9 @@ pub(in crate::convergence) struct Missing {
 struct Step {
     /// The operation's sequence number in its session.
     number: u32,
-    place: Place,
+    place: OpId,
     /// The operation with the greatest position in the total order so far. `needs` is that position.
-    top: Place,
+    top: OpId,
     needs: u64,
     /// A span of [`Trails::clocks`].
     clock: Span,
@@ -57,7 +57,7 @@ impl<I: Id> Trails<I> {
         &mut self,
         trail: I,
         number: u32,
-        place: Place,
+        place: OpId,
         dots: &[Dot],
         needs: u64,
     ) {
@@ -76,25 +76,25 @@ impl<I: Id> Trails<I> {
     /// What the response of `later` lacks of a trail's operations with numbers below `before`.
     pub(in crate::convergence) fn missing(
         &self,
-        book: &Book<'_>,
+        index: &VersionIndex<'_>,
         trail: I,
         before: u32,
-        later: Place,
+        later: OpId,
     ) -> Option<Missing> {
         let list = self.lists.of(trail);
         let step = &list[steps_below(list, before).checked_sub(1)?];
-        if book.order(later) == Order::Clock {
-            let clock = book.clock(later)?;
+        if index.order(later) == Order::Clock {
+            let clock = index.clock(later)?;
             let wanted = step.clock.of(&self.clocks);
             if includes(clock, wanted) {
                 return None;
             }
-            let dot = *wanted.iter().find(|&&dot| book.lacks_dot(later, dot))?;
+            let dot = *wanted.iter().find(|&&dot| index.lacks_dot(later, dot))?;
             let first =
                 list.partition_point(|step| counter(step.clock.of(&self.clocks), dot.actor) < dot.counter);
             return Some(Missing { place: list[first].place, dot: Some(dot) });
         }
-        let behind = book.has(later) < step.needs && !book.may_have_restarted(later, step.top);
+        let behind = index.has(later) < step.needs && !index.may_have_restarted(later, step.top);
         behind.then_some(Missing { place: step.top, dot: None })
     }
 
@@ -161,12 +161,12 @@ impl<O: Copy + Default> Logs<O> {
     /// The sources of the entries that `later` may lack, newest first. A source appears once for each such entry.
     pub(in crate::convergence) fn recent<'l>(
         &'l self,
-        book: &'l Book<'_>,
+        index: &'l VersionIndex<'_>,
         life: LifeId,
-        later: Place,
+        later: OpId,
     ) -> impl Iterator<Item = O> + use<'l, O> {
-        let clock = if book.order(later) == Order::Clock { book.clock(later) } else { None };
-        let has = book.has(later);
+        let clock = if index.order(later) == Order::Clock { index.clock(later) } else { None };
+        let has = index.has(later);
         let lacking = move |stage: &&LogEntry<O>| match clock {
             Some(clock) => !includes(clock, stage.clock.of(&self.clocks)),
             None => has < stage.needs,
@@ -175,7 +175,7 @@ impl<O: Copy + Default> Logs<O> {
     }
 
     /// Whether the response of `later` includes the incarnation's whole log.
-    pub(in crate::convergence) fn is_in(&self, book: &Book<'_>, life: LifeId, later: Place) -> bool {
-        self.recent(book, life, later).next().is_none()
+    pub(in crate::convergence) fn is_in(&self, index: &VersionIndex<'_>, life: LifeId, later: OpId) -> bool {
+        self.recent(index, life, later).next().is_none()
     }
 }

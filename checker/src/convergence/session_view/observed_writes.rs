@@ -13,14 +13,16 @@ use serde_json::Value;
 use crate::collections::groups::Groups;
 use crate::collections::ids::IdVec;
 use crate::history::Outcome;
-use crate::history::version_index::{Act, ActorId, Book, Dot, KeyId, Moment, Order, Place, SessionId};
+use crate::history::version_index::{
+    Action, ActorId, Dot, KeyId, Moment, OpId, Order, SessionId, VersionIndex,
+};
 
 /// A write with its position in a sequence of versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::convergence) struct VersionedWrite {
     /// Its counter among those of its actor, or its version number.
     pub(in crate::convergence) stand: u64,
-    pub(in crate::convergence) place: Place,
+    pub(in crate::convergence) place: OpId,
     pub(in crate::convergence) session: SessionId,
     pub(in crate::convergence) call: Moment,
     /// The number of its session's operations that had succeeded before its invocation.
@@ -28,8 +30,8 @@ pub(in crate::convergence) struct VersionedWrite {
 }
 
 impl VersionedWrite {
-    pub(in crate::convergence) fn new(book: &Book<'_>, stand: u64, place: Place) -> Self {
-        let entry = book.entry_at(place);
+    pub(in crate::convergence) fn new(index: &VersionIndex<'_>, stand: u64, place: OpId) -> Self {
+        let entry = index.entry_at(place);
         Self { stand, place, session: entry.session, call: entry.call, before: entry.before }
     }
 }
@@ -40,7 +42,7 @@ pub(in crate::convergence) struct ObservedWrites<'h> {
     /// The writers of each value that a successful read returned without a known dot, by key.
     by_value: FxHashMap<(KeyId, &'h Value), Writers>,
     /// The inferred dots of indeterminate writes.
-    unanswered: FxHashMap<Dot, Place>,
+    unanswered: FxHashMap<Dot, OpId>,
     /// Each actor's known writes, sorted by counter.
     by_actor: Groups<ActorId, VersionedWrite>,
     /// The writes of each key that has numbered versions and was never deleted, sorted by number.
@@ -50,13 +52,13 @@ pub(in crate::convergence) struct ObservedWrites<'h> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Writers {
     Nobody,
-    One(Place),
+    One(OpId),
     Several,
 }
 
 /// The value that an operation writes; none if it writes nothing or null.
-pub(in crate::convergence) fn written<'h>(book: &Book<'h>, place: Place) -> Option<&'h Value> {
-    let operation = book.operation(place);
+pub(in crate::convergence) fn written<'h>(index: &VersionIndex<'h>, place: OpId) -> Option<&'h Value> {
+    let operation = index.operation(place);
     match operation.f() {
         "write" => Some(operation.argument()).filter(|value| !value.is_null()),
         "cas" => operation.argument().get(1).filter(|value| !value.is_null()),
@@ -65,12 +67,12 @@ pub(in crate::convergence) fn written<'h>(book: &Book<'h>, place: Place) -> Opti
 }
 
 /// The values whose writers must be looked up.
-fn sought<'h>(book: &Book<'h>) -> FxHashMap<(KeyId, &'h Value), Writers> {
+fn sought<'h>(index: &VersionIndex<'h>) -> FxHashMap<(KeyId, &'h Value), Writers> {
     let mut sought = HashMap::default();
-    for (place, entry) in book.entries.pairs() {
-        let named = || matches!(book.dots(place), Some(&[dot]) if book.writer(dot).is_some());
-        if entry.is_ok() && entry.act == Act::Read && !named() {
-            let value = book.operation(place).result();
+    for (place, entry) in index.entries.pairs() {
+        let named = || matches!(index.dots(place), Some(&[dot]) if index.writer(dot).is_some());
+        if entry.is_ok() && entry.act == Action::Read && !named() {
+            let value = index.operation(place).result();
             sought.extend(value.map(|value| ((entry.key, value), Writers::Nobody)));
         }
     }
@@ -79,82 +81,83 @@ fn sought<'h>(book: &Book<'h>) -> FxHashMap<(KeyId, &'h Value), Writers> {
 
 impl<'h> ObservedWrites<'h> {
     /// Indexes a history in linear time, apart from sorting.
-    pub(in crate::convergence) fn new(book: &Book<'h>) -> Self {
-        let writes = book.entries.iter().filter(|entry| entry.act.writes()).count();
+    pub(in crate::convergence) fn new(index: &VersionIndex<'h>) -> Self {
+        let writes = index.entries.iter().filter(|entry| entry.act.writes()).count();
         let mut shown = Self {
-            by_value: sought(book),
+            by_value: sought(index),
             unanswered: HashMap::default(),
             by_actor: Groups::default(),
             by_number: Groups::default(),
         };
         let mut by_actor = Vec::with_capacity(writes);
         let mut by_number = Vec::new();
-        let mut deleted = IdVec::from(vec![false; book.keys.len()]);
-        for (place, entry) in book.entries.pairs() {
+        let mut deleted = IdVec::from(vec![false; index.keys.len()]);
+        for (place, entry) in index.entries.pairs() {
             if entry.outcome == Outcome::Fail || !entry.act.writes() {
                 continue;
             }
-            deleted[entry.key] |= entry.act == Act::Delete;
-            let asked = written(book, place).and_then(|value| shown.by_value.get_mut(&(entry.key, value)));
+            deleted[entry.key] |= entry.act == Action::Delete;
+            let asked = written(index, place).and_then(|value| shown.by_value.get_mut(&(entry.key, value)));
             if let Some(writers) = asked {
                 *writers = if *writers == Writers::Nobody { Writers::One(place) } else { Writers::Several };
             }
             // If several writes claim a dot, it belongs to the first.
-            if let Some(dot) = book.own_dot(place).filter(|&dot| book.writer(dot) == Some(place)) {
-                by_actor.push((dot.actor, VersionedWrite::new(book, dot.counter, place)));
+            if let Some(dot) = index.own_dot(place).filter(|&dot| index.writer(dot) == Some(place)) {
+                by_actor.push((dot.actor, VersionedWrite::new(index, dot.counter, place)));
             }
-            if entry.number.is_some() && book.order(place) == Order::Integer {
-                by_number.push((entry.key, VersionedWrite::new(book, book.needs(place), place)));
+            if entry.number.is_some() && index.order(place) == Order::Integer {
+                by_number.push((entry.key, VersionedWrite::new(index, index.needs(place), place)));
             }
         }
-        shown.find_unanswered(book, &mut by_actor);
+        shown.find_unanswered(index, &mut by_actor);
         by_number.retain(|&(key, _)| !deleted[key]);
-        shown.by_actor = Groups::new(book.actors().len(), &by_actor).sorted();
-        shown.by_number = Groups::new(book.keys.len(), &by_number).sorted();
+        shown.by_actor = Groups::new(index.actors().len(), &by_actor).sorted();
+        shown.by_number = Groups::new(index.keys.len(), &by_number).sorted();
         shown
     }
 
-    fn find_unanswered(&mut self, book: &Book<'h>, by_actor: &mut Vec<(ActorId, VersionedWrite)>) {
-        for (place, entry) in book.entries.pairs() {
-            let Some(&[dot]) = book.dots(place) else { continue };
-            if entry.act != Act::Read || book.writer(dot).is_some() || self.unanswered.contains_key(&dot) {
+    fn find_unanswered(&mut self, index: &VersionIndex<'h>, by_actor: &mut Vec<(ActorId, VersionedWrite)>) {
+        for (place, entry) in index.entries.pairs() {
+            let Some(&[dot]) = index.dots(place) else { continue };
+            if entry.act != Action::Read || index.writer(dot).is_some() || self.unanswered.contains_key(&dot)
+            {
                 continue;
             }
-            let Some(write) = self.by_its_value(book, place) else { continue };
-            if book.entry_at(write).outcome == Outcome::Info {
+            let Some(write) = self.by_its_value(index, place) else { continue };
+            if index.entry_at(write).outcome == Outcome::Info {
                 self.unanswered.insert(dot, write);
-                by_actor.push((dot.actor, VersionedWrite::new(book, dot.counter, write)));
+                by_actor.push((dot.actor, VersionedWrite::new(index, dot.counter, write)));
             }
         }
     }
 
     /// The only write of the value that a read returned.
-    fn by_its_value(&self, book: &Book<'h>, read: Place) -> Option<Place> {
-        let value = book.operation(read).result()?;
-        match self.by_value.get(&(book.entry_at(read).key, value)) {
+    fn by_its_value(&self, index: &VersionIndex<'h>, read: OpId) -> Option<OpId> {
+        let value = index.operation(read).result()?;
+        match self.by_value.get(&(index.entry_at(read).key, value)) {
             Some(&Writers::One(write)) => Some(write),
             Some(Writers::Nobody | Writers::Several) | None => None,
         }
     }
 
     /// Whether a read's value has a writer. Only for reads whose dot identifies none ([`ObservedWrites::write_of`]).
-    pub(in crate::convergence) fn is_written(&self, book: &Book<'h>, read: Place) -> bool {
-        let value = book.operation(read).result().map(|value| (book.entry_at(read).key, value));
+    pub(in crate::convergence) fn is_written(&self, index: &VersionIndex<'h>, read: OpId) -> bool {
+        let value = index.operation(read).result().map(|value| (index.entry_at(read).key, value));
         value.and_then(|value| self.by_value.get(&value)).is_some_and(|&writers| writers != Writers::Nobody)
     }
 
     /// The write that made a dot.
-    pub(in crate::convergence) fn writer(&self, book: &Book<'h>, dot: Dot) -> Option<Place> {
-        book.writer(dot).or_else(|| self.unanswered.get(&dot).copied())
+    pub(in crate::convergence) fn writer(&self, index: &VersionIndex<'h>, dot: Dot) -> Option<OpId> {
+        index.writer(dot).or_else(|| self.unanswered.get(&dot).copied())
     }
 
     /// The write whose version a read shows.
-    pub(in crate::convergence) fn write_of(&self, book: &Book<'h>, read: Place) -> Option<Place> {
-        let by_dot = match book.dots(read) {
-            Some(&[dot]) => self.writer(book, dot),
+    pub(in crate::convergence) fn write_of(&self, index: &VersionIndex<'h>, read: OpId) -> Option<OpId> {
+        let by_dot = match index.dots(read) {
+            Some(&[dot]) => self.writer(index, dot),
             _ => None,
         };
-        by_dot.or_else(|| self.by_its_value(book, read))
+        by_dot.or_else(|| self.by_its_value(index, read))
     }
 
     /// The known writes of an actor, in the order of their counters.

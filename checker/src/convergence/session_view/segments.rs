@@ -5,7 +5,7 @@
 
 use crate::collections::groups::Groups;
 use crate::collections::ids::{Id, IdVec, ids, numbered};
-use crate::history::version_index::{Act, Book, LifeId, Place, SessionId};
+use crate::history::version_index::{Action, LifeId, OpId, SessionId, VersionIndex};
 
 ids! {
     /// The number of a part.
@@ -15,7 +15,7 @@ ids! {
 #[derive(Debug)]
 pub(in crate::convergence) struct Parts {
     /// The part of each operation, if it has one.
-    pub(in crate::convergence) of: IdVec<Place, Option<PartId>>,
+    pub(in crate::convergence) of: IdVec<OpId, Option<PartId>>,
     /// The session and incarnation of each part, sorted by incarnation and then by session.
     pub(in crate::convergence) owners: IdVec<PartId, (SessionId, LifeId)>,
     /// The first part of each incarnation, followed by an end sentinel.
@@ -25,16 +25,19 @@ pub(in crate::convergence) struct Parts {
 impl Parts {
     /// Numbers the parts that have a successful operation. `life` returns an operation's incarnation. Linear, apart from
     /// sorting the sessions of each incarnation.
-    pub(in crate::convergence) fn new(book: &Book<'_>, life: impl Fn(Place) -> Option<LifeId>) -> Self {
-        let answers = book.entries.pairs().filter(|(_, entry)| entry.is_ok() && entry.act != Act::Other);
+    pub(in crate::convergence) fn new(
+        index: &VersionIndex<'_>,
+        life: impl Fn(OpId) -> Option<LifeId>,
+    ) -> Self {
+        let answers = index.entries.pairs().filter(|(_, entry)| entry.is_ok() && entry.act != Action::Other);
         let answers: Vec<_> =
             answers.filter_map(|(place, entry)| Some((life(place)?, (entry.session, place)))).collect();
         let mut parts = Self {
-            of: vec![None; book.entries.len()].into(),
+            of: vec![None; index.entries.len()].into(),
             owners: IdVec::default(),
-            first: Vec::with_capacity(book.lives()),
+            first: Vec::with_capacity(index.lives()),
         };
-        for (life, answers) in numbered(Groups::new(book.lives(), &answers).sorted().iter()) {
+        for (life, answers) in numbered(Groups::new(index.lives(), &answers).sorted().iter()) {
             parts.first.push(parts.next());
             for of_session in answers.chunk_by(|(one, _), (other, _)| one == other) {
                 let part = parts.owners.push((of_session[0].0, life));
@@ -50,7 +53,7 @@ impl Parts {
     }
 
     /// Each operation that has a part, with that part.
-    pub(in crate::convergence) fn iter(&self) -> impl Iterator<Item = (Place, PartId)> {
+    pub(in crate::convergence) fn iter(&self) -> impl Iterator<Item = (OpId, PartId)> {
         self.of.pairs().filter_map(|(place, &part)| Some((place, part?)))
     }
 

@@ -11,16 +11,16 @@ use smallvec::SmallVec;
 use crate::collections::ids::{Id, IdVec, ids};
 use crate::convergence::session_view::observed_writes::{ObservedWrites, VersionedWrite};
 use crate::convergence::session_view::segments::PartId;
-use crate::history::version_index::{ActorId, Book, Dot, Order, Place, SessionId};
+use crate::history::version_index::{ActorId, Dot, OpId, Order, SessionId, VersionIndex};
 
 /// A session has seen a write, and through it the past of the writer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Sighting {
     /// All operations of the writer with lesser numbers came before the write.
     pub(super) number: u32,
-    pub(super) write: Place,
+    pub(super) write: OpId,
     /// The read that showed it.
-    pub(super) read: Place,
+    pub(super) read: OpId,
 }
 
 ids! {
@@ -34,22 +34,22 @@ type Cursor = (Option<ActorId>, WriteOffset);
 
 /// All sightings so far.
 pub(super) struct Dependencies<'b, 'h> {
-    book: &'b Book<'h>,
+    index: &'b VersionIndex<'h>,
     shown: &'b ObservedWrites<'h>,
     seen: Seen,
     /// The cursors of each session in each incarnation of a key.
     taken: IdVec<PartId, SmallVec<[Cursor; 4]>>,
     steps: u64,
     /// The read at which the budget was spent.
-    pub(super) exhausted: Option<Place>,
+    pub(super) exhausted: Option<OpId>,
 }
 
 impl<'b, 'h> Dependencies<'b, 'h> {
-    pub(super) fn new(book: &'b Book<'h>, shown: &'b ObservedWrites<'h>, steps: u64) -> Self {
+    pub(super) fn new(index: &'b VersionIndex<'h>, shown: &'b ObservedWrites<'h>, steps: u64) -> Self {
         Self {
-            book,
+            index,
             shown,
-            seen: Seen::new(book.sessions.len()),
+            seen: Seen::new(index.sessions.len()),
             taken: IdVec::default(),
             steps,
             exhausted: None,
@@ -57,7 +57,7 @@ impl<'b, 'h> Dependencies<'b, 'h> {
     }
 
     /// Deducts `steps` from the budget. Returns false once the budget is exhausted.
-    pub(super) fn spend(&mut self, steps: u64, place: Place) -> bool {
+    pub(super) fn spend(&mut self, steps: u64, place: OpId) -> bool {
         if self.exhausted.is_none() {
             match self.steps.checked_sub(steps) {
                 Some(rest) => self.steps = rest,
@@ -73,26 +73,26 @@ impl<'b, 'h> Dependencies<'b, 'h> {
     }
 
     /// Records the writes that a read includes and its session had not seen. `own` is the read's part, if it has one.
-    pub(super) fn look(&mut self, read: Place, own: Option<PartId>) {
+    pub(super) fn look(&mut self, read: OpId, own: Option<PartId>) {
         let seen = own.is_some_and(|own| self.take(read, own));
-        if !seen && let Some(write) = self.shown.write_of(self.book, read) {
-            self.see(read, &[VersionedWrite::new(self.book, 0, write)]);
+        if !seen && let Some(write) = self.shown.write_of(self.index, read) {
+            self.see(read, &[VersionedWrite::new(self.index, 0, write)]);
         }
     }
 
     /// Records the writes that a read includes. Returns whether the write that it shows is certainly among them.
-    fn take(&mut self, read: Place, own: PartId) -> bool {
-        let (book, shown) = (self.book, self.shown);
-        let entry = book.entry_at(read);
+    fn take(&mut self, read: OpId, own: PartId) -> bool {
+        let (index, shown) = (self.index, self.shown);
+        let entry = index.entry_at(read);
         let mut seen = false;
-        if let Some(clock) = book.clock(read) {
-            let shows = book.dots(read).unwrap_or_default();
+        if let Some(clock) = index.clock(read) {
+            let shows = index.dots(read).unwrap_or_default();
             for &Dot { actor, counter } in clock {
                 let newest = self.follow(read, own, Some(actor), shown.of_actor(actor), counter);
                 seen |= newest.is_some_and(|counter| *shows == [Dot { actor, counter }]);
             }
-        } else if book.order(read) == Order::Integer && entry.number.is_some() {
-            self.follow(read, own, None, shown.numbered(entry.key), book.has(read));
+        } else if index.order(read) == Order::Integer && entry.number.is_some() {
+            self.follow(read, own, None, shown.numbered(entry.key), index.has(read));
         }
         seen
     }
@@ -101,7 +101,7 @@ impl<'b, 'h> Dependencies<'b, 'h> {
     /// processed.
     fn follow(
         &mut self,
-        read: Place,
+        read: OpId,
         own: PartId,
         line: Option<ActorId>,
         writes: &[VersionedWrite],
@@ -121,12 +121,12 @@ impl<'b, 'h> Dependencies<'b, 'h> {
 
     /// Records writes that a read includes. Returns how many need not be processed again: those before the first that was
     /// invoked after the read completed, and whose response therefore claims a version that already existed.
-    fn see(&mut self, read: Place, writes: &[VersionedWrite]) -> usize {
+    fn see(&mut self, read: OpId, writes: &[VersionedWrite]) -> usize {
         if !self.spend(writes.len() as u64, read) {
             return writes.len();
         }
         let mut early = None;
-        let reader = self.book.entry_at(read);
+        let reader = self.index.entry_at(read);
         for (at, write) in writes.iter().enumerate() {
             if write.call > reader.end {
                 early = early.or(Some(at));

@@ -9,33 +9,33 @@ use crate::convergence::session_view::logs::Missing;
 use crate::convergence::stats::Rate;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
-use crate::history::version_index::{Book, Place};
+use crate::history::version_index::{OpId, VersionIndex};
 use crate::verdict::collector::Findings;
 
 /// A response that lacks an earlier operation of its own session, or of a session whose later write it has seen.
 #[derive(Clone, Copy)]
 struct Violation {
     guarantee: Guarantee,
-    response: Place,
+    response: OpId,
     missing: Missing,
     sighting: Option<Sighting>,
 }
 
 pub(super) struct Violations<'b, 'h> {
-    book: &'b Book<'h>,
+    index: &'b VersionIndex<'h>,
     /// Indexed by kind of operation, then by guarantee.
     rates: Vec<[Rate; 4]>,
     /// By the operation that was missed.
-    tally: Tally<(Guarantee, Place), Violation>,
+    tally: Tally<(Guarantee, OpId), Violation>,
 }
 
 impl<'b, 'h> Violations<'b, 'h> {
-    pub(super) fn new(book: &'b Book<'h>) -> Self {
-        Self { book, rates: vec![[Rate::default(); 4]], tally: Tally::new() }
+    pub(super) fn new(index: &'b VersionIndex<'h>) -> Self {
+        Self { index, rates: vec![[Rate::default(); 4]], tally: Tally::new() }
     }
 
-    pub(super) fn kind(&mut self, place: Place) -> usize {
-        let kind = usize::from(self.book.entry_at(place).kind);
+    pub(super) fn kind(&mut self, place: OpId) -> usize {
+        let kind = usize::from(self.index.entry_at(place).kind);
         if self.rates.len() <= kind {
             self.rates.resize(kind + 1, [Rate::default(); 4]);
         }
@@ -48,7 +48,7 @@ impl<'b, 'h> Violations<'b, 'h> {
         &mut self,
         guarantee: Guarantee,
         kind: usize,
-        place: Place,
+        place: OpId,
         missing: Option<(Missing, Option<Sighting>)>,
     ) {
         self.rates[kind][guarantee as usize].count(missing.is_some());
@@ -70,14 +70,15 @@ impl<'b, 'h> Violations<'b, 'h> {
             let mut rate = self.rate(guarantee).json();
             let of_kinds = self.rates.iter().map(|rates| rates[guarantee as usize]).enumerate();
             let judged = of_kinds.filter(|(_, rate)| rate.judged > 0);
-            rate["by"] =
-                Value::Object(judged.map(|(kind, rate)| (self.book.kinds.name(kind), rate.json())).collect());
+            rate["by"] = Value::Object(
+                judged.map(|(kind, rate)| (self.index.kinds.name(kind), rate.json())).collect(),
+            );
             findings.stat(guarantee.name(), rate);
         }
         for (violation, count) in self.tally.into_proofs() {
             findings.add_with(violation.guarantee.anomaly(), || Finding {
                 count,
-                ..violation.finding(self.book)
+                ..violation.finding(self.index)
             });
         }
         findings
@@ -85,19 +86,19 @@ impl<'b, 'h> Violations<'b, 'h> {
 }
 
 impl Violation {
-    fn finding(self, book: &Book<'_>) -> Finding {
-        let (earlier, observed) = (state(book, self.missing.place), state(book, self.response));
-        let missing = self.missing.dot.map(|dot| book.show(dot));
+    fn finding(self, index: &VersionIndex<'_>) -> Finding {
+        let (earlier, observed) = (state(index, self.missing.place), state(index, self.response));
+        let missing = self.missing.dot.map(|dot| index.show(dot));
         let facts = match self.sighting {
             None => EventualFacts::OwnOperationMissed { earlier, missing, observed },
             Some(Sighting { write, read, .. }) => {
-                let (write, sighting) = (state(book, write), state(book, read));
+                let (write, sighting) = (state(index, write), state(index, read));
                 EventualFacts::PredecessorMissed { earlier, write, sighting, missing, observed }
             }
         };
         let between = self.sighting.iter().flat_map(|sighting| [sighting.write, sighting.read]);
-        let proof: Vec<Place> = between.chain([self.missing.place, self.response]).collect();
-        finding(book, self.guarantee.anomaly(), &proof, facts)
-            .caused_by(book.operation(self.missing.place).index)
+        let proof: Vec<OpId> = between.chain([self.missing.place, self.response]).collect();
+        finding(index, self.guarantee.anomaly(), &proof, facts)
+            .caused_by(index.operation(self.missing.place).index)
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{Element, Fate, Object, ReadId};
+use super::{Element, ElementOutcome, Object, ReadId};
 use crate::anomaly::{DIVERGED, DUPLICATE_ELEMENT, LOST_ELEMENT, STALE_ELEMENT, UNEXPECTED_ELEMENT};
 use crate::convergence::faults::Fault;
 use crate::convergence::proof::{Tally, name_of_unwritten};
@@ -99,7 +99,7 @@ impl Audit {
             let fate = object.fate(element);
             if object.replicas
                 && !object.held.contains(element.value)
-                && !matches!(fate, Fate::Lost { .. })
+                && !matches!(fate, ElementOutcome::Lost { .. })
                 && let Some((acknowledged, add)) = element.acknowledged
             {
                 missing.push(Missing { key: object.key, value: element.value, acknowledged, add });
@@ -108,8 +108,8 @@ impl Audit {
                 object.held.contains(element.value) || (holders > 0 && holders == object.final_reads.len())
             };
             match fate {
-                Fate::NeverRead => self.totals.never_read += 1,
-                Fate::Stable { latency_ms, absent } => {
+                ElementOutcome::NeverRead => self.totals.never_read += 1,
+                ElementOutcome::Stable { latency_ms, absent } => {
                     self.totals.stable_ms.push(latency_ms);
                     self.totals.stale += u64::from(latency_ms > 0);
                     if let Some(read) = absent.filter(|_| latency_ms > 0 && linearizable) {
@@ -117,12 +117,12 @@ impl Audit {
                     }
                 }
                 // It was read although it cannot have been added: that has been reported.
-                Fate::Lost { .. } if element.attempted.is_none() => self.totals.never_read += 1,
-                Fate::Lost { .. } if is_held() => self.totals.held += 1,
-                Fate::Lost { .. } if !linearizable && object.may_be_destroyed(element, faults) => {
+                ElementOutcome::Lost { .. } if element.attempted.is_none() => self.totals.never_read += 1,
+                ElementOutcome::Lost { .. } if is_held() => self.totals.held += 1,
+                ElementOutcome::Lost { .. } if !linearizable && object.may_be_destroyed(element, faults) => {
                     self.totals.destroyed += 1;
                 }
-                Fate::Lost { latency_ms, absent } => {
+                ElementOutcome::Lost { latency_ms, absent } => {
                     self.totals.lost_ms.push(latency_ms);
                     self.lost(object, element, absent, holder);
                 }

@@ -5,7 +5,7 @@
 //! a count of 2 and the write at position 3.
 
 use crate::collections::ids::{Id, IdVec, ids};
-use crate::history::version_index::{Book, LifeId, Order, Place};
+use crate::history::version_index::{LifeId, OpId, Order, VersionIndex};
 
 ids! {
     /// The number of a column: first one for each actor, then one for each key.
@@ -22,29 +22,32 @@ pub(super) struct Column {
     counts: Vec<u32>,
     firsts: Vec<Option<Arrival>>,
     /// The inserted writes, with their positions.
-    pushed: IdVec<Arrival, (u64, Place)>,
+    pushed: IdVec<Arrival, (u64, OpId)>,
 }
 
 /// A write's column and its position in it, or `None` if its response has no version.
-pub(super) fn of(book: &Book<'_>, write: Place) -> Option<(ColumnId, u64)> {
-    if book.order(write) == Order::Clock {
-        return book.own_dot(write).map(|dot| (ColumnId::new(dot.actor.index()), dot.counter));
+pub(super) fn of(index: &VersionIndex<'_>, write: OpId) -> Option<(ColumnId, u64)> {
+    if index.order(write) == Order::Clock {
+        return index.own_dot(write).map(|dot| (ColumnId::new(dot.actor.index()), dot.counter));
     }
-    let needs = book.needs(write);
-    (needs > 0).then(|| (ColumnId::new(book.actors().len() + book.entry_at(write).key.index()), needs))
+    let needs = index.needs(write);
+    (needs > 0).then(|| (ColumnId::new(index.actors().len() + index.entry_at(write).key.index()), needs))
 }
 
 /// Creates empty columns for all acknowledged writes. Calls `owns` with the incarnation of each column that has writes.
-pub(super) fn all(book: &Book<'_>, mut owns: impl FnMut(LifeId, ColumnId)) -> IdVec<ColumnId, Column> {
-    let count = book.actors().len() + book.keys.len();
+pub(super) fn all(
+    index: &VersionIndex<'_>,
+    mut owns: impl FnMut(LifeId, ColumnId),
+) -> IdVec<ColumnId, Column> {
+    let count = index.actors().len() + index.keys.len();
     let mut columns: IdVec<ColumnId, Column> = (0..count).map(|_| Column::default()).collect();
-    for (place, entry) in book.entries.pairs() {
+    for (place, entry) in index.entries.pairs() {
         if !entry.is_ok() || !entry.act.writes() {
             continue;
         }
-        if let Some((column, stand)) = of(book, place) {
+        if let Some((column, stand)) = of(index, place) {
             if columns[column].stands.is_empty() {
-                owns(super::life_written(book, place).unwrap_or_default(), column);
+                owns(super::life_written(index, place).unwrap_or_default(), column);
             }
             columns[column].stands.push(stand);
         }
@@ -59,7 +62,7 @@ pub(super) fn all(book: &Book<'_>, mut owns: impl FnMut(LifeId, ColumnId)) -> Id
 
 impl Column {
     /// Inserts an acknowledged write.
-    pub(super) fn push(&mut self, stand: u64, write: Place) {
+    pub(super) fn push(&mut self, stand: u64, write: OpId) {
         let arrival = self.pushed.push((stand, write));
         let size = self.stands.len();
         let mut at = size - self.stands.partition_point(|&one| one < stand);
@@ -71,7 +74,7 @@ impl Column {
     }
 
     /// The number of inserted writes beyond a position, and the first of them to complete.
-    pub(super) fn beyond(&self, stand: u64) -> (u64, Option<Place>) {
+    pub(super) fn beyond(&self, stand: u64) -> (u64, Option<OpId>) {
         let mut at = self.stands.len() - self.stands.partition_point(|&one| one <= stand);
         let (mut count, mut first) = (0_u64, None);
         while at > 0 {
@@ -83,7 +86,7 @@ impl Column {
     }
 
     /// The inserted writes beyond a position, in order of completion.
-    pub(super) fn all_beyond(&self, stand: u64) -> impl Iterator<Item = Place> {
+    pub(super) fn all_beyond(&self, stand: u64) -> impl Iterator<Item = OpId> {
         self.pushed.iter().filter(move |&&(one, _)| one > stand).map(|&(_, write)| write)
     }
 }

@@ -27,15 +27,6 @@ pub(super) fn diagnose(case: &Case<'_, '_>) -> Diagnosis {
     causes.into_iter().find_map(|cause| cause(case))
 }
 
-/// The value that a write sets.
-fn written<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
-    match operation.f() {
-        "write" => Some(operation.argument()),
-        "cas" => operation.argument().get(1),
-        _ => None,
-    }
-}
-
 /// The value that a read or an old image shows.
 fn seen<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
     let is_read = operation.f() == "read" && operation.outcome() == Outcome::Ok;
@@ -48,12 +39,12 @@ fn saw_absence(operation: &Operation<'_>) -> bool {
 
 fn new_image(case: &Case<'_, '_>) -> Diagnosis {
     let returns_itself =
-        |op: &&&Operation<'_>| written(op).is_some_and(|new| !new.is_null() && op.observed() == Some(new));
+        |op: &&&Operation<'_>| op.written().is_some_and(|new| !new.is_null() && op.observed() == Some(new));
     let write = case.proof.iter().filter(|op| op.outcome() == Outcome::Ok).find(returns_itself)?;
     Some(DiagnosisFacts::NewItemReturned {
         write: (*write).into(),
         key: case.key(),
-        value: written(write)?.clone(),
+        value: write.written()?.clone(),
     })
 }
 
@@ -97,7 +88,7 @@ fn failed_write(case: &Case<'_, '_>) -> Diagnosis {
     // The value of a register names its write.
     let by_value = case.proof.iter().copied().find_map(|read| {
         let value = seen(read)?;
-        let writes = case.related.iter().filter(has_failed).filter(|write| written(write) == Some(value));
+        let writes = case.related.iter().filter(has_failed).filter(|write| write.written() == Some(value));
         Some((read, value, alike(writes.filter(|write| Some(write.call) < read.ret))?))
     });
     if let Some((read, value, write)) = by_value {
@@ -124,7 +115,7 @@ fn alike<'a, 'h>(writes: impl Iterator<Item = &'a Operation<'h>>) -> Option<&'a 
 fn lost_batch_write(case: &Case<'_, '_>) -> Diagnosis {
     let is_batched = |op: &&&Operation<'_>| op.api() == Some("BatchWriteItem") && op.outcome() == Outcome::Ok;
     let write = case.proof.iter().rfind(is_batched)?;
-    let value = written(write)?;
+    let value = write.written()?;
     let read = case
         .proof
         .iter()
@@ -140,7 +131,7 @@ fn lost_batch_write(case: &Case<'_, '_>) -> Diagnosis {
         .related
         .iter()
         .filter(|op| op.ret < Some(write.call) && op.outcome() == Outcome::Ok)
-        .filter_map(written)
+        .filter_map(Operation::written)
         .next_back();
     if saw_absence(read) && before.is_some_and(|value| !value.is_null()) {
         return None;
@@ -157,7 +148,7 @@ fn lost_batch_write(case: &Case<'_, '_>) -> Diagnosis {
 fn unapplied_write(case: &Case<'_, '_>) -> Diagnosis {
     let writes = case.proof.iter().copied().filter(|op| case.is(STALE_IMAGE) && op.outcome() == Outcome::Ok);
     writes.clone().find_map(|write| {
-        let value = written(write).filter(|value| !value.is_null() && write.observed().is_some())?;
+        let value = write.written().filter(|value| !value.is_null() && write.observed().is_some())?;
         let misses = |op: &&Operation<'_>| write.ret < Some(op.call) && op.observed() == write.observed();
         let later = writes.clone().find(misses)?.into();
         let shows = |op: &Operation<'_>| {
@@ -183,7 +174,7 @@ fn omitted_account(case: &Case<'_, '_>) -> Diagnosis {
 
 fn omitted(case: &Case<'_, '_>) -> Diagnosis {
     let read = case.proof.iter().rfind(|op| is_bulk(op) && saw_absence(op))?;
-    // The write that created the item saw it absent with good reason.
+    // The write that created the item was right to find it absent.
     if case
         .proof
         .iter()
@@ -210,7 +201,7 @@ fn early_expiry(case: &Case<'_, '_>) -> Diagnosis {
         Expiry::Unchanged => None,
     });
     let (write, time) = times.next()?;
-    let shows = |op: &Operation<'_>| seen(op) == written(write);
+    let shows = |op: &Operation<'_>| seen(op) == write.written();
     // An item that is seen again did not expire.
     if case.related.iter().any(|op| read.ret < Some(op.call) && shows(op)) {
         return None;

@@ -4,14 +4,14 @@ use serde_json::Value;
 
 use super::{Case, Diagnosis, is_bulk, omission};
 use crate::anomaly::{DOUBLE_APPLY, DUPLICATE_ELEMENT, DependencyKind, LOST_WRITE};
-use crate::dynamodb::call::{Calls, elements};
+use crate::dynamodb::call::Calls;
 use crate::dynamodb::pagination::is_paged;
 use crate::finding::facts::diagnosis::DiagnosisFacts;
-use crate::history::{Operation, Outcome, TRANSACTION};
+use crate::history::{Operation, Outcome, TRANSACTION, elements};
 
 const WRITE: Option<&str> = Some("TransactWriteItems");
 
-/// Transactions after a write that are searched for reads that miss it. Each may cost a pass over the history.
+/// The number of transactions after a write that are searched for reads that miss it. Each may cost a pass over the history.
 const LATER: usize = 2000;
 
 pub(super) fn diagnose(case: &Case<'_, '_>) -> Diagnosis {
@@ -80,7 +80,7 @@ fn applied_twice(case: &Case<'_, '_>) -> Diagnosis {
             (first != position).then(|| (list, element, [first.min(position), first.max(position)], read))
         })?;
     let appends = |op: &&Operation<'_>| {
-        let steps = op.argument_told().to_value();
+        let steps = op.lazy_argument().to_value();
         elements(&steps).iter().any(|step| step[0] == "append" && step[1] == *list && step[2] == *element)
     };
     let earlier = &case.related[..case.related.partition_point(|op| Some(op.call) < read.ret)];

@@ -35,7 +35,7 @@ pub(super) fn check(
     let mut due: Vec<_> = last.iter().copied().filter(|read| !read.operation.is_eventual()).collect();
     let deadline = due.iter().map(|read| read.call).min().unwrap_or(0);
     let is_bounded = differ(&due);
-    // An indeterminate write may have taken effect only now, and had no time to travel.
+    // An indeterminate write may have taken effect only now, and had no time to replicate.
     due.retain(|read| {
         let was_shown = |earlier: &Access<'_>| {
             let counts = !earlier.is_write && (earlier.is_final() || !earlier.value.is_null());

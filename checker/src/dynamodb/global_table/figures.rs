@@ -9,7 +9,7 @@ use crate::convergence::faults::faults;
 use crate::history::{History, Key};
 use crate::verdict::collector::{Findings, distribution};
 
-/// Losses that are listed, with and without a clock fault each. All are counted.
+/// The number of losses that are listed with a clock fault, and also without one. All are counted.
 const LISTED: usize = 50;
 
 /// Reads only sample a region, so a write's lag lies between the last read that missed it and the first that showed it.
@@ -30,7 +30,7 @@ pub(super) struct Figures<'h> {
     /// The positions between which a clock was wrong.
     skewed: Vec<(usize, usize)>,
     lag: BTreeMap<(&'h str, &'h str), Lag>,
-    /// Without and with a clock fault.
+    /// The first entry is for losses without a clock fault, and the second for those with one.
     losses: [Losses; 2],
 }
 

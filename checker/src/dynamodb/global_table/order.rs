@@ -139,7 +139,7 @@ pub(super) fn contradiction<'h>(
         }
         let mut fewer = kept.clone();
         fewer.retain(|access| access.call != candidate.call);
-        // Without a delete, absence would be harder to explain. It stays, as one that need not have happened.
+        // Without a delete, absence would be harder to explain. So it stays, as an optional write.
         if candidate.is_write && candidate.value.is_null() {
             fewer.push(Access { ret: OPEN, ..*candidate });
         }

@@ -41,7 +41,7 @@ impl<'a, 'h> Reversal<'a, 'h> {
         proof.sort_by_key(|access| access.call);
         let moves_on = |later: &&Access<'_>| {
             let is_other_read = !later.is_write && later.region == read.region && later.value != read.value;
-            // Unlike a value, absence can come about again.
+            // Unlike a unique value, absence can recur.
             let is_delete = later.is_write && later.value.is_null() && read.value.is_null();
             later.call > read.ret && (is_other_read || is_delete)
         };

@@ -4,7 +4,7 @@ use super::read::{IndexRead, is_successful};
 use crate::finding::Op;
 use crate::history::{Event, EventType, History, INDEX_READ, Process};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// A check of registers that also sees each entry of a global index as a read of its item.
 #[derive(Debug)]
@@ -15,9 +15,7 @@ impl<C: Check> Check for WithIndexEntries<C> {
         self.0.name()
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         let Some((events, origins)) = project(history) else { return self.0.examine(history, budget) };

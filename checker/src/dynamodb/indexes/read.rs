@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::dynamodb::call::elements;
 use crate::dynamodb::deadline;
-use crate::history::{INDEX_READ, Operation, Outcome};
+use crate::history::{INDEX_READ, Operation, Outcome, elements};
 
 pub(super) struct IndexRead<'h> {
     pub(super) operation: Operation<'h>,

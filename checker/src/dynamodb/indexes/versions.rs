@@ -24,7 +24,7 @@ pub(super) struct Version<'h> {
     /// None: a delete.
     pub(super) value: Option<i64>,
     pub(super) acknowledged: usize,
-    /// By requirement: when it became obsolete, and the operation that shows a later version.
+    /// For each requirement, when it became obsolete, and the operation that shows a later version.
     obsolete: [Option<(usize, Operation<'h>)>; 2],
 }
 
@@ -51,7 +51,7 @@ impl<'h> Version<'h> {
 struct Sighting<'h> {
     operation: Operation<'h>,
     value: Option<i64>,
-    /// By requirement: from when an index has to reflect that value.
+    /// For each requirement, the time from which an index has to reflect that value.
     required: [usize; 2],
 }
 
@@ -61,7 +61,7 @@ pub(super) struct Versions<'h> {
     by_value: FxHashMap<i64, usize>,
     /// For each version: when it and all before it were acknowledged.
     acknowledged: Vec<usize>,
-    /// By requirement: when the initial absence became obsolete.
+    /// For each requirement, when the initial absence became obsolete.
     created: [usize; 2],
 }
 
@@ -70,7 +70,7 @@ fn end(operation: &Operation<'_>) -> usize {
 }
 
 impl<'h> Versions<'h> {
-    /// From the operations on one key. The error is the index of a write that is not of a new integer, or a delete.
+    /// Indexes the operations on one key. The error is a write that neither deletes nor writes a new integer.
     pub(super) fn new(operations: &[Operation<'h>]) -> Result<Self, u64> {
         let mut versions = Self {
             all: Vec::new(),

@@ -6,10 +6,11 @@ use serde_json::Value;
 
 use super::attributes;
 use crate::anomaly::dynamodb::WRONG_BATCH_RESULT;
-use crate::dynamodb::call::{Call, elements};
+use crate::dynamodb::call::Call;
 use crate::dynamodb::item::Item;
 use crate::dynamodb::rule::Inspection;
 use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
+use crate::history::elements;
 
 /// For each table in a member of the response: what was requested of it, and what the member has.
 fn tables<'c>(inspection: &mut Inspection<'_>, call: &'c Call, member: &str) -> Vec<(&'c Value, &'c Value)> {

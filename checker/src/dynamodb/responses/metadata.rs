@@ -6,10 +6,11 @@ use serde_json::Value;
 
 use super::attributes;
 use crate::anomaly::dynamodb::WRONG_STREAM_METADATA;
-use crate::dynamodb::call::{Call, elements};
+use crate::dynamodb::call::Call;
 use crate::dynamodb::item::Item;
 use crate::dynamodb::rule::Inspection;
 use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
+use crate::history::elements;
 
 /// The view type of growler's streams.
 const VIEW_TYPE: &str = "NEW_AND_OLD_IMAGES";

@@ -4,10 +4,11 @@ use serde_json::Value;
 
 use super::attributes;
 use crate::anomaly::dynamodb::{TOKEN_MISMATCH_ACCEPTED, WRONG_ERROR, WRONG_TRANSACTION_RESULT};
-use crate::dynamodb::call::{Call, elements};
+use crate::dynamodb::call::Call;
 use crate::dynamodb::item::Item;
 use crate::dynamodb::rule::Inspection;
 use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
+use crate::history::elements;
 
 const MISMATCH: &str = "IdempotentParameterMismatchException";
 
@@ -62,7 +63,7 @@ fn positions<'c>(
     let rule =
         Rule::WrongEntryCount { member: member.into(), expected: items.len(), observed: entries.len() };
     inspection.violation(WRONG_TRANSACTION_RESULT, None, rule);
-    // Positions mean nothing now, but each item must still have a key of the request.
+    // Entries cannot be paired by position, but each item must still have a key of the request.
     let pair = |entry: &'c Value| {
         let key = Item(entry.get("Item")?).key();
         let own = actions.clone().find(|action| attributes::target(action).key() == key);

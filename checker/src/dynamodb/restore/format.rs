@@ -17,15 +17,15 @@ pub const RESTORE_STEP: &str = "restore-step";
 /// The state to restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Source {
-    /// That of the [`BACKUP`] with this number.
+    /// The state in the [`BACKUP`] with this number.
     #[serde(rename = "backup")]
     Backup(u64),
-    /// That at this time, in nanoseconds on the history's clock.
+    /// The state at this time, in nanoseconds on the history's clock.
     #[serde(rename = "time_ns")]
     Time(u64),
 }
 
-/// What a restore asks for, and what it is held to.
+/// The request of a restore, and the bounds that it is checked against.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Request {
@@ -92,9 +92,4 @@ impl Contents {
 
 pub(crate) fn is_contents(value: &Value) -> bool {
     Contents::from_value(value).is_some()
-}
-
-/// The name of the key in a row or in a transaction's step.
-pub(super) fn key_name(key: &Value) -> String {
-    key.as_str().map_or_else(|| key.to_string(), str::to_owned)
 }

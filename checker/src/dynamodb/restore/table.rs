@@ -5,7 +5,7 @@ use std::mem::discriminant;
 
 use serde_json::Value;
 
-use super::format::{Contents, key_name};
+use super::format::Contents;
 use super::writes::{Window, Write, Writes, changes};
 use crate::anomaly::dynamodb::{
     RESTORE_FUTURE_WRITE, RESTORE_INDEX_MISMATCH, RESTORE_MISSING_WRITE, RESTORE_PHANTOM,
@@ -13,9 +13,9 @@ use crate::anomaly::dynamodb::{
 };
 use crate::finding::facts::copies::{CopyFacts, Restore};
 use crate::finding::{Facts, Finding, Op};
-use crate::history::TRANSACTION;
+use crate::history::{TRANSACTION, key_name};
 
-/// Facts list at most so many rows or expected values.
+/// The most rows or expected values that a finding lists.
 const LISTED: usize = 50;
 
 pub(super) struct Restored<'a, 'h> {
@@ -63,7 +63,7 @@ impl<'a, 'h> Restored<'a, 'h> {
             sources.insert(key, self.check_absence(key, is_too_new));
         }
         if self.found.iter().any(|finding| finding.name() != RESTORE_PHANTOM) {
-            // This restore does not keep to its window, so an absence may show any delete.
+            // This restore violates its window, so an absence may show any delete.
             for (key, own) in
                 sources.iter_mut().filter(|(key, own)| !items.contains_key(**key) && !own.is_empty())
             {

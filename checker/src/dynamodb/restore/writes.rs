@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::format::key_name;
 use crate::finding::facts::copies::Written;
-use crate::history::{History, Operation, Outcome, TRANSACTION};
+use crate::history::{History, Operation, Outcome, TRANSACTION, key_name};
 
 /// The instants that a restore may show, both ends included.
 #[derive(Debug, Clone, Copy)]

@@ -22,7 +22,7 @@ pub const CLOSING_AGAIN: &str = "closing-again";
 /// A record, and the poll that returned it.
 pub(super) struct Delivery<'h> {
     pub(super) poll: Operation<'h>,
-    /// Among the records of its item.
+    /// Its position among the records of its item.
     pub(super) position: usize,
     pub(super) record: StreamRecord,
 }
@@ -50,9 +50,9 @@ pub(super) struct Writes<'h> {
     pub(super) records: usize,
 }
 
-/// What the check of one item leaves to that of the whole stream.
-pub(super) struct Rest {
-    /// The acknowledged changes that may still be on their way.
+/// The results of one item's check that the check of the whole stream needs.
+pub(super) struct ItemResult {
+    /// The acknowledged changes that may still be delivered.
     pub(super) pending: Vec<Change>,
     /// The positions of the records that are phantoms, duplicates or out of order.
     pub(super) misplaced: BTreeSet<usize>,
@@ -88,7 +88,7 @@ impl<'h> Writes<'h> {
         records: &[&Delivery<'h>],
         last_poll: Option<&Operation<'h>>,
         findings: &mut Findings,
-    ) -> Rest {
+    ) -> ItemResult {
         let (matched, phantoms, duplicates) = self.match_writes(records, findings);
         let delivered: BTreeSet<Change> = records.iter().filter_map(|one| one.record.change()).collect();
         // A broken chain of images names the change that has to come just before a record.
@@ -138,7 +138,7 @@ impl<'h> Writes<'h> {
             }
         }
         matched.iter().for_each(|one| self.check_event_name(one, findings));
-        Rest { pending, misplaced: misplaced.chain(duplicates).map(|one| one.position).collect() }
+        ItemResult { pending, misplaced: misplaced.chain(duplicates).map(|one| one.position).collect() }
     }
 
     /// Whether lost changes explain the old image of a record.

@@ -61,7 +61,7 @@ impl std::fmt::Display for Change {
 }
 
 impl StreamRecord {
-    /// From an element of GetRecords' `Records`.
+    /// Parses an element of GetRecords' `Records`.
     #[must_use]
     pub fn new(shard: &str, record: &Value) -> Self {
         let bounded = |value: &Value| {

@@ -7,14 +7,14 @@
 //! - The values that a member names, [`ABSENT`], and values with several writers are *kept*.
 //! - Every other value is *plain*: it has one write, and matters only to writes conditional on it. Following the conditions
 //!   backwards through plain values leads to a *root*, which is written blindly or conditional on a kept value, its *foot*.
-//!   The plain values with one root form a [`Place::Tree`]. The root is written once, so at most one path down the tree is
+//!   The plain values with one root form a [`Node::Tree`]. The root is written once, so at most one path down the tree is
 //!   taken. The position in the tree can stay undecided until the register leaves it, because no member names these values
 //!   and untimed writes reach all of them. Values that depend on a cycle or on an unwritten value never occur.
-//! - Trees with the same foot that lead to no kept value except [`ABSENT`] are merged into one [`Place::Pool`]. It can be
+//! - Trees with the same foot that lead to no kept value except [`ABSENT`] are merged into one [`Node::Pool`]. It can be
 //!   entered once per tree, and left by one delete per tree. Which tree was entered can stay undecided until then, because
 //!   there are as many trees as entries and their writes are untimed.
 //! - Equal untimed writes are interchangeable, and are counted.
-//! - Timed writes keep their intervals. Those with the same value and foot form a [`Family`].
+//! - Timed writes keep their intervals. Those with the same value and foot form a [`WriteGroup`].
 //!
 //! Example: members name 1 and 9, and non-members perform `cas` 1→2, 2→3, …, 8→9. The values 2 to 8 are one tree with root 2
 //! and foot 1, so the chain becomes two edges: from 1 to the tree, and from the tree to 9.
@@ -35,7 +35,7 @@ pub(super) const END: usize = usize::MAX;
 
 /// A node of the graph: an abstract state of the register.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(super) enum Place {
+pub(super) enum Node {
     /// A kept value.
     Value(Symbol),
     /// Some plain value of the tree with this root.
@@ -48,7 +48,7 @@ pub(super) enum Place {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Edge {
     /// The required previous place; none for a blind write.
-    pub(super) from: Option<Place>,
+    pub(super) from: Option<Node>,
     /// Its id among the resources that a search can use up.
     pub(super) id: u32,
     /// How often it can be taken.
@@ -59,9 +59,9 @@ pub(super) struct Edge {
 
 /// Timed writes that differ only in their intervals.
 #[derive(Debug)]
-pub(super) struct Family {
+pub(super) struct WriteGroup {
     /// The required previous place; none for blind writes.
-    pub(super) from: Option<Place>,
+    pub(super) from: Option<Node>,
     /// By the end of their intervals.
     pub(super) writes: Vec<Timed>,
     /// The earliest call in each suffix of `writes`.
@@ -106,11 +106,11 @@ pub(super) struct Outline {
     /// The members; none for one without an effect or an observation.
     pub(super) members: Vec<Option<Member>>,
     /// The untimed writes that lead to each place.
-    pub(super) steps: FxHashMap<Place, Vec<Edge>>,
+    pub(super) steps: FxHashMap<Node, Vec<Edge>>,
     /// The timed writes that lead to each place.
-    pub(super) families: FxHashMap<Place, Vec<Family>>,
+    pub(super) families: FxHashMap<Node, Vec<WriteGroup>>,
     /// All places, in a fixed order.
-    pub(super) places: Vec<Place>,
+    pub(super) places: Vec<Node>,
 }
 
 /// The write that is left of an operation when it is weakened.
@@ -217,7 +217,7 @@ impl Forest {
             forest.find_root(value);
         }
         for write in writes {
-            if let Some(Place::Tree(root)) = write.need.and_then(|need| forest.tree_of(need))
+            if let Some(Node::Tree(root)) = write.need.and_then(|need| forest.tree_of(need))
                 && forest.kept[write.set as usize]
                 && write.set != ABSENT
             {
@@ -252,18 +252,18 @@ impl Forest {
     }
 
     /// The tree of a plain value that can be written.
-    fn tree_of(&self, value: Symbol) -> Option<Place> {
+    fn tree_of(&self, value: Symbol) -> Option<Node> {
         let root = self.root[value as usize];
-        (!self.kept[value as usize] && root != Self::NEVER).then_some(Place::Tree(root))
+        (!self.kept[value as usize] && root != Self::NEVER).then_some(Node::Tree(root))
     }
 
     /// The place that contains this value; none if the register can never have it.
-    fn place(&self, value: Symbol) -> Option<Place> {
+    fn place(&self, value: Symbol) -> Option<Node> {
         if self.kept[value as usize] {
-            return Some(Place::Value(value));
+            return Some(Node::Value(value));
         }
         match self.tree_of(value)? {
-            Place::Tree(root) if !self.leads[root as usize] => Some(Place::Pool(self.parent[root as usize])),
+            Node::Tree(root) if !self.leads[root as usize] => Some(Node::Pool(self.parent[root as usize])),
             tree => Some(tree),
         }
     }
@@ -274,12 +274,12 @@ struct OutlineBuilder<'w> {
     forest: &'w Forest,
     /// The values whose writes keep their intervals.
     timed: &'w [bool],
-    steps: FxHashMap<Place, Vec<Edge>>,
-    places: Vec<Place>,
+    steps: FxHashMap<Node, Vec<Edge>>,
+    places: Vec<Node>,
     /// The position in `steps` of the edge between two places.
-    listed: FxHashMap<(Option<Place>, Place), usize>,
-    families: FxHashMap<Place, Vec<Family>>,
-    family_of: FxHashMap<(Option<Place>, Place), usize>,
+    listed: FxHashMap<(Option<Node>, Node), usize>,
+    families: FxHashMap<Node, Vec<WriteGroup>>,
+    family_of: FxHashMap<(Option<Node>, Node), usize>,
     /// The unit of each tree that is in a pool.
     units: FxHashMap<Symbol, u32>,
     ids: u32,
@@ -318,7 +318,7 @@ impl<'w> OutlineBuilder<'w> {
         }
     }
 
-    fn add_step(&mut self, from: Option<Place>, to: Place, member: Option<usize>) {
+    fn add_step(&mut self, from: Option<Node>, to: Node, member: Option<usize>) {
         let id = self.ids;
         let steps = self.steps.entry(to).or_insert_with(|| {
             self.places.push(to);
@@ -335,20 +335,20 @@ impl<'w> OutlineBuilder<'w> {
         self.ids += 1;
     }
 
-    fn add_timed(&mut self, write: &Write, from: Option<Place>, to: Place) {
+    fn add_timed(&mut self, write: &Write, from: Option<Node>, to: Node) {
         let families = self.families.entry(to).or_insert_with(|| {
-            if to != Place::Value(ABSENT) && !self.steps.contains_key(&to) {
+            if to != Node::Value(ABSENT) && !self.steps.contains_key(&to) {
                 self.places.push(to);
             }
             Vec::new()
         });
         let family = *self.family_of.entry((from, to)).or_insert_with(|| {
-            families.push(Family { from, writes: Vec::new(), first_call: Vec::new() });
+            families.push(WriteGroup { from, writes: Vec::new(), first_call: Vec::new() });
             families.len() - 1
         });
         let fresh = self.ids;
         let unit = match (from, write.need) {
-            (Some(Place::Pool(_)), Some(need)) => {
+            (Some(Node::Pool(_)), Some(need)) => {
                 *self.units.entry(self.forest.root[need as usize]).or_insert(fresh)
             }
             _ => fresh,
@@ -364,12 +364,12 @@ impl<'w> OutlineBuilder<'w> {
         for family in self.families.values_mut().flatten() {
             family.settle();
         }
-        self.places.push(Place::Value(ABSENT));
+        self.places.push(Node::Value(ABSENT));
         Outline { members, steps: self.steps, families: self.families, places: self.places }
     }
 }
 
-impl Family {
+impl WriteGroup {
     /// Sorts the writes, and leaves out those of a tree that has one with a wider interval.
     fn settle(&mut self) {
         let writes = &mut self.writes;

@@ -16,14 +16,14 @@
 //!
 //! - An edge that can be taken as often as there are members is not counted, since a path takes it at most once and there is
 //!   at most one path per member. A path of only such edges is as good as any other.
-//! - Of two writes of a [`Family`], the one that ends later is skipped if the other can be taken no later. If the other is
+//! - Of two writes of a [`WriteGroup`], the one that ends later is skipped if the other can be taken no later. If the other is
 //!   used afterwards, the two can be swapped.
 //! - Visited states are cached: the placed members, the current place, the moment, and the used writes.
 
 use std::collections::HashSet;
 use std::rc::Rc;
 
-use super::outline::{END, Edge, Family, Member, Need, Outline, Place};
+use super::outline::{END, Edge, Member, Need, Node, Outline, WriteGroup};
 use super::placed::Placed;
 use super::symbols::{ABSENT, Symbol};
 
@@ -43,7 +43,7 @@ pub(super) fn linearizable(
     let mut search = Search { outline, weakened, steps, tried: HashSet::new() };
     // A weakened member need not be placed.
     let placed = weakened.map_or_else(Placed::default, |member| Placed::default().and(member));
-    search.complete(State { placed, place: Place::Value(ABSENT), now: 0, used: Vec::new() })
+    search.complete(State { placed, place: Node::Value(ABSENT), now: 0, used: Vec::new() })
 }
 
 /// A partial linearization, reduced to what affects its continuation.
@@ -52,7 +52,7 @@ struct State {
     /// The members in it.
     placed: Placed,
     /// The register's current state.
-    place: Place,
+    place: Node,
     /// The latest call in it.
     now: usize,
     /// The ids of the used writes, sorted, once per use.
@@ -103,7 +103,7 @@ impl Search<'_> {
                     let Some(member) = self.outline.members[at] else { continue };
                     for way in self.ways_to_meet(member.need, &here, deadline)?.into_iter().rev() {
                         let now = way.now.max(member.call);
-                        let place = member.set.map_or(way.place, Place::Value);
+                        let place = member.set.map_or(way.place, Node::Value);
                         open.push(Next::Here(State {
                             placed: way.placed.and(at),
                             place,
@@ -122,7 +122,7 @@ impl Search<'_> {
         let mut journey = PathSearch { here, deadline, through: Vec::new() };
         match need {
             Need::Any => Ok(vec![here.clone()]),
-            Need::Is(value) => self.ways(Place::Value(value), &mut journey),
+            Need::Is(value) => self.ways(Node::Value(value), &mut journey),
             Need::Not(value) => self.ways_away(value, &mut journey),
             Need::Never => Ok(Vec::new()),
         }
@@ -131,12 +131,12 @@ impl Search<'_> {
     /// The reachable states with any place except this value.
     fn ways_away(&mut self, value: Symbol, journey: &mut PathSearch<'_>) -> Result<Vec<State>, Exhausted> {
         let mut ways = Vec::new();
-        if journey.here.place != Place::Value(value) {
+        if journey.here.place != Node::Value(value) {
             ways.push(journey.here.clone());
         }
         let outline = self.outline;
         for &place in &outline.places {
-            if place != Place::Value(value) && place != journey.here.place {
+            if place != Node::Value(value) && place != journey.here.place {
                 ways.extend(self.ways(place, journey)?);
             }
         }
@@ -144,7 +144,7 @@ impl Search<'_> {
     }
 
     /// The reachable states with the place `goal`.
-    fn ways(&mut self, goal: Place, journey: &mut PathSearch<'_>) -> Result<Vec<State>, Exhausted> {
+    fn ways(&mut self, goal: Node, journey: &mut PathSearch<'_>) -> Result<Vec<State>, Exhausted> {
         if goal == journey.here.place || self.is_free(goal, journey.here.place)? {
             return Ok(vec![State { place: goal, ..journey.here.clone() }]);
         }
@@ -181,7 +181,7 @@ impl Search<'_> {
 
     fn ways_from(
         &mut self,
-        from: Option<Place>,
+        from: Option<Node>,
         journey: &mut PathSearch<'_>,
     ) -> Result<Vec<State>, Exhausted> {
         match from {
@@ -193,8 +193,8 @@ impl Search<'_> {
     /// Adds a state to `ways` for each timed write of the family that is worth trying.
     fn timed(
         &mut self,
-        family: &Family,
-        goal: Place,
+        family: &WriteGroup,
+        goal: Node,
         before: &State,
         deadline: usize,
         ways: &mut Vec<State>,
@@ -222,7 +222,7 @@ impl Search<'_> {
     }
 
     /// Whether uncounted edges alone lead to `goal`.
-    fn is_free(&mut self, goal: Place, here: Place) -> Result<bool, Exhausted> {
+    fn is_free(&mut self, goal: Node, here: Node) -> Result<bool, Exhausted> {
         let mut seen = HashSet::from([goal]);
         let mut open = vec![goal];
         while let Some(place) = open.pop() {
@@ -273,5 +273,5 @@ struct PathSearch<'a> {
     /// The path must be complete by this moment.
     deadline: usize,
     /// The later places on the path.
-    through: Vec<Place>,
+    through: Vec<Node>,
 }

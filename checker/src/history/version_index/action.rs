@@ -6,7 +6,7 @@ use crate::history::Operation;
 
 /// What an operation does to its key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Act {
+pub(crate) enum Action {
     /// `read`.
     Read,
     /// `write` or `cas` of a non-null value, `add`, `remove`.
@@ -17,7 +17,7 @@ pub(crate) enum Act {
     Other,
 }
 
-impl Act {
+impl Action {
     pub(crate) fn of(operation: &Operation<'_>) -> Self {
         let written = match operation.f() {
             "read" => return Self::Read,

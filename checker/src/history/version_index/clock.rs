@@ -8,7 +8,7 @@ use crate::history::Timestamp;
 /// One event of an actor, which identifies a version. In a clock, all of the actor's events up to the counter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Dot {
-    /// [`Book::actor`](super::Book::actor) has its name. No two keys share an actor.
+    /// [`VersionIndex::actor`](super::Book::actor) has its name. No two keys share an actor.
     pub(crate) actor: ActorId,
     /// Counts from 1.
     pub(crate) counter: u64,

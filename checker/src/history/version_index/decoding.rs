@@ -1,13 +1,13 @@
 //! Decodes the version metadata of an operation's events.
 
-use super::{ANYTHING, Act, Book, Dot, Entry, KeyId, Moment, NOTHING, SessionId, Stamp};
+use super::{ANYTHING, Action, Dot, Entry, KeyId, Moment, NOTHING, SessionId, Stamp, VersionIndex};
 use crate::collections::span::Span;
 use crate::history::{CausalContext, Event, Operation, Outcome, Version};
 
-impl<'h> Book<'h> {
+impl<'h> VersionIndex<'h> {
     /// Builds an operation's entry, except for the fields that depend on the whole history.
     pub(super) fn entry(&mut self, operation: &Operation<'h>, key: KeyId, session: SessionId) -> Entry<'h> {
-        let (outcome, act) = (operation.outcome(), Act::of(operation));
+        let (outcome, act) = (operation.outcome(), Action::of(operation));
 
         let mut entry = Entry {
             key,

@@ -3,7 +3,7 @@
 //! Actors that appear in one response belong to one incarnation: the clocks `{a, b}`, `{b, c}` and `{d}` give the
 //! incarnations `{a, b, c}` and `{d}`. Uses union-find with path halving (Tarjan & van Leeuwen 1984).
 
-use super::{ActorId, Book, Moment, Order};
+use super::{ActorId, Moment, Order, VersionIndex};
 use crate::collections::ids::{Id, IdVec, ids};
 
 ids! {
@@ -13,10 +13,10 @@ ids! {
 
 /// Finds each actor's incarnation and each incarnation's last write. After those comes one more incarnation per key, for
 /// keys that are not ordered by clocks.
-pub(super) fn tell_apart(book: &mut Book<'_>) {
-    let mut leaders: IdVec<ActorId, ActorId> = book.actors.names.ids().collect();
-    for place in book.entries.ids() {
-        let dots = [book.clock(place), book.dots(place)].into_iter().flatten().flatten();
+pub(super) fn tell_apart(index: &mut VersionIndex<'_>) {
+    let mut leaders: IdVec<ActorId, ActorId> = index.actors.names.ids().collect();
+    for place in index.entries.ids() {
+        let dots = [index.clock(place), index.dots(place)].into_iter().flatten().flatten();
         let mut actors = dots.map(|dot| dot.actor);
         let Some(first) = actors.next() else { continue };
         for actor in actors {
@@ -28,22 +28,22 @@ pub(super) fn tell_apart(book: &mut Book<'_>) {
     for actor in leaders.ids() {
         let leader = leader(&mut leaders, actor);
         // A root is the lowest actor of its set, so the other members find its incarnation already assigned.
-        let life = if leader == actor { LifeId::new(lives) } else { book.lives[leader] };
+        let life = if leader == actor { LifeId::new(lives) } else { index.lives[leader] };
         lives += usize::from(leader == actor);
-        book.lives.push(life);
+        index.lives.push(life);
     }
-    book.last_writes = vec![Moment::START; lives + book.keys.len()].into();
-    for place in book.entries.ids() {
-        if let Some(dot) = book.own_dot(place) {
-            let call = book.entry_at(place).call;
-            let last = &mut book.last_writes[book.lives[dot.actor]];
+    index.last_writes = vec![Moment::START; lives + index.keys.len()].into();
+    for place in index.entries.ids() {
+        if let Some(dot) = index.own_dot(place) {
+            let call = index.entry_at(place).call;
+            let last = &mut index.last_writes[index.lives[dot.actor]];
             *last = call.max(*last);
         }
-        book.entries[place].life = if book.order(place) == Order::Clock {
-            let known = [book.clock(place), book.dots(place)].into_iter().flatten().flatten().next();
-            known.map(|&dot| book.life_of(dot))
+        index.entries[place].life = if index.order(place) == Order::Clock {
+            let known = [index.clock(place), index.dots(place)].into_iter().flatten().flatten().next();
+            known.map(|&dot| index.life_of(dot))
         } else {
-            Some(LifeId::new(lives + book.entry_at(place).key.index()))
+            Some(LifeId::new(lives + index.entry_at(place).key.index()))
         };
     }
 }

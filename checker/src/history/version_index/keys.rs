@@ -19,7 +19,7 @@ pub(super) struct Actors<'h> {
     long: FxHashMap<(KeyId, &'h str), ActorId>,
     pub(super) names: IdVec<ActorId, &'h str>,
     /// A cache of each key's recent actors. The next response nearly always names the same ones.
-    recent: IdVec<KeyId, Recent>,
+    recent: IdVec<KeyId, ActorCache>,
 }
 
 /// Actors cached per key: the usual number of replicas.
@@ -27,7 +27,7 @@ const RECENT: u8 = 3;
 
 /// The cached actors of one key, replaced round-robin.
 #[derive(Debug, Clone, Copy, Default)]
-struct Recent {
+struct ActorCache {
     known: [Option<CachedActor>; RECENT as usize],
     next: u8,
 }
@@ -63,7 +63,7 @@ impl<'h> Actors<'h> {
     }
 
     fn short(&mut self, key: KeyId, letters: Letters, address: Option<usize>) -> ActorId {
-        let Recent { known, next } = self.recent.reach(key);
+        let ActorCache { known, next } = self.recent.reach(key);
         if let Some(met) = known.iter_mut().flatten().find(|met| met.letters == letters) {
             met.address = address.or(met.address);
             return met.number;

@@ -1,22 +1,22 @@
 //! Operation kinds, by which checks break down the rates that they report.
 
-use super::Act;
+use super::Action;
 use crate::history::Operation;
 
 /// The kinds seen: `write`, and reads by consistency and access path (`eventual`, `strong`, `eventual query`, …).
 #[derive(Debug, Default)]
-pub(crate) struct Kinds<'h> {
+pub(crate) struct OperationKinds<'h> {
     /// For each kind of read, whether it is eventually consistent and its access path. In order of first use.
     known: Vec<(bool, Option<&'h str>)>,
 }
 
-impl<'h> Kinds<'h> {
+impl<'h> OperationKinds<'h> {
     /// The index of the `write` kind.
     const WRITE: u16 = 0;
 
     /// The index of an operation's kind. There are few, so a linear search is enough.
-    pub(super) fn of(&mut self, operation: &Operation<'h>, act: Act) -> u16 {
-        if act != Act::Read {
+    pub(super) fn of(&mut self, operation: &Operation<'h>, act: Action) -> u16 {
+        if act != Action::Read {
             return Self::WRITE;
         }
         let kind = (operation.is_eventual(), operation.via().filter(|&via| via != "get"));

@@ -15,16 +15,16 @@ fn told(history: HistoryBuilder, version: &str, clock: Value, stamp: Option<(i64
     })
 }
 
-fn book(events: &[Event], lww: bool) -> Book<'_> {
-    Book::new(&pair(events).unwrap().into(), Rules { lww, ordered_writes: true })
+fn index(events: &[Event], lww: bool) -> VersionIndex<'_> {
+    VersionIndex::new(&pair(events).unwrap().into(), Rules { lww, ordered_writes: true })
 }
 
-fn at(place: usize) -> Place {
-    Place::new(place)
+fn at(place: usize) -> OpId {
+    OpId::new(place)
 }
 
-fn lacks(book: &Book<'_>, later: usize, earlier: usize) -> bool {
-    book.lacks(at(later), at(earlier))
+fn lacks(index: &VersionIndex<'_>, later: usize, earlier: usize) -> bool {
+    index.lacks(at(later), at(earlier))
 }
 
 #[test]
@@ -51,14 +51,14 @@ fn a_clock_includes_the_dots_that_it_covers() {
     history = told(history.read(2, 2), "n2/1:1", json!({"n2/1": 1}), None);
     history = told(history.read(2, 1), "n1/1:1|n2/1:1", json!({"n1/1": 1, "n2/1": 1}), None);
     let events = history.events();
-    let book = book(&events, false);
-    assert_eq!(*book.orders, [Order::Clock]);
-    assert!(lacks(&book, 2, 0) && !lacks(&book, 2, 1), "the first read saw one of two");
-    assert!(!lacks(&book, 3, 0) && !lacks(&book, 3, 1) && !lacks(&book, 3, 2), "the second saw both");
-    assert!(lacks(&book, 2, 3) && !lacks(&book, 1, 2));
-    assert_eq!(book.writer(book.own_dot(at(1)).unwrap()), Some(at(1)));
+    let index = index(&events, false);
+    assert_eq!(*index.orders, [Order::Clock]);
+    assert!(lacks(&index, 2, 0) && !lacks(&index, 2, 1), "the first read saw one of two");
+    assert!(!lacks(&index, 3, 0) && !lacks(&index, 3, 1) && !lacks(&index, 3, 2), "the second saw both");
+    assert!(lacks(&index, 2, 3) && !lacks(&index, 1, 2));
+    assert_eq!(index.writer(index.own_dot(at(1)).unwrap()), Some(at(1)));
     assert_eq!(
-        book.dots(at(3)).unwrap().iter().map(|&dot| book.show(dot)).collect::<Vec<_>>(),
+        index.dots(at(3)).unwrap().iter().map(|&dot| index.show(dot)).collect::<Vec<_>>(),
         ["n1/1:1", "n2/1:1"]
     );
 }
@@ -73,8 +73,8 @@ fn a_key_that_may_have_been_forgotten_lacks_nothing() {
         told(history.read(0, value), version, clock, None).events()
     };
     let lacks_both = |events: &[Event]| {
-        let book = book(events, false);
-        (lacks(&book, 2, 0), lacks(&book, 2, 1))
+        let index = index(events, false);
+        (lacks(&index, 2, 0), lacks(&index, 2, 1))
     };
     assert_eq!(lacks_both(&history(Value::Null, json!({}))), (false, false), "forgotten");
     assert_eq!(lacks_both(&history(3.into(), json!({"n3/7": 1}))), (false, false), "written again");
@@ -85,7 +85,7 @@ fn a_key_that_may_have_been_forgotten_lacks_nothing() {
     before = told(before.write(0, 1), "n1/1:1", json!({"n1/1": 1, "n2/1": 5}), None);
     before = told(before.read(0, ()), "", json!({}), None);
     let events = before.events();
-    let line = book(&events, false);
+    let line = index(&events, false);
     assert!(!lacks(&line, 2, 0) && lacks(&line, 2, 1), "the delete may be forgotten, the write after it not");
 }
 
@@ -98,12 +98,12 @@ fn timestamps_stand_in_a_line_and_nodes_break_ties() {
     history = told(history.write(1, 2), "n1/1:2", clock(2), Some((5, "n2")));
     history = told(history.read(1, 1), "n1/1:1", clock(2), Some((5, "n1")));
     let events = history.events();
-    let line = book(&events, true);
+    let line = index(&events, true);
     assert_eq!(*line.orders, [Order::Timestamp]);
     assert!(!lacks(&line, 3, 1) && lacks(&line, 3, 2), "older by the node, though its clock covers it");
     assert!(lacks(&line, 0, 1) && !lacks(&line, 1, 0));
-    assert_eq!(book(&events, false).orders.to_vec(), [Order::Clock]);
-    assert!(!lacks(&book(&events, false), 3, 2));
+    assert_eq!(index(&events, false).orders.to_vec(), [Order::Clock]);
+    assert!(!lacks(&index(&events, false), 3, 2));
 }
 
 #[test]
@@ -115,11 +115,11 @@ fn numbers_stand_in_a_line_that_a_delete_may_break() {
     history = numbered(history.write(0, 2), 4);
     history = numbered(history.read(0, 1), -3).read(0, ());
     let events = history.clone().events();
-    let line = book(&events, false);
+    let line = index(&events, false);
     assert_eq!(*line.orders, [Order::Integer]);
     assert!(lacks(&line, 2, 1) && !lacks(&line, 2, 0) && lacks(&line, 3, 0) && lacks(&line, 3, 2));
     let deleted = numbered(history.invoke(1, "write", ()).read(0, 1), 1).events();
-    assert!(!lacks(&book(&deleted, false), 5, 1), "the delete is open, and numbers may begin anew");
+    assert!(!lacks(&index(&deleted, false), 5, 1), "the delete is open, and numbers may begin anew");
 }
 
 #[test]
@@ -136,14 +136,15 @@ fn real_time_knows_what_was_over_before_a_write_began() {
         .read(2, 9)
         .read(2, 3)
         .events();
-    let line = book(&events, false);
+    let line = index(&events, false);
     assert_eq!(*line.orders, [Order::RealTime]);
     assert!(lacks(&line, 3, 2) && !lacks(&line, 3, 0), "1 is older than 3");
     assert!(!lacks(&line, 4, 2), "2 was never answered: it may be newer");
     assert!(lacks(&line, 5, 0) && lacks(&line, 5, 2), "nobody deleted it");
     assert!(!lacks(&line, 6, 2), "nobody wrote 9");
     assert!(lacks(&line, 3, 7) && !lacks(&line, 4, 7) && !lacks(&line, 7, 3) && !lacks(&line, 2, 7));
-    let unordered = Book::new(&pair(&events).unwrap().into(), Rules { lww: false, ordered_writes: false });
+    let unordered =
+        VersionIndex::new(&pair(&events).unwrap().into(), Rules { lww: false, ordered_writes: false });
     assert_eq!((unordered.order(at(0)), lacks(&unordered, 3, 2)), (Order::Nothing, false));
 }
 
@@ -154,8 +155,8 @@ fn what_is_malformed_or_failed_says_nothing() {
     history = told(history.read(0, 1), "n1:x", json!([1]), None);
     history = told(history.invoke(0, "write", 5).fail(0), "n1:1", json!({"n1": 1}), Some((1, "n1")));
     let events = history.events();
-    let book = book(&events, true);
-    assert_eq!(*book.orders, [Order::RealTime]);
-    assert!(book.entries.ids().all(|place| book.clock(place).is_none() && book.dots(place).is_none()));
-    assert_eq!((book.actors().len(), book.entry_at(at(2)).stamp), (0, None), "what failed is not read");
+    let index = index(&events, true);
+    assert_eq!(*index.orders, [Order::RealTime]);
+    assert!(index.entries.ids().all(|place| index.clock(place).is_none() && index.dots(place).is_none()));
+    assert_eq!((index.actors().len(), index.entry_at(at(2)).stamp), (0, None), "what failed is not read");
 }

@@ -18,19 +18,19 @@ use std::collections::HashMap;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::{ANYTHING, Book, Entry, KeyId, Moment, NOTHING, Order};
+use super::{ANYTHING, Entry, KeyId, Moment, NOTHING, Order, VersionIndex};
 use crate::collections::groups::Groups;
 use crate::history::{Operation, Outcome};
 
 /// Computes `has` and `needs` for the responses of all totally ordered keys.
-pub(super) fn up(book: &mut Book<'_>) {
+pub(super) fn up(index: &mut VersionIndex<'_>) {
     for (order, arrange) in [
-        (Order::Timestamp, by_timestamp as fn(&mut Book<'_>)),
+        (Order::Timestamp, by_timestamp as fn(&mut VersionIndex<'_>)),
         (Order::Integer, by_number),
         (Order::RealTime, by_real_time),
     ] {
-        if book.orders.contains(&order) {
-            arrange(book);
+        if index.orders.contains(&order) {
+            arrange(index);
         }
     }
 }
@@ -40,31 +40,31 @@ fn is_absent(operation: &Operation<'_>) -> bool {
     operation.f() == "read" && operation.result().is_some_and(Value::is_null)
 }
 
-fn by_timestamp(book: &mut Book<'_>) {
-    let orders = &book.orders;
+fn by_timestamp(index: &mut VersionIndex<'_>) {
+    let orders = &index.orders;
     let judged = |entry: &Entry<'_>| entry.is_ok() && orders[entry.key] == Order::Timestamp;
-    let answers = book.entries.pairs().filter(|(_, entry)| judged(entry));
+    let answers = index.entries.pairs().filter(|(_, entry)| judged(entry));
     let stamps: Vec<_> =
         answers.filter_map(|(place, entry)| Some((entry.key, (entry.stamp?, place)))).collect();
-    for of_key in Groups::new(book.keys.len(), &stamps).sorted().iter() {
+    for of_key in Groups::new(index.keys.len(), &stamps).sorted().iter() {
         let (mut rank, mut last) = (NOTHING, None);
         for &(stamp, place) in of_key {
             rank += u64::from(last.replace(stamp) != Some(stamp));
-            let entry = &mut book.entries[place];
+            let entry = &mut index.entries[place];
             (entry.has, entry.needs) = (rank, rank);
         }
     }
-    for (entry, operation) in book.entries.iter_mut().zip(book.operations.iter()) {
-        let of_key = entry.is_ok() && book.orders[entry.key] == Order::Timestamp;
+    for (entry, operation) in index.entries.iter_mut().zip(index.operations.iter()) {
+        let of_key = entry.is_ok() && index.orders[entry.key] == Order::Timestamp;
         if of_key && entry.stamp.is_none() && is_absent(operation) {
             entry.has = NOTHING;
         }
     }
 }
 
-fn by_number(book: &mut Book<'_>) {
-    for (entry, operation) in book.entries.iter_mut().zip(book.operations.iter()) {
-        if !entry.is_ok() || book.orders[entry.key] != Order::Integer {
+fn by_number(index: &mut VersionIndex<'_>) {
+    for (entry, operation) in index.entries.iter_mut().zip(index.operations.iter()) {
+        if !entry.is_ok() || index.orders[entry.key] != Order::Integer {
             continue;
         }
         if let Some(number) = entry.number {
@@ -101,12 +101,12 @@ fn after(moment: Moment) -> u64 {
     if moment == Moment::END { ANYTHING } else { u64::from(u32::from(moment)) }
 }
 
-fn by_real_time(book: &mut Book<'_>) {
+fn by_real_time(index: &mut VersionIndex<'_>) {
     let mut sources: FxHashMap<(KeyId, &Value), Source> = HashMap::default();
-    let orders = &book.orders;
+    let orders = &index.orders;
     let of_key = |entry: &Entry<'_>| orders[entry.key] == Order::RealTime;
     for (entry, operation) in
-        book.entries.iter_mut().zip(book.operations.iter()).filter(|(entry, _)| of_key(entry))
+        index.entries.iter_mut().zip(index.operations.iter()).filter(|(entry, _)| of_key(entry))
     {
         let Some(value) = written(entry, operation).filter(|value| !value.is_null()) else { continue };
         let source = sources
@@ -115,7 +115,7 @@ fn by_real_time(book: &mut Book<'_>) {
         source.last_end = source.last_end.max(entry.end);
     }
     for (entry, operation) in
-        book.entries.iter_mut().zip(book.operations.iter()).filter(|(entry, _)| of_key(entry))
+        index.entries.iter_mut().zip(index.operations.iter()).filter(|(entry, _)| of_key(entry))
     {
         if !entry.is_ok() {
             continue;
@@ -127,7 +127,7 @@ fn by_real_time(book: &mut Book<'_>) {
         let Some(value) = operation.result().filter(|_| operation.f() == "read") else { continue };
         if value.is_null() {
             // Without a delete this is `START`, which maps to `NOTHING`.
-            entry.has = after(book.deletes[entry.key].last_end(entry.end));
+            entry.has = after(index.deletes[entry.key].last_end(entry.end));
         } else if let Some(source) = sources.get(&(entry.key, value)) {
             (entry.has, entry.needs) = (after(source.last_end), after(source.first_call));
         }

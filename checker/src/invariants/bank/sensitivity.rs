@@ -24,7 +24,7 @@ mod tests;
 
 use super::{Bank, Ledger, Transfer, is_snapshot, reads};
 use crate::history::{Event, History, Operation, Outcome};
-use crate::sensitivity::{self as sampling, Dice, Sensitivity, SensitivityPlan, tallies};
+use crate::sensitivity::{self as sampling, Rng, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::{Budget, Check, Validity};
 
 /// A kind of fault.
@@ -111,8 +111,8 @@ impl<'b, 'h> Subject<'b, 'h> {
     fn picked(&self, kind: FaultKind, plan: &SensitivityPlan<'_>) -> sampling::Sampled<Fault> {
         let places = self.places(kind) as u64;
         let affordable = (plan.operations / FaultKind::ALL.len() as u64).max(1);
-        let mut dice = Dice::new(plan.seed, kind as u64);
-        let wanted = dice.one_of_each_stratum(places, plan.injections.min(affordable));
+        let mut rng = Rng::new(plan.seed, kind as u64);
+        let wanted = rng.one_of_each_stratum(places, plan.injections.min(affordable));
         let fault = |place: u64| Some(Fault { kind, place: usize::try_from(place).ok()? });
         let picked = wanted.filter_map(fault).collect();
         sampling::Sampled { name: kind.name().to_owned(), places, picked }

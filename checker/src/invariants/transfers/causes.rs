@@ -77,12 +77,12 @@ impl<'a, 'h> Causes<'a, 'h> {
             let (read, mut count) = (operation(read), 1);
             let culprit = match &cause {
                 Cause::Stale { first, .. } | Cause::Losses { first, .. } => operation(*first).index,
-                Cause::Passing(suspects) | Cause::Lasting { suspects, .. } => {
+                Cause::Passing(suspects) | Cause::PersistentError { suspects, .. } => {
                     suspects[0].effect.operation.index
                 }
                 Cause::Unknown => read.index,
             };
-            if let Cause::Lasting { until, .. } = cause {
+            if let Cause::PersistentError { until, .. } = cause {
                 let during = read.ret..until.map_or(Some(usize::MAX), |until| operation(until).ret);
                 count = problem.reads.iter().filter(|other| during.contains(&Some(other.ret))).count();
             } else {
@@ -110,7 +110,7 @@ impl<'a, 'h> Causes<'a, 'h> {
         let is_wanted = |transfer: &&Transfer<'h>| wanted(&transfer.from) || wanted(&transfer.to);
         let mut transfers: Vec<_> = self.transfers.iter().filter(is_wanted).cloned().collect();
         for (_, found) in self.found.iter().enumerate().filter(|&(at, _)| Some(at) != except) {
-            if let Cause::Lasting { suspects, until } = &found.cause {
+            if let Cause::PersistentError { suspects, until } = &found.cause {
                 transfers.push(suspects[0].effect.clone());
                 transfers.extend(until.map(|_| suspects[0].effect.reversed()));
             }
@@ -136,7 +136,7 @@ impl<'a, 'h> Causes<'a, 'h> {
         for (at, found) in self.found.iter().enumerate() {
             let found = losses.get(&at).unwrap_or(found);
             let proof = match &found.cause {
-                Cause::Lasting { suspects, .. } => self.proof_of(at, &suspects[0].effect, &remaining),
+                Cause::PersistentError { suspects, .. } => self.proof_of(at, &suspects[0].effect, &remaining),
                 _ => by_read.get(&found.read.index).cloned().unwrap_or_default(),
             };
             let finding = self.finding(found, &proof);
@@ -148,7 +148,7 @@ impl<'a, 'h> Causes<'a, 'h> {
             }
         }
         // Until a lasting fault is known, the bounds say more about the rest than `unknown` does.
-        let is_lasting = |found: &Found<'_, '_>| matches!(found.cause, Cause::Lasting { .. });
+        let is_lasting = |found: &Found<'_, '_>| matches!(found.cause, Cause::PersistentError { .. });
         let is_reported = findings.count() > before;
         if !is_reported || self.rest.is_none() || !self.found.iter().any(is_lasting) {
             let wrong = if is_reported || !remaining.is_empty() { &remaining } else { wrong };
@@ -205,7 +205,7 @@ impl<'a, 'h> Causes<'a, 'h> {
     fn finding(&self, found: &Found<'_, 'h>, proof: &[OutOfBounds<'h>]) -> Finding {
         let read = proof.first().map_or(found.read, |wrong| wrong.read);
         let accounts = match &found.cause {
-            Cause::Passing(suspects) | Cause::Lasting { suspects, .. } if found.account.is_none() => {
+            Cause::Passing(suspects) | Cause::PersistentError { suspects, .. } if found.account.is_none() => {
                 vec![&*suspects[0].effect.from, &*suspects[0].effect.to]
             }
             _ => Vec::from_iter(found.account),
@@ -228,10 +228,10 @@ impl<'a, 'h> Causes<'a, 'h> {
                 )
             }
             // A transfer that shows only after later ones is not lost, and the balances without it never existed.
-            Cause::Lasting { suspects, until: Some(_) } if suspects[0].name == LOST_WRITE => {
+            Cause::PersistentError { suspects, until: Some(_) } if suspects[0].name == LOST_WRITE => {
                 (vec![NONLINEARIZABLE], Some(found.culprit), self.unexplained(&read, reading))
             }
-            Cause::Passing(suspects) | Cause::Lasting { suspects, .. } => {
+            Cause::Passing(suspects) | Cause::PersistentError { suspects, .. } => {
                 let transfer = Op::Index(found.culprit);
                 let facts = match suspects[0].name {
                     ABORTED_READ => BankFacts::FailedTransferApplied { transfer, reading },

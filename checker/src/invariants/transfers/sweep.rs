@@ -46,7 +46,7 @@ pub(super) enum Cause<'h> {
     /// Only this read shows a fault of a transfer.
     Passing(Vec<Suspect<'h>>),
     /// The reads from this one on show a fault of a transfer, to the end or `until` another read.
-    Lasting {
+    PersistentError {
         suspects: Vec<Suspect<'h>>,
         until: Option<usize>,
     },
@@ -257,7 +257,7 @@ impl<'h> Sweep<'_, 'h> {
         'faults: for &fault in faults {
             let Fault { read, states, .. } = self.faults[fault].clone();
             let ending = self.lasting.iter().rev().filter_map(|&at| match &self.faults[at].cause {
-                Cause::Lasting { suspects, until: None } => {
+                Cause::PersistentError { suspects, until: None } => {
                     Some((self.problem.sides(&suspects[0].effect.reversed())?, Vec::new(), Some(at)))
                 }
                 _ => None,
@@ -319,11 +319,11 @@ impl<'h> Sweep<'_, 'h> {
         self.faults[trial.fault..].iter().for_each(|fault| self.is_left_out[fault.read] = false);
         let fault = &mut self.faults[trial.fault];
         let (read, states) = (fault.read, std::mem::take(&mut fault.states));
-        fault.cause = Cause::Lasting { suspects: trial.suspects.clone(), until: None };
+        fault.cause = Cause::PersistentError { suspects: trial.suspects.clone(), until: None };
         self.faults.truncate(trial.fault + usize::from(trial.ends.is_none()));
         self.confirmed = self.faults.len();
         match trial.ends.map(|at| &mut self.faults[at].cause) {
-            Some(Cause::Lasting { until, .. }) => *until = Some(read),
+            Some(Cause::PersistentError { until, .. }) => *until = Some(read),
             _ => self.lasting.push(trial.fault),
         }
         states.iter().map(|state| state.shifted(trial.sides)).collect()

@@ -8,7 +8,7 @@ use crate::anomaly::{DOUBLE_APPLY, LOST_WRITE};
 use crate::finding::Finding;
 use crate::finding::facts::bank::BankFacts;
 use crate::history::Operation;
-use crate::invariants::bank::{Balances, Lasting, Transfer, WrongTotals};
+use crate::invariants::bank::{Balances, PersistentError, Transfer, WrongTotals};
 use crate::verdict::collector::Findings;
 
 /// Adds half a transfer if that explains a lasting wrong total, and leaves out the other reads that a wrong total explains.
@@ -44,7 +44,7 @@ pub(super) fn exclude<'h>(
 /// The transfers, and half of one that was open when the total went wrong and has the amount by which it is off. Of several,
 /// the one that leaves the fewest wrong balances.
 fn with_half<'h>(
-    lasting: Lasting,
+    lasting: PersistentError,
     initial: &Balances,
     attempts: &[Transfer<'h>],
     transfers: &[Transfer<'h>],
@@ -80,7 +80,7 @@ fn with_half<'h>(
 }
 
 /// Reports the reads after a total went wrong in several ways. `wrong` has their balances that are outside their bounds.
-fn report_unsearched(lasting: Lasting, wrong: &[OutOfBounds<'_>], findings: &mut Findings) {
+fn report_unsearched(lasting: PersistentError, wrong: &[OutOfBounds<'_>], findings: &mut Findings) {
     findings.undecided(
         "no one transfer explains the totals, so the balances were checked only against bounds".to_owned(),
     );

@@ -38,11 +38,11 @@ mod reappearance;
 
 use std::collections::HashSet;
 
-pub(crate) use competing_writes::Rivals;
+pub(crate) use competing_writes::CompetingWrites;
 pub(crate) use denied::Denied;
-use missed_write::{Stale, Undone};
+use missed_write::{Reversion, Stale};
 pub(crate) use origin::{Origin, Unwritten};
-pub(crate) use reappearance::{Past, Reappearance};
+pub(crate) use reappearance::{Reappearance, Supersession};
 
 use super::cycle;
 use super::minimise::Core;
@@ -70,13 +70,13 @@ pub(crate) enum Shape {
     /// A true condition was rejected, without an old image.
     RefusedOpaquely { refused: usize },
     /// Operations replaced the same value.
-    Rivals(Rivals),
+    CompetingWrites(CompetingWrites),
     /// A condition held on a value that had been replaced; `also` are the other causes that fit.
     HeldOnOld { back: Reappearance, also: Vec<&'static str> },
     /// An old value was observed, with no proof that the newer one was lost.
     Stale(Stale),
     /// An old value reappeared and persisted.
-    Undone(Undone),
+    Reversion(Reversion),
     /// None of these.
     Other,
 }
@@ -90,7 +90,7 @@ impl Shape {
             {
                 anomaly::CONDITION_ACCEPTED
             }
-            Self::Rivals(Rivals { between: None, .. }) | Self::Stale(_) | Self::Other
+            Self::CompetingWrites(CompetingWrites { between: None, .. }) | Self::Stale(_) | Self::Other
                 if denied == Facet::Images =>
             {
                 anomaly::STALE_IMAGE
@@ -102,10 +102,12 @@ impl Shape {
                 Origin::Aborted { .. } => anomaly::ABORTED_READ,
                 Origin::Future { .. } => anomaly::FUTURE_READ,
             },
-            Self::Rivals(Rivals { between: None, .. }) | Self::HeldOnOld { .. } => anomaly::LOST_UPDATE,
-            Self::MetItself { .. } | Self::Rivals(_) => anomaly::DOUBLE_APPLY,
+            Self::CompetingWrites(CompetingWrites { between: None, .. }) | Self::HeldOnOld { .. } => {
+                anomaly::LOST_UPDATE
+            }
+            Self::MetItself { .. } | Self::CompetingWrites(_) => anomaly::DOUBLE_APPLY,
             Self::Stale(_) => anomaly::STALE_READ,
-            Self::Undone(undone) => undone.causes()[0],
+            Self::Reversion(undone) => undone.causes()[0],
             Self::Other => anomaly::NONLINEARIZABLE,
         }
     }
@@ -115,7 +117,7 @@ impl Shape {
         match self {
             Self::HeldOnOld { back, .. }
             | Self::Stale(Stale { back, .. })
-            | Self::Undone(Undone { back, .. }) => Some(back),
+            | Self::Reversion(Reversion { back, .. }) => Some(back),
             _ => None,
         }
     }
@@ -126,11 +128,11 @@ impl Shape {
             Self::Stale(Stale { back, overwritten, .. }) => {
                 [back.newer].into_iter().chain(*overwritten).collect()
             }
-            Self::Undone(Undone { back, again, before, .. }) => {
+            Self::Reversion(Reversion { back, again, before, .. }) => {
                 [back.newer, *again].into_iter().chain(*before).collect()
             }
             Self::HeldOnOld { back, .. } => vec![back.newer],
-            Self::Rivals(Rivals { heirs, spells, between, .. }) => {
+            Self::CompetingWrites(CompetingWrites { heirs, spells, between, .. }) => {
                 let spells = spells.iter().flatten();
                 heirs.iter().chain(spells).chain(between).copied().collect()
             }
@@ -190,7 +192,9 @@ pub(crate) fn finding(
     let dropped = |one: &Denied| Dropped::whole(Some(object.ops[one.op].index), one.facet);
     finding.anomaly.dropped = excluded.iter().map(dropped).collect();
     let rollback = match &shape {
-        Shape::Undone(undone) if undone.failed.is_none() => undone.missed.last().map(|&at| case.entry(at).op),
+        Shape::Reversion(undone) if undone.failed.is_none() => {
+            undone.missed.last().map(|&at| case.entry(at).op)
+        }
         _ => None,
     };
     let is_local = excluded.iter().all(|&one| case.is_local(one));
@@ -242,7 +246,7 @@ impl Case<'_, '_> {
         let read = cures.iter().find(|&&(at, facet)| facet == Facet::Reads && self.entry(at).op == denied.op);
         let Some(&(read, _)) = read else { return shape };
         let of_the_read = match &shape {
-            Shape::Rivals(rivals) => {
+            Shape::CompetingWrites(rivals) => {
                 self.return_after_rival(rivals, read).map(|back| self.shape_of_return(back))
             }
             // The newer value was seen again, so the response in between is the stale one.
@@ -327,7 +331,7 @@ impl Case<'_, '_> {
         if name == anomaly::STALE_READ {
             return Some((shape.clone(), denied, fitting));
         }
-        if let Shape::Undone(undone) = shape
+        if let Shape::Reversion(undone) = shape
             && let Some(stale) = self.stale_before_applied(&undone.back, cures)
         {
             let read = of(&(stale.back.seer, Facet::Reads));
@@ -425,7 +429,7 @@ impl Case<'_, '_> {
     /// operations that the explanation cites.
     fn helpful(&self, shape: &Shape) -> Vec<u64> {
         let mut helpful = shape.witnesses();
-        if let Some(Reappearance { past: Past::Written { last }, .. }) = shape.back() {
+        if let Some(Reappearance { past: Supersession::Written { last }, .. }) = shape.back() {
             helpful.push(*last);
         }
         for &member in self.members {
@@ -440,7 +444,7 @@ impl Case<'_, '_> {
         }
         let mut context: Vec<u64> = helpful.iter().map(|&at| self.object.operation(at).index).collect();
         if let Shape::Unwritten(Unwritten { origin: Origin::Aborted { failed }, .. })
-        | Shape::Undone(Undone { failed: Some(failed), .. }) = shape
+        | Shape::Reversion(Reversion { failed: Some(failed), .. }) = shape
         {
             context.push(self.object.ops[*failed].index);
         }

@@ -41,7 +41,7 @@ enum Kind<'h> {
 }
 
 /// Per-value facts for classifying responses.
-struct Kinds<'o, 'h> {
+struct ValueFacts<'o, 'h> {
     object: &'o Object<'h>,
     /// For each value, when its first write began, and the number of its writes.
     writes: Vec<(Moment, usize)>,
@@ -53,7 +53,7 @@ struct Kinds<'o, 'h> {
     last_write: Option<Moment>,
 }
 
-impl<'o, 'h> Kinds<'o, 'h> {
+impl<'o, 'h> ValueFacts<'o, 'h> {
     fn new(object: &'o Object<'h>) -> Self {
         let (mut writes, mut last_write) = (vec![(END, 0); object.values.len()], None);
         writes[ABSENT as usize] = (Moment::START, 1);
@@ -181,7 +181,7 @@ impl<'o, 'h> Remainder<'o, 'h> {
 
     /// Excludes all responses of the kinds that were found wrong, or all of the facet in the last round.
     fn exclude_alike(&mut self, facet: Facet, is_last: bool) {
-        let kinds = Kinds::new(self.recorded);
+        let kinds = ValueFacts::new(self.recorded);
         let recorded = &self.recorded.entries;
         let mut wrong = Vec::new();
         for (denied, _) in self.denied.iter().filter(|(denied, is_wrong)| *is_wrong && denied.facet == facet)

@@ -11,18 +11,28 @@
 //! - *Chains.* If a value is written by one weakened write and needed only by one weakened conditional write, the two merge
 //!   into one job with the first one's condition: both are free in time, and neither is useful alone. A value where two
 //!   chains join is kept. For example, if read 3 is the only member, write 1, cas 1→2 and cas 2→3 become one write of 3.
-//! - *The window.* Timed writes matter only while members are open ([`timed`]). Earlier ones only affect the initial value,
+//! - *The window.* Timed writes matter only while members are open (see below). Earlier ones only affect the initial value,
 //!   and later ones affect nothing. So a problem's size depends on the window, not on the whole history.
 //! - *Opaque members* (the value was not e) are satisfied by any write in between. One untimed blind write each, of a value
 //!   that nothing else needs, is as good as all writes. If there are too few of those, every value matters.
+//!
+//! # Timed writes
+//!
+//! Nearly all of them lie outside the window that a problem's members span. Later ones are irrelevant. Earlier ones are
+//! optional, so they only determine the possible initial values. [`Timed::settled`] gives, once for all problems, the moment
+//! after which timed writes that have all ended can have left each value. For example, if 1 is written in `[1, 2]` and in
+//! `[20, 21]` and the window is `[10, 12]`, both writes are omitted and 1 is a possible initial value.
+//!
+//! This is sound because a prefix that mixes writes from before and within the window ends either in a value that the former
+//! alone can leave, or in one whose write can wait for the window. The exception is an earlier write whose value is not
+//! settled, for example because it requires the value of an open write. That is rare; [`Timed::is_open_at`] detects it, and
+//! then no earlier write is omitted.
 
-mod timed;
-
-use std::collections::HashMap;
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, HashMap};
 use std::rc::Rc;
 
 use rustc_hash::FxHashMap;
-use timed::{Timed, is_timed};
 
 use crate::history::Moment;
 use crate::linearizability::general::{END, Job};
@@ -41,7 +51,7 @@ pub(crate) struct Weakening<'o, 'h> {
     pub(crate) writers: Rc<Buckets>,
     timed: Timed,
     /// The state of each value.
-    marks: Vec<Mark>,
+    marks: Vec<ValueState>,
     /// The round in which each entry was last a member.
     strong: Vec<u32>,
     /// Each problem is built in a new round, which invalidates the marks of earlier ones.
@@ -60,7 +70,7 @@ pub(crate) struct Weakening<'o, 'h> {
 
 /// The state of a value, valid only in `round`.
 #[derive(Debug, Clone, Copy, Default)]
-struct Mark {
+struct ValueState {
     round: u32,
     /// Its name in the problem; none where a chain passes through it.
     name: Option<Symbol>,
@@ -86,7 +96,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
             object,
             timed: Timed::new(object, &writers),
             writers: Rc::new(writers),
-            marks: vec![Mark::default(); object.values.len()],
+            marks: vec![ValueState::default(); object.values.len()],
             strong: vec![0; object.entries.len()],
             round: 0,
             named: Vec::new(),
@@ -197,9 +207,9 @@ impl<'o, 'h> Weakening<'o, 'h> {
         if self.is_named(value) {
             return;
         }
-        let mark = if self.is_marked(value) { self.marks[value as usize] } else { Mark::default() };
+        let mark = if self.is_marked(value) { self.marks[value as usize] } else { ValueState::default() };
         let name = Some(symbol(self.named.len()));
-        self.marks[value as usize] = Mark { round: self.round, name, ..mark };
+        self.marks[value as usize] = ValueState { round: self.round, name, ..mark };
         self.named.push(value);
     }
 
@@ -267,7 +277,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
                 return self.want(value);
             }
             self.marks[value as usize] =
-                Mark { round: self.round, name: None, wanted: false, followed: true };
+                ValueState { round: self.round, name: None, wanted: false, followed: true };
             need = below;
         }
     }
@@ -333,4 +343,112 @@ impl<'o, 'h> Weakening<'o, 'h> {
 fn in_time(entry: &Entry) -> Option<Job<RegisterOp>> {
     let (call, ret) = (entry.call, entry.ret.unwrap_or(END));
     Some(Job { op: bare(entry)?, call, ret, must: false })
+}
+
+/// The timed writes of an object.
+#[derive(Debug)]
+struct Timed {
+    /// Those that ended, in order of their calls.
+    ended: Vec<usize>,
+    /// The running maximum of the end times in `ended`.
+    last_end: Vec<Moment>,
+    /// Those that never ended, in order of their calls.
+    endless: Vec<usize>,
+    /// For each value, the first end of a timed write of it.
+    first_end: Vec<Moment>,
+    /// For each value, a moment after which writes that have all ended can have left it.
+    settled: Vec<Moment>,
+}
+
+/// Whether weakened writes of this value keep their intervals.
+fn is_timed(writers: &Buckets, value: Symbol) -> bool {
+    value == ABSENT || writers.of(value).len() > 1
+}
+
+impl Timed {
+    /// Takes O(n log n).
+    fn new(object: &Object<'_>, writers: &Buckets) -> Self {
+        let values = object.values.len();
+        let mut timed = Self {
+            ended: Vec::new(),
+            last_end: Vec::new(),
+            endless: Vec::new(),
+            first_end: vec![END; values],
+            settled: vec![END; values],
+        };
+        timed.settled[ABSENT as usize] = Moment::START;
+        let mut last_end = Moment::START;
+        for (at, entry) in object.entries.iter().enumerate() {
+            let Some(value) = entry.action.wrote().filter(|&value| is_timed(writers, value)) else {
+                continue;
+            };
+            let Some(ret) = entry.ret else {
+                timed.endless.push(at);
+                continue;
+            };
+            last_end = ret.max(last_end);
+            timed.ended.push(at);
+            timed.last_end.push(last_end);
+            let first_end = &mut timed.first_end[value as usize];
+            *first_end = ret.min(*first_end);
+        }
+        timed.settle(object);
+        timed
+    }
+
+    /// Finds the earliest path of writes to each value (Dijkstra 1959, with moments as distances), and when all its writes
+    /// have ended.
+    fn settle(&mut self, object: &Object<'_>) {
+        let needs = |&at: &usize| bare(&object.entries[at]).map(|op| op.need);
+        let of_need = |at: &usize| match needs(at) {
+            Some(Need::Is(value)) => Some(value),
+            _ => None,
+        };
+        let heirs = Buckets::new(self.settled.len(), self.ended.iter().map(of_need));
+        let mut reached = vec![false; self.settled.len()];
+        let mut next = BinaryHeap::from([Reverse((Moment::START, Moment::START, ABSENT))]);
+        for at in self.ended.iter().filter(|at| needs(at) == Some(Need::Any)) {
+            let Entry { call, ret: Some(ret), action, .. } = object.entries[*at] else { continue };
+            next.extend(action.wrote().map(|value| Reverse((call, ret, value))));
+        }
+        while let Some(Reverse((moment, over, value))) = next.pop() {
+            if std::mem::replace(&mut reached[value as usize], true) {
+                continue;
+            }
+            self.settled[value as usize] = over;
+            for &place in heirs.of(value) {
+                let Entry { call, ret: Some(ret), action, .. } = object.entries[self.ended[place]] else {
+                    continue;
+                };
+                if moment <= ret {
+                    let then = (moment.max(call), over.max(ret));
+                    next.extend(action.wrote().map(|value| Reverse((then.0, then.1, value))));
+                }
+            }
+        }
+    }
+
+    /// The entries that are open at some moment of a window, in order of their calls; those without an end come last.
+    fn within<'t>(
+        &'t self,
+        object: &'t Object<'_>,
+        (from, to): (Moment, Moment),
+    ) -> impl Iterator<Item = usize> + 't {
+        let begun = |list: &[usize]| list.partition_point(|&at| object.entries[at].call <= to);
+        let end = begun(&self.ended);
+        let start = self.last_end[..end].partition_point(|&last_end| last_end < from);
+        let is_open = move |&&at: &&usize| object.entries[at].ret.is_some_and(|ret| ret >= from);
+        let ended = self.ended[start..end].iter().filter(is_open);
+        ended.chain(&self.endless[..begun(&self.endless)]).copied()
+    }
+
+    /// Whether writes that ended before this moment can have left the value.
+    fn is_settled_at(&self, value: Symbol, moment: Moment) -> bool {
+        self.settled[value as usize] < moment
+    }
+
+    /// Whether a write of the value ended before this moment, although the value is not settled by then.
+    fn is_open_at(&self, value: Symbol, moment: Moment) -> bool {
+        self.first_end[value as usize] < moment && !self.is_settled_at(value, moment)
+    }
 }

@@ -31,7 +31,7 @@ const LOOKS: usize = 8;
 pub(super) struct Checkpoint {
     /// The place of the return in the timeline.
     pub(super) at: usize,
-    pub(super) book: OpenJobs,
+    pub(super) index: OpenJobs,
     pub(super) frontier: Vec<u64>,
 }
 
@@ -85,12 +85,12 @@ impl Beam {
     }
 
     /// Keeps the most promising rows.
-    pub(super) fn truncate(&self, rows: &mut Vec<u64>, book: &OpenJobs) {
-        let layout = book.layout;
+    pub(super) fn truncate(&self, rows: &mut Vec<u64>, index: &OpenJobs) {
+        let layout = index.layout;
         if !self.is_exceeded_by(rows.len() / layout.stride()) {
             return;
         }
-        let roles = &book.roles;
+        let roles = &index.roles;
         let count = |row: &[u64], role: &[u64]| -> u32 {
             layout.mask(row).iter().zip(role).map(|(mask, role)| (mask & role).count_ones()).sum()
         };
@@ -108,9 +108,9 @@ impl Beam {
 
     /// The first words of the checkpoint's rows.
     pub(super) fn heads(&mut self) -> impl Iterator<Item = &mut u64> {
-        self.checkpoint
-            .iter_mut()
-            .flat_map(|back| back.frontier.chunks_exact_mut(back.book.layout.stride()).map(|row| &mut row[0]))
+        self.checkpoint.iter_mut().flat_map(|back| {
+            back.frontier.chunks_exact_mut(back.index.layout.stride()).map(|row| &mut row[0])
+        })
     }
 
     /// The size of the checkpoint's rows, in bytes.

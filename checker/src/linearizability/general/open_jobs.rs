@@ -5,7 +5,7 @@ use super::{JobId, Moment};
 
 /// A job that is open, and not a read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Mover {
+pub(super) struct OpenWrite {
     pub(super) job: JobId,
     /// The number of its operation.
     pub(super) op: u32,
@@ -23,7 +23,7 @@ pub(super) struct OpenJobs {
     pub(super) job_of: Vec<Option<JobId>>,
     vacant: Vec<u32>,
     /// Open jobs other than reads, in the order of their ends; those that must take effect first at ties.
-    pub(super) movers: Vec<Mover>,
+    pub(super) movers: Vec<OpenWrite>,
     /// The classes seen so far: their number, and how many members have been invoked. A class's index here is its *lane*.
     pub(super) lanes: Vec<(usize, u32)>,
     /// The number of open jobs that will return, including reads. The history can be cut where it is zero.
@@ -66,8 +66,8 @@ impl OpenJobs {
     }
 
     /// Inserts a mover in sorted position.
-    pub(super) fn add_mover(&mut self, mover: Mover) {
-        let order = |mover: &Mover| (mover.ret, !mover.must);
+    pub(super) fn add_mover(&mut self, mover: OpenWrite) {
+        let order = |mover: &OpenWrite| (mover.ret, !mover.must);
         let at = self.movers.partition_point(|other| order(other) <= order(&mover));
         self.movers.insert(at, mover);
     }

@@ -3,7 +3,7 @@
 use super::beam::{Beam, Checkpoint};
 use super::configuration::{self, Layout, head};
 use super::configuration_set::ConfigurationSet;
-use super::open_jobs::{Mover, OpenJobs};
+use super::open_jobs::{OpenJobs, OpenWrite};
 use super::paths::{PathArena, START};
 use super::states::{Next, States};
 use super::timeline::{JobEvent, Timeline, is_endless};
@@ -26,7 +26,7 @@ pub(super) struct Search<'a, M: Model, G> {
     limits: Limits,
     states: States<'a, M>,
     trail: PathArena,
-    book: OpenJobs,
+    index: OpenJobs,
     slot_of: IdVec<JobId, u32>,
     /// The configurations, one row after another.
     frontier: Vec<u64>,
@@ -57,7 +57,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         limits: Limits,
         beam: Beam,
     ) -> Self {
-        let book = OpenJobs::new();
+        let index = OpenJobs::new();
         let mut states = States::new(model, jobs.len());
         let frontier = initial.iter().map(|state| head(states.number(state.clone()), START)).collect();
         Self {
@@ -70,9 +70,9 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             trail: PathArena::default(),
             slot_of: vec![0; jobs.len()].into(),
             frontier,
-            seen: ConfigurationSet::new(book.layout),
-            reached: ConfigurationSet::new(book.layout),
-            book,
+            seen: ConfigurationSet::new(index.layout),
+            reached: ConfigurationSet::new(index.layout),
+            index,
             base: Vec::new(),
             next: Vec::new(),
             placed: Vec::new(),
@@ -97,14 +97,14 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
                     }
                     if self.frontier.is_empty() {
                         let Some(back) = self.beam.widen() else { return self.stuck(job, now) };
-                        (at, self.book, self.frontier) = (back.at, back.book, back.frontier);
+                        (at, self.index, self.frontier) = (back.at, back.index, back.frontier);
                         continue;
                     }
                     self.retire(job);
                 }
             }
             at += 1;
-            if self.book.bounded == 0 && now != END && self.beam.is_complete() {
+            if self.index.bounded == 0 && now != END && self.beam.is_complete() {
                 self.cut = now;
             }
         }
@@ -114,7 +114,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
 
     /// The outcome when no configuration can place `job` by `now`.
     fn stuck(&self, job: JobId, now: Moment) -> Outcome<M::State> {
-        let frontier = self.frontier.chunks_exact(self.book.layout.stride());
+        let frontier = self.frontier.chunks_exact(self.index.layout.stride());
         let tried =
             self.seen.iter().chain(frontier).map(|row| self.states.get(configuration::state(row)).clone());
         let stuck = Some((job, tried.take(CLUES).collect()));
@@ -150,29 +150,29 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
 
     /// Opens a job. It takes effect at once only where it is free and leaves the state unchanged.
     fn call(&mut self, job: JobId) {
-        let before = self.book.layout;
+        let before = self.index.layout;
         if let Some(class) = self.timeline.class_of(job, self.jobs) {
-            let lane = self.book.supply(class);
+            let lane = self.index.supply(class);
             self.fit(before);
             if self.has_plenty(lane) {
                 // The class is no longer counted.
-                for row in self.frontier.chunks_exact_mut(self.book.layout.stride()) {
-                    self.book.layout.set_count(row, lane, 0);
+                for row in self.frontier.chunks_exact_mut(self.index.layout.stride()) {
+                    self.index.layout.set_count(row, lane, 0);
                 }
             }
             return;
         }
-        let slot = self.book.take_slot(job);
+        let slot = self.index.take_slot(job);
         self.fit(before);
         self.slot_of[job] = slot;
         let Job { op, ret, must, .. } = &self.jobs[job.index()];
         let name = self.timeline.op_of[job];
-        self.book.bounded += usize::from(!is_endless(&self.jobs[job.index()]));
+        self.index.bounded += usize::from(!is_endless(&self.jobs[job.index()]));
         let is_read = self.model.is_read(op);
         if !is_read {
-            self.book.add_mover(Mover { job, op: name, slot, ret: *ret, must: *must });
+            self.index.add_mover(OpenWrite { job, op: name, slot, ret: *ret, must: *must });
         }
-        let roles = &mut self.book.roles;
+        let roles = &mut self.index.roles;
         let free = *must && (is_read || self.guide.is_free(job));
         let role = if !must {
             &mut roles.optional
@@ -183,7 +183,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         };
         role[slot as usize / 64] |= 1 << (slot % 64);
         if free {
-            for row in self.frontier.chunks_exact_mut(self.book.layout.stride()) {
+            for row in self.frontier.chunks_exact_mut(self.index.layout.stride()) {
                 if self.states.stays(configuration::state(row), op, name) {
                     configuration::insert(row, slot);
                     row[0] = head(configuration::state(row), self.trail.extend(configuration::way(row), job));
@@ -194,23 +194,23 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
 
     /// Widens the rows to the current layout.
     fn fit(&mut self, before: Layout) {
-        let layout = self.book.layout;
+        let layout = self.index.layout;
         if layout != before {
             self.frontier = before.widen(&self.frontier, layout);
         }
     }
 
     fn has_plenty(&self, lane: usize) -> bool {
-        let (class, supply) = self.book.lanes[lane];
+        let (class, supply) = self.index.lanes[lane];
         supply >= self.timeline.plenty && self.guide.is_constant(self.timeline.classes[class])
     }
 
     /// Frees the slot of a job that has returned.
     fn retire(&mut self, job: JobId) {
         let slot = self.slot_of[job];
-        self.book.bounded -= 1;
-        self.book.leave_slot(slot);
-        let layout = self.book.layout;
+        self.index.bounded -= 1;
+        self.index.leave_slot(slot);
+        let layout = self.index.layout;
         for row in self.frontier.chunks_exact_mut(layout.stride()) {
             configuration::remove(row, slot);
         }
@@ -218,7 +218,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             // Merge configurations that differed only in this job.
             self.reached.reset(layout);
             for row in self.frontier.chunks_exact(layout.stride()) {
-                self.reached.insert(row, &self.book.roles);
+                self.reached.insert(row, &self.index.roles);
             }
             self.take_reached();
         }
@@ -235,7 +235,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
     /// `target`. If `target` is optional, configurations without it are kept too.
     fn extend_to(&mut self, target: JobId, at: usize, now: Moment) -> Result<(), Exhausted> {
         let (slot, must) = (self.slot_of[target], self.jobs[target.index()].must);
-        let layout = self.book.layout;
+        let layout = self.index.layout;
         self.seen.reset(layout);
         let mut rows = self.frontier.chunks_exact(layout.stride());
         if must && rows.all(|row| configuration::has(row, slot)) {
@@ -245,10 +245,10 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         for row in self.frontier.chunks_exact(layout.stride()) {
             let has = configuration::has(row, slot);
             if has || !must {
-                self.reached.insert(row, &self.book.roles);
+                self.reached.insert(row, &self.index.roles);
             }
             if !has {
-                self.seen.insert(row, &self.book.roles);
+                self.seen.insert(row, &self.index.roles);
             }
         }
         let mut from = 0;
@@ -267,11 +267,11 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         }
         let left_out = !goes_on || self.beam.is_exceeded_by(self.reached.alive());
         if left_out && self.beam.is_complete() {
-            let (book, frontier) = (self.book.clone(), self.frontier.clone());
-            self.beam.leave_out(Checkpoint { at, book, frontier });
+            let (index, frontier) = (self.index.clone(), self.frontier.clone());
+            self.beam.leave_out(Checkpoint { at, index, frontier });
         }
         self.take_reached();
-        self.beam.truncate(&mut self.frontier, &self.book);
+        self.beam.truncate(&mut self.frontier, &self.index);
         if !self.frontier.is_empty() {
             self.collect();
         }
@@ -280,9 +280,9 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
 
     /// Garbage-collects unreachable paths and states.
     fn collect(&mut self) {
-        let stride = self.book.layout.stride();
+        let stride = self.index.layout.stride();
         // The numbers that it holds are about to change.
-        self.seen.reset(self.book.layout);
+        self.seen.reset(self.index.layout);
         let rows = self.frontier.chunks_exact_mut(stride).map(|row| &mut row[0]);
         self.states.collect(rows.chain(self.beam.heads()));
         let rows = self.frontier.chunks_exact_mut(stride).map(|row| &mut row[0]);
@@ -307,8 +307,8 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
     fn expand(&mut self, target: u32, now: Moment) -> bool {
         self.rows += 1;
         let this = self.rows;
-        for at in 0..self.book.movers.len() {
-            let Mover { job, op, slot, must, .. } = self.book.movers[at];
+        for at in 0..self.index.movers.len() {
+            let OpenWrite { job, op, slot, must, .. } = self.index.movers[at];
             if configuration::has(&self.base, slot) {
                 continue;
             }
@@ -327,18 +327,18 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             configuration::insert(&mut self.next, slot);
             self.place(job, op, now, target);
         }
-        for lane in 0..self.book.lanes.len() {
-            let (class, supply) = self.book.lanes[lane];
+        for lane in 0..self.index.lanes.len() {
+            let (class, supply) = self.index.lanes[lane];
             let job = self.timeline.classes[class];
             let op = self.timeline.op_of[job];
             if self.passed[op as usize].1 == this {
                 continue;
             }
-            let used = self.book.layout.count(&self.base, lane);
+            let used = self.index.layout.count(&self.base, lane);
             let plenty = self.has_plenty(lane);
             if plenty || used < supply {
                 self.next.clone_from(&self.base);
-                self.book.layout.set_count(&mut self.next, lane, if plenty { 0 } else { used + 1 });
+                self.index.layout.set_count(&mut self.next, lane, if plenty { 0 } else { used + 1 });
                 self.place(job, op, now, target);
             }
         }
@@ -371,7 +371,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             self.next[0] = head(to, way);
             let store =
                 if configuration::has(&self.next, target) { &mut self.reached } else { &mut self.seen };
-            if let Some(new) = store.insert(&self.next, &self.book.roles) {
+            if let Some(new) = store.insert(&self.next, &self.index.roles) {
                 let way = self.placed.iter().fold(way, |way, &job| self.trail.extend(way, job));
                 store.set_head(new, head(to, way));
             }
@@ -380,8 +380,8 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
 
     /// Applies every closed job and its reads, which costs nothing just before a blind job.
     fn absorb(&mut self, before: u32, now: Moment) {
-        for at in 0..self.book.movers.len() {
-            let Mover { job, op, slot, .. } = self.book.movers[at];
+        for at in 0..self.index.movers.len() {
+            let OpenWrite { job, op, slot, .. } = self.index.movers[at];
             if configuration::has(&self.next, slot) || !self.guide.is_closed(job, now) {
                 continue;
             }
@@ -397,12 +397,12 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
 
     /// Applies every open free job that leaves this state unchanged.
     fn settle(&mut self, state: u32) {
-        for word in 0..self.book.layout.mask {
-            let mut left = self.book.roles.free[word] & !self.next[1 + word];
+        for word in 0..self.index.layout.mask {
+            let mut left = self.index.roles.free[word] & !self.next[1 + word];
             while left != 0 {
                 let bit = left.trailing_zeros();
                 left &= left - 1;
-                let Some(job) = self.book.job_of[word * 64 + bit as usize] else { continue };
+                let Some(job) = self.index.job_of[word * 64 + bit as usize] else { continue };
                 let op = self.timeline.op_of[job];
                 if self.states.stays(state, &self.jobs[job.index()].op, op) {
                     self.next[1 + word] |= 1 << bit;

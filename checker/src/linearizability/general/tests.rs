@@ -5,7 +5,7 @@ use rand::{Rng, RngExt, SeedableRng};
 use super::*;
 use crate::collections::ids::Id;
 use crate::linearizability::register::problem::Problem;
-use crate::linearizability::register::reduce::{Manner, Reduced};
+use crate::linearizability::register::reduce::{Reduced, Reduction};
 use crate::specification::register::{ABSENT, Need, Register, RegisterOp};
 
 /// A set of digits, from which `Take` removes whichever it gets.
@@ -152,7 +152,7 @@ fn the_order_of_a_linearizable_problem_replays() {
         }
         assert_eq!(outcome.order.is_some(), outcome.answer == Answer::Linearizable);
         let problem = Problem::new(jobs, values as usize);
-        let Reduced { jobs, lifetimes, .. } = Reduced::new(&problem, Manner::Careful);
+        let Reduced { jobs, lifetimes, .. } = Reduced::new(&problem, Reduction::Exact);
         let guided = search(&Register, &lifetimes, &jobs, PLENTY);
         assert_eq!(guided.order.is_some(), outcome.order.is_some(), "{problem:?}");
         if let Some(order) = guided.order {

@@ -41,7 +41,7 @@ use crate::linearizability::general::{END, Exhausted, Limits};
 
 /// How a sweep ended.
 #[derive(Debug)]
-pub(super) enum Swept {
+pub(super) enum SweepResult {
     /// The tasks in a legal order.
     Order(Vec<TaskId>),
     /// The last state died at this moment.
@@ -130,16 +130,16 @@ impl Start {
 }
 
 /// Places all tasks, from the beginning.
-pub(super) fn sweep(tasks: &Tasks, limits: Limits) -> Swept {
+pub(super) fn sweep(tasks: &Tasks, limits: Limits) -> SweepResult {
     let mut sweep = Sweep::new(tasks, &[Start::EMPTY]);
     match sweep.run(None, limits) {
-        Ok(()) => Swept::Order(sweep.placed(sweep.ways[0].last)),
+        Ok(()) => SweepResult::Order(sweep.placed(sweep.ways[0].last)),
         Err(ended) => ended,
     }
 }
 
 /// Checks that all tasks can be placed from one of these states. Tasks that are open in any of them do not open again.
-pub(super) fn go_on(tasks: &Tasks, from: &[Start], limits: Limits) -> Result<(), Swept> {
+pub(super) fn go_on(tasks: &Tasks, from: &[Start], limits: Limits) -> Result<(), SweepResult> {
     Sweep::new(tasks, from).run(None, limits)
 }
 
@@ -150,7 +150,7 @@ pub(super) fn until(
     from: &[Start],
     moment: Moment,
     limits: Limits,
-) -> Result<Vec<Start>, Swept> {
+) -> Result<Vec<Start>, SweepResult> {
     let mut sweep = Sweep::new(tasks, from);
     sweep.run(Some(moment), limits)?;
     let start = |way: &SweepState| {
@@ -233,7 +233,7 @@ impl<'t> Sweep<'t> {
     }
 
     /// Processes all events, or those before `until`.
-    fn run(&mut self, until: Option<Moment>, limits: Limits) -> Result<(), Swept> {
+    fn run(&mut self, until: Option<Moment>, limits: Limits) -> Result<(), SweepResult> {
         let mut spent = 0;
         let mut ways = std::mem::take(&mut self.ways);
         for at in 0..self.steps.len() {
@@ -243,7 +243,7 @@ impl<'t> Sweep<'t> {
             }
             spent += ways.len() as u64;
             if spent > limits.steps {
-                return Err(Swept::Undecided { at: now, why: Exhausted::Steps });
+                return Err(SweepResult::Undecided { at: now, why: Exhausted::Steps });
             }
             for way in &mut ways {
                 self.leave_zone(way, now);
@@ -257,7 +257,7 @@ impl<'t> Sweep<'t> {
                 _ => ways.retain_mut(|way| self.happen(way, event, at)),
             }
             if ways.is_empty() {
-                return Err(Swept::Dead { at: now });
+                return Err(SweepResult::Dead { at: now });
             }
             if ways.len() > 1 {
                 prune(&mut ways);

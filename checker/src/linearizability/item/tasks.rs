@@ -315,12 +315,12 @@ fn endings(facts: &Facts<'_>, blocks: &IdVec<BlockId, Block>) -> Result<Endings,
         let ending = Ending { ret, call, delete: at };
         match bottom {
             _ if !is_possible => {}
-            Bottom::Value(_) | Bottom::Blind(_) if call > ret => return Err(ItemError::Unsuited),
-            Bottom::Value(value) if facts.value(value).heir.is_none() => {
+            ChainOrigin::Value(_) | ChainOrigin::Blind(_) if call > ret => return Err(ItemError::Unsuited),
+            ChainOrigin::Value(value) if facts.value(value).heir.is_none() => {
                 ends.extend(block_of[value as usize].map(|block| (block, ending)));
             }
-            Bottom::Blind(job) => deletes.push((job, ending)),
-            Bottom::Value(_) | Bottom::Useless => {}
+            ChainOrigin::Blind(job) => deletes.push((job, ending)),
+            ChainOrigin::Value(_) | ChainOrigin::Useless => {}
         }
     }
     ends.sort_unstable();
@@ -329,7 +329,7 @@ fn endings(facts: &Facts<'_>, blocks: &IdVec<BlockId, Block>) -> Result<Endings,
 }
 
 /// The origin of a chain of optional conditional writes.
-enum Bottom {
+enum ChainOrigin {
     /// This value, which took effect.
     Value(Symbol),
     /// This blind write, which may have happened.
@@ -339,21 +339,21 @@ enum Bottom {
 }
 
 /// Follows a value back through the optional writes that would produce it, and calls `pass` for each.
-fn below(facts: &Facts<'_>, mut value: Symbol, mut pass: impl FnMut(&Job<RegisterOp>)) -> Bottom {
+fn below(facts: &Facts<'_>, mut value: Symbol, mut pass: impl FnMut(&Job<RegisterOp>)) -> ChainOrigin {
     for _ in 0..facts.values.len() {
-        let Some(writer) = facts.value(value).writer else { return Bottom::Useless };
+        let Some(writer) = facts.value(value).writer else { return ChainOrigin::Useless };
         if facts.taken[writer] {
-            return Bottom::Value(value);
+            return ChainOrigin::Value(value);
         }
         let job = facts.job(writer);
         pass(job);
         match job.op.need {
-            Need::Any => return Bottom::Blind(writer),
+            Need::Any => return ChainOrigin::Blind(writer),
             Need::Is(under) if under != ABSENT => value = under,
-            Need::Is(_) | Need::Not(_) | Need::Never => return Bottom::Useless,
+            Need::Is(_) | Need::Not(_) | Need::Never => return ChainOrigin::Useless,
         }
     }
-    Bottom::Useless
+    ChainOrigin::Useless
 }
 
 /// The jobs of a task, in order.

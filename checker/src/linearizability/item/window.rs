@@ -1,6 +1,6 @@
 //! The item algorithm on a history that is still growing. The prefix that is final is discarded.
 //!
-//! A [`Window`] holds the jobs that may still matter, and a [`Carry`] that summarises all earlier ones. An open or
+//! A [`Window`] holds the jobs that may still matter, and a [`WindowStart`] that summarises all earlier ones. An open or
 //! indeterminate operation is an optional job without a return. [`Window::conflict`] runs the algorithm on the window's
 //! jobs, starting from the carry. The window is about as large as the number of concurrent operations, so this takes
 //! microseconds.
@@ -28,7 +28,7 @@
 //! checked after the run.
 
 use super::Conflict;
-use super::absence::{self, Start, Swept};
+use super::absence::{self, Start, SweepResult};
 use super::blocks::{self, Block, BlockId, Link};
 use super::facts::{Facts, ItemError};
 use super::tasks::{Subject, Task, TaskId, TaskKind, Tasks};
@@ -40,7 +40,7 @@ use crate::specification::register::{ABSENT, Need, RegisterOp};
 
 /// One possible state of the sweep at the start of a window.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Carry {
+struct WindowStart {
     absent: bool,
     /// The open tasks: their kind and their deadline.
     open: Vec<(TaskKind, Moment)>,
@@ -55,7 +55,7 @@ pub(crate) struct Window {
     /// The heads of chains that were cut, then all other jobs in call order.
     jobs: Vec<Job<RegisterOp>>,
     heads: usize,
-    carry: Vec<Carry>,
+    carry: Vec<WindowStart>,
     /// Everything that opened before this moment is in the carry.
     from: Moment,
 }
@@ -73,7 +73,7 @@ struct Analysis<'w> {
 
 impl Window {
     pub(crate) fn new() -> Self {
-        let carry = vec![Carry { absent: true, open: Vec::new() }];
+        let carry = vec![WindowStart { absent: true, open: Vec::new() }];
         Self { jobs: Vec::new(), heads: 0, carry, from: Moment::START }
     }
 
@@ -107,8 +107,8 @@ impl Window {
     pub(crate) fn conflict(&self, values: usize, limits: Limits) -> Result<Option<Conflict>, RepeatedValues> {
         let found =
             self.scene(values).and_then(|scene| match absence::go_on(&scene.tasks, &scene.starts, limits) {
-                Err(Swept::Dead { at }) => Err(Conflict { suspects: Vec::new(), at }.into()),
-                Ok(()) | Err(Swept::Order(_) | Swept::Undecided { .. }) => Ok(()),
+                Err(SweepResult::Dead { at }) => Err(Conflict { suspects: Vec::new(), at }.into()),
+                Ok(()) | Err(SweepResult::Order(_) | SweepResult::Undecided { .. }) => Ok(()),
             });
         match found {
             Ok(()) => Ok(None),
@@ -122,7 +122,7 @@ impl Window {
         let Ok(scene) = self.scene(values) else { return };
         let moment = scene.certain_until(open).max(self.from);
         let Ok(starts) = absence::until(&scene.tasks, &scene.starts, moment, limits) else { return };
-        let mut carry: Vec<Carry> = Vec::new();
+        let mut carry: Vec<WindowStart> = Vec::new();
         for start in starts {
             let one = scene.carry(&start);
             if !carry.contains(&one) {
@@ -157,7 +157,7 @@ impl Window {
     }
 
     /// Adds the tasks that are open from before.
-    fn start(&self, carry: &Carry, zones: &Zones, tasks: &mut Tasks) -> Start {
+    fn start(&self, carry: &WindowStart, zones: &Zones, tasks: &mut Tasks) -> Start {
         let mut open = Vec::with_capacity(carry.open.len());
         for &(sort, close) in &carry.open {
             let (open_from, close) = zones.cut(self.from, close);
@@ -223,7 +223,7 @@ impl Analysis<'_> {
         self.blocks.pairs().map(|(at, block)| block.first_ret >= horizon(at)).collect()
     }
 
-    fn carry(&self, start: &Start) -> Carry {
+    fn carry(&self, start: &Start) -> WindowStart {
         let carried = |&at: &TaskId| {
             let Task { sort, subject, close, .. } = self.tasks.all[at];
             // A delete that is available at any time is derived again from its jobs, as long as they are kept.
@@ -232,7 +232,7 @@ impl Analysis<'_> {
         };
         let mut open: Vec<(TaskKind, Moment)> = start.open.iter().filter_map(carried).collect();
         open.sort_by_key(|&(_, close)| close);
-        Carry { absent: start.absent, open }
+        WindowStart { absent: start.absent, open }
     }
 
     /// Finds the jobs that must be kept if the carry extends to `moment`.

@@ -26,7 +26,7 @@ use crate::finding::{Facts, Op};
 use crate::history::Moment;
 use crate::linearizability::counterexample::minimise::{Core, Minimiser};
 use crate::linearizability::precheck::Unexplained;
-use crate::linearizability::register_check::{Course, undecided};
+use crate::linearizability::register_check::{CheckProgress, undecided};
 use crate::provenance::causes::{self, Cause, Exclusion};
 use crate::provenance::{self, ObjectKind};
 use crate::specification::register::Symbol;
@@ -42,7 +42,7 @@ const FAILED_ATTEMPTS: usize = 100;
 /// The state of checking one refuted object.
 struct ObjectCheck<'a, V> {
     check: &'a Modelled<V>,
-    course: Course,
+    progress: CheckProgress,
     listing: Listing,
     attempts_left: usize,
     /// The operation indexes of the last proof that the search found.
@@ -52,10 +52,10 @@ struct ObjectCheck<'a, V> {
 impl<V: Vocabulary> Modelled<V> {
     /// Checks one object.
     pub(super) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> (ObjectReport, Tally) {
-        let course = Course::new(limits, object.entries.len());
+        let progress = CheckProgress::new(limits, object.entries.len());
         let mut inquiry = ObjectCheck {
             check: self,
-            course,
+            progress,
             listing: Listing::default(),
             attempts_left: FAILED_ATTEMPTS,
             last_proof: Vec::new(),
@@ -64,8 +64,8 @@ impl<V: Vocabulary> Modelled<V> {
         if matches!(rest, Answer::Not { .. }) {
             rest = inquiry.explain(object, rest, limits);
         }
-        let ObjectCheck { course, listing: Listing { findings, tally, .. }, .. } = inquiry;
-        let Course { same_until, steps, certificate_steps, .. } = course;
+        let ObjectCheck { progress, listing: Listing { findings, tally, .. }, .. } = inquiry;
+        let CheckProgress { same_until, steps, certificate_steps, .. } = progress;
         (ObjectReport { rest, findings, same_until, apart: None, steps, certificate_steps }, tally)
     }
 
@@ -83,7 +83,7 @@ impl<V: Vocabulary> Modelled<V> {
         object: &Object<'_, V::Op>,
         certificate: &Core,
         denied: usize,
-        course: &mut Course,
+        progress: &mut CheckProgress,
     ) -> Option<Symbol> {
         let calls: Vec<&V::Op> = object.entries.iter().map(|entry| &entry.said.op).collect();
         let parts = self.vocabulary.parts(calls[denied], &calls);
@@ -100,17 +100,17 @@ impl<V: Vocabulary> Modelled<V> {
             let (answer, steps) = self.solve(&trial, Some(&certificate.members), limits);
             (answer, steps + trial.entries.len() as u64)
         };
-        let mut search = Minimiser::new(course.to_prove(), prove);
+        let mut search = Minimiser::new(progress.to_prove(), prove);
         let core = search.core(&(0..parts.len()).collect::<Vec<_>>());
-        course.proved(search.steps());
+        progress.proved(search.steps());
         core.members.last().filter(|_| core.irreducible).map(|&at| parts[at])
     }
 }
 
 impl<V: Vocabulary> ObjectCheck<'_, V> {
     fn solve(&mut self, object: &Object<'_, V::Op>) -> Answer {
-        let (answer, steps) = self.check.solve(object, None, self.course.to_order());
-        self.course.ordered(steps);
+        let (answer, steps) = self.check.solve(object, None, self.progress.to_order());
+        self.progress.ordered(steps);
         answer
     }
 
@@ -140,7 +140,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
             answer = self.solve(left);
         }
         while let Answer::Not { at } = answer {
-            let has_budget = self.listing.findings.is_empty() || self.course.to_order().steps > 0;
+            let has_budget = self.listing.findings.is_empty() || self.progress.to_order().steps > 0;
             answer =
                 if has_budget && self.find(left, at, &origins) { self.solve(left) } else { undecided(at) };
         }
@@ -170,7 +170,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
             return false;
         }
         let dropped = rest.exclude(cause, object);
-        self.course.same_until(object.same_until(cause));
+        self.progress.same_until(object.same_until(cause));
         match proof {
             Some((indexes, irreducible)) => {
                 let mut finding = cause.finding(&object.ops, indexes);
@@ -211,7 +211,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         }
         let prove = |members: &[usize], limits: Limits| self.check.prove(object, members, limits);
         let (certificate, steps) = certificate::among(&suspects, object.entries.len(), limits, prove);
-        self.course.certificate_steps += steps;
+        self.progress.certificate_steps += steps;
         certificate.map(|certificate| (object.indexes(&certificate), certificate.irreducible))
     }
 
@@ -234,14 +234,14 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         let spans: Vec<(Moment, Moment)> =
             object.entries.iter().map(|entry| (entry.call, entry.ret)).collect();
         let prove = |members: &[usize], limits: Limits| check.prove(object, members, limits);
-        let (certificate, steps) = certificate::find(&spans, at, &suspects, self.course.to_prove(), prove);
-        self.course.proved(steps);
+        let (certificate, steps) = certificate::find(&spans, at, &suspects, self.progress.to_prove(), prove);
+        self.progress.proved(steps);
         if !certificate.irreducible && !self.listing.findings.is_empty() {
             return false;
         }
         let fault = fault.filter(|fault| certificate.members.contains(&fault.denied));
         let denied = fault.map_or_else(|| object.denied(&certificate), |fault| fault.denied);
-        let part = check.wrong_part(object, &certificate, denied, &mut self.course);
+        let part = check.wrong_part(object, &certificate, denied, &mut self.progress);
         let about = part.and_then(|part| object.parts.get(part as usize)).map(|&name| name.clone());
         let response =
             unexplained.filter(|found| found.fault.is_none() && certificate.members.contains(&found.job));
@@ -284,14 +284,14 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
     fn deny(&mut self, object: &mut Object<'_, V::Op>, denied: usize, part: Option<Symbol>) -> Dropped {
         let (said, operation) = (&object.entries[denied].said, *object.operation(denied));
         let mut dropped = Dropped::whole(Some(operation.index), said.facet());
-        self.course.denies(dropped.facet);
+        self.progress.denies(dropped.facet);
         if let Some(part) = part {
             object.entries[denied].said.op = self.check.vocabulary.without(&said.op, &[part]);
             dropped.about.extend(object.parts.get(part as usize).map(|&name| name.clone()));
-            self.course.same_until(operation.ret);
+            self.progress.same_until(operation.ret);
         } else {
             // An operation weakened to any moment may take effect before its invocation.
-            self.course.same_until(operation.ret.filter(|_| !matches!(said.weak, Weak::Anytime(_))));
+            self.progress.same_until(operation.ret.filter(|_| !matches!(said.weak, Weak::Anytime(_))));
             object.set_aside(|at, _| at == denied);
         }
         dropped

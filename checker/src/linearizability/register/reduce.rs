@@ -28,11 +28,11 @@ use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol, symbol};
 
 /// How to treat jobs that need a value *not* to be current.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Manner {
+pub(crate) enum Reduction {
     /// Keep every optional write that might satisfy one. Both results of the search are reliable.
-    Careful,
+    Exact,
     /// Drop unneeded optional writes anyway. Only a result of *linearizable* is reliable.
-    Bold,
+    Aggressive,
 }
 
 /// A problem that is ready to be searched.
@@ -47,8 +47,8 @@ pub(crate) struct Reduced {
 
 impl Reduced {
     /// Reduces a problem.
-    pub(crate) fn new(problem: &Problem, manner: Manner) -> Self {
-        let mut draft = Draft::new(problem, manner);
+    pub(crate) fn new(problem: &Problem, reduction: Reduction) -> Self {
+        let mut draft = Draft::new(problem, reduction);
         draft.decide();
         draft.tighten();
         draft.finish()
@@ -96,7 +96,7 @@ struct Draft {
 }
 
 impl Draft {
-    fn new(problem: &Problem, manner: Manner) -> Self {
+    fn new(problem: &Problem, reduction: Reduction) -> Self {
         let jobs = problem.jobs.clone();
         let fact = Fact {
             writers: 0,
@@ -124,7 +124,7 @@ impl Draft {
                 avoids = true;
             }
         }
-        let spare = avoids && manner == Manner::Careful;
+        let spare = avoids && reduction == Reduction::Exact;
         let kept = jobs.iter().map(|job| job.must || spare).collect();
         Self { jobs, kept, decided: Vec::new(), facts, avoids, initial: problem.initial.clone() }
     }

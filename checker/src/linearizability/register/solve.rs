@@ -9,7 +9,7 @@
 //! it finds none, a *careful* search with all writes decides.
 
 use super::problem::Problem;
-use super::reduce::{Manner, Reduced};
+use super::reduce::{Reduced, Reduction};
 use crate::collections::ids::Id;
 use crate::linearizability::general::{self, Answer, JobId, Limits, Outcome};
 use crate::linearizability::item::{self, Doubt};
@@ -73,19 +73,19 @@ impl Problem {
 
     fn solve_in_general(&self, limits: Limits) -> Solution {
         if !self.jobs.iter().any(|job| matches!(job.op.need, Need::Not(_))) {
-            return self.search(Manner::Careful, limits);
+            return self.search(Reduction::Exact, limits);
         }
-        let bold = self.search(Manner::Bold, Limits { steps: limits.steps / BOLD_SHARE, ..limits });
+        let bold = self.search(Reduction::Aggressive, Limits { steps: limits.steps / BOLD_SHARE, ..limits });
         if bold.answer == Answer::Linearizable {
             return bold;
         }
         let rest = Limits { steps: limits.steps.saturating_sub(bold.steps), ..limits };
-        let careful = self.search(Manner::Careful, rest);
+        let careful = self.search(Reduction::Exact, rest);
         Solution { steps: bold.steps + careful.steps, ..careful }
     }
 
-    fn search(&self, manner: Manner, limits: Limits) -> Solution {
-        let Reduced { jobs, origins, lifetimes } = Reduced::new(self, manner);
+    fn search(&self, reduction: Reduction, limits: Limits) -> Solution {
+        let Reduced { jobs, origins, lifetimes } = Reduced::new(self, reduction);
         let Outcome { answer, steps, stuck, order } =
             general::search_from(&Register, &self.initial, &lifetimes, &jobs, limits);
         let (job, mut clues) = stuck.unzip();

@@ -12,7 +12,7 @@ use super::witness::{Position, Witness};
 use crate::collections::ids::Id;
 use crate::history::{Operation, Outcome, Overlaps};
 use crate::linearizability::register::object::{Action, Entry, Object};
-use crate::sensitivity::{AMID_WRITES, Dice};
+use crate::sensitivity::{AMID_WRITES, Rng};
 use crate::specification::register::{ABSENT, Symbol};
 
 /// What the store gets wrong. The table is in [`super`].
@@ -91,13 +91,13 @@ pub(super) struct Mutation {
 /// return one on rejection.
 #[derive(Debug, Default)]
 pub(super) struct Images<'h> {
-    on_success: HashSet<Manner<'h>>,
-    on_refusal: HashSet<Manner<'h>>,
-    refused: HashSet<Manner<'h>>,
+    on_success: HashSet<WriteKind<'h>>,
+    on_refusal: HashSet<WriteKind<'h>>,
+    refused: HashSet<WriteKind<'h>>,
 }
 
 /// A write's `via`, and whether it deletes. Servers' responses differ by these.
-type Manner<'h> = (Option<&'h str>, bool);
+type WriteKind<'h> = (Option<&'h str>, bool);
 
 impl<'h> Images<'h> {
     /// Infers the server's behaviour from this history.
@@ -108,12 +108,12 @@ impl<'h> Images<'h> {
                 let operation = &object.ops[entry.op];
                 match entry.action {
                     Action::Write { new, replaced: Some(_) } | Action::Cas { new, replaced: Some(_), .. } => {
-                        images.on_success.insert(manner(operation, new));
+                        images.on_success.insert(write_kind(operation, new));
                     }
                     Action::Refused { new, met, .. } => {
-                        images.refused.insert(manner(operation, new));
+                        images.refused.insert(write_kind(operation, new));
                         if met.is_some() {
-                            images.on_refusal.insert(manner(operation, new));
+                            images.on_refusal.insert(write_kind(operation, new));
                         }
                     }
                     _ => {}
@@ -124,21 +124,21 @@ impl<'h> Images<'h> {
     }
 
     fn success(&self, operation: &Operation<'_>, new: Symbol) -> bool {
-        self.on_success.contains(&manner(operation, new))
+        self.on_success.contains(&write_kind(operation, new))
     }
 
     /// Whether a rejection has an old image. If no such write was ever rejected, assumes the same as on success.
     fn refusal(&self, operation: &Operation<'_>, new: Symbol) -> bool {
-        let manner = manner(operation, new);
-        if self.refused.contains(&manner) {
-            self.on_refusal.contains(&manner)
+        let write_kind = write_kind(operation, new);
+        if self.refused.contains(&write_kind) {
+            self.on_refusal.contains(&write_kind)
         } else {
-            self.on_success.contains(&manner)
+            self.on_success.contains(&write_kind)
         }
     }
 }
 
-fn manner<'h>(operation: &Operation<'h>, new: Symbol) -> Manner<'h> {
+fn write_kind<'h>(operation: &Operation<'h>, new: Symbol) -> WriteKind<'h> {
     (operation.via(), new == ABSENT)
 }
 
@@ -172,7 +172,7 @@ pub(super) fn slip(
     images: &Images<'_>,
     fault: Fault,
     place: usize,
-    dice: &mut Dice,
+    rng: &mut Rng,
 ) -> Mutation {
     let at = witness.order[place];
     let entry = &object.entries[at.index()];
@@ -181,7 +181,7 @@ pub(super) fn slip(
     match fault {
         Fault::StaleRead => {
             // A replica is usually one version behind, and sometimes up to four.
-            let behind = if dice.below(4) > 0 { 1 } else { 2 + dice.place(3) };
+            let behind = if rng.below(4) > 0 { 1 } else { 2 + rng.place(3) };
             let answer = stale(entry, witness, behind).or_else(|| stale(entry, witness, 1));
             slip.changes.extend(answer.map(|answer| (at, answer)));
             slip.until = Some(place);
@@ -202,7 +202,7 @@ pub(super) fn slip(
                     || object.entries[witness.order[next].index()].action.wrote().is_some()
             };
             let next_write = (place + 1..=witness.order.len()).find(writes).unwrap_or(witness.order.len());
-            let back = place + 1 + dice.place(next_write - place);
+            let back = place + 1 + rng.place(next_write - place);
             store.run(back, witness.before[place], &mut slip);
         }
     }

@@ -10,7 +10,7 @@ use crate::collections::ids::Id;
 use crate::history::{Event, History, HistoryBuilder};
 use crate::linearizability::general::{Job, JobId, Limits};
 use crate::linearizability::{Linearizable, Problem};
-use crate::sensitivity::{Dice, Sensitivity, SensitivityPlan};
+use crate::sensitivity::{Rng, Sensitivity, SensitivityPlan};
 use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 use crate::verdict::{Budget, Check, Validity};
 
@@ -196,7 +196,7 @@ type Open = (String, Value, Option<(bool, Value)>);
 
 /// A history of one key from a correct store, which returns old images if `tells`.
 fn random(seed: u64, operations: usize, tells: bool) -> Vec<Event> {
-    let mut dice = Dice::new(seed, 7);
+    let mut rng = Rng::new(seed, 7);
     let mut history = history();
     let mut state = Value::Null;
     // Each open operation with its answer, once it has had its effect.
@@ -204,17 +204,17 @@ fn random(seed: u64, operations: usize, tells: bool) -> Vec<Event> {
     let mut next_value = 0;
     let mut processes: Vec<u64> = (0..4).collect();
     for _ in 0..operations * 3 {
-        let slot = dice.place(4);
+        let slot = rng.place(4);
         let process = processes[slot];
         let Some((f, argument, answer)) = open.get_mut(&process) else {
             next_value += 1;
-            let new = if dice.below(4) == 0 { Value::Null } else { json!(next_value) };
-            let (f, argument) = match dice.below(3) {
+            let new = if rng.below(4) == 0 { Value::Null } else { json!(next_value) };
+            let (f, argument) = match rng.below(3) {
                 0 => ("read", Value::Null),
                 1 => ("write", new),
                 _ => (
                     "cas",
-                    json!([if dice.below(3) > 0 { state.clone() } else { json!(next_value - 1) }, new]),
+                    json!([if rng.below(3) > 0 { state.clone() } else { json!(next_value - 1) }, new]),
                 ),
             };
             history = history.invoke(process, f, argument.clone());
@@ -231,7 +231,7 @@ fn random(seed: u64, operations: usize, tells: bool) -> Vec<Event> {
             }
             continue;
         };
-        let unanswered = dice.below(10) == 0;
+        let unanswered = rng.below(10) == 0;
         history = match (f.as_str(), *holds) {
             _ if unanswered => history.info(process),
             ("read", _) => history.ok(process, before.clone()),
@@ -258,11 +258,11 @@ fn in_copies(events: &[Event], mut look: impl FnMut(&Subject<'_, '_>, Fault, &Mu
         let subject = Subject::new(object, check.engine, LIMITS).unwrap();
         for kind in FaultKind::all() {
             for &place in &subject.places[kind.number()] {
-                let mut dice = Dice::new(3, place.index() as u64);
+                let mut rng = Rng::new(3, place.index() as u64);
                 look(
                     &subject,
                     kind.fault,
-                    &slip(object, &subject.witness, &images, kind.fault, place.index(), &mut dice),
+                    &slip(object, &subject.witness, &images, kind.fault, place.index(), &mut rng),
                 );
             }
         }

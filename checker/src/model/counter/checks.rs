@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::gaps::can_sum_to;
 use super::whole;
-use crate::convergence::final_reads::{FinalReads, Quiet, SETTLE, Timing, superseded};
+use crate::convergence::final_reads::{FinalReads, QuietPeriods, SETTLE, Timing, superseded};
 use crate::finding::Op;
 use crate::finding::facts::object::{CounterCause, ObjectFacts, number};
 use crate::history::{History, Key, Operation, Outcome};
@@ -15,7 +15,7 @@ use crate::provenance::causes::counter::naming::{Namer, Rule, WrongSum};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::specification::counter::{Counter, CounterOp};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
+use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
 /// The search's budget in steps per operation. A search that needs more rarely finishes.
 const STEPS_EACH: u64 = 150;
@@ -31,9 +31,7 @@ impl Check for LinearizableCounter {
         Modelled::new(Counter).name()
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         let steps = budget.steps.min(LEAST_STEPS.max(STEPS_EACH * history.operations().len() as u64));
@@ -62,9 +60,7 @@ impl Check for Bounded {
         "bounds"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let objects = match Modelled::new(Counter).objects(history) {
@@ -143,16 +139,14 @@ impl Check for EventualCounter {
         "final-sum"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
+    judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         if let Err(error) = Modelled::new(Counter).validate(history) {
             return Report::undecided(error.to_string());
         }
         let mut findings = Findings::new();
-        let (objects, quiet) = (history.by_key(), Quiet::new(history.events(), SETTLE));
+        let (objects, quiet) = (history.by_key(), QuietPeriods::new(history.events(), SETTLE));
         let reads: usize =
             objects.iter().map(|(&key, all)| check_final(key, all, &quiet, &mut findings)).sum();
         if objects.is_empty() {
@@ -183,7 +177,7 @@ fn increments(operations: &[Operation<'_>], before: usize) -> (i128, [BTreeMap<i
 fn check_final(
     key: Option<&Key>,
     operations: &[Operation<'_>],
-    quiet: &Quiet<'_>,
+    quiet: &QuietPeriods<'_>,
     findings: &mut Findings,
 ) -> usize {
     let name = key.map_or_else(|| "the counter".to_owned(), |key| format!("key {key}"));

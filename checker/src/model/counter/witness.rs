@@ -20,7 +20,7 @@ use crate::specification::counter::CounterOp;
 const STEPS_EACH: u64 = 60;
 
 /// Increments that differ only in their intervals, sorted by end time.
-struct Lane {
+struct IncrementClass {
     delta: i128,
     must: bool,
     jobs: Vec<usize>,
@@ -57,7 +57,7 @@ struct Search<'j> {
     observations: Vec<Span>,
     /// The earliest response in each suffix of `observations`.
     deadlines: Vec<Moment>,
-    lanes: Vec<Lane>,
+    lanes: Vec<IncrementClass>,
     is_placed: Vec<bool>,
     /// An undo log of lanes and their previous fronts.
     moved: Vec<(usize, usize)>,
@@ -80,7 +80,7 @@ pub(super) fn find(jobs: &[Job<CounterOp>], steps: u64) -> (bool, u64) {
     let lanes = adds.chunk_by(|one, next| one.0 == next.0).map(|adds| {
         let (delta, must, _) = adds[0].0;
         let first_call = least_from(adds.iter().map(|add| add.2).collect());
-        Lane { delta, must, jobs: adds.iter().map(|add| add.3).collect(), first_call, front: 0 }
+        IncrementClass { delta, must, jobs: adds.iter().map(|add| add.3).collect(), first_call, front: 0 }
     });
     let mut observations = observations(jobs);
     observations.sort_by_key(|seen| (seen.value, seen.delta));

@@ -53,9 +53,9 @@ fn jobs(operations: &[Operation<'_>]) -> Vec<Job<CounterOp>> {
 }
 
 /// The sums that the counter can have had, each with the first moment at which it can.
-struct Past(BTreeMap<i128, (i128, Moment)>);
+struct PossibleSums(BTreeMap<i128, (i128, Moment)>);
 
-impl Past {
+impl PossibleSums {
     fn new(jobs: &[Job<CounterOp>], floors: &[Floor; 2]) -> Self {
         let mut ranges = BTreeMap::from([(0, (0, Moment::START))]);
         for job in jobs {
@@ -91,27 +91,27 @@ impl Past {
     }
 }
 
-/// Known ranges that [`Past`] walks through to find the gaps between them.
+/// Known ranges that [`PossibleSums`] walks through to find the gaps between them.
 const MOST_RANGES: usize = 8;
 
 /// What the responses from each one on say about the excess over a [`Floor`].
-struct Future(Vec<Later>);
+struct LaterResponses(Vec<ExcessRange>);
 
 #[derive(Clone, Copy)]
-struct Later {
+struct ExcessRange {
     /// The least of their upper limits.
     lowest: i128,
     /// The greatest of their lower limits, and the upper limit of that response.
     highest: (i128, i128),
 }
 
-impl Future {
+impl LaterResponses {
     fn new(floor: &Floor, observations: &[Span]) -> Self {
         let mut all =
-            vec![Later { lowest: i128::MAX, highest: (i128::MIN, i128::MIN) }; observations.len() + 1];
+            vec![ExcessRange { lowest: i128::MAX, highest: (i128::MIN, i128::MIN) }; observations.len() + 1];
         for (at, seen) in observations.iter().enumerate().rev() {
             let (least, most, next) = (floor.least_excess(seen), floor.most_excess(seen), all[at + 1]);
-            all[at] = Later { lowest: next.lowest.min(most), highest: next.highest.max((least, most)) };
+            all[at] = ExcessRange { lowest: next.lowest.min(most), highest: next.highest.max((least, most)) };
         }
         Self(all)
     }
@@ -127,7 +127,7 @@ struct Violation {
 }
 
 /// A violation from which the counter did not recover.
-struct Jump {
+struct LastingViolation {
     first: Violation,
     /// The excess on both sides that the responses before it proved.
     before: [Option<i128>; 2],
@@ -142,8 +142,8 @@ struct Scan<'o, 'h> {
     /// The last response among the observations up to each.
     ends: Vec<Moment>,
     floors: [Floor; 2],
-    futures: [Future; 2],
-    past: Past,
+    futures: [LaterResponses; 2],
+    past: PossibleSums,
     increments: Increments<'o, 'h>,
     /// The violations so far, by fault.
     proofs: [Cell<usize>; CounterFault::LostIncrement as usize + 1],
@@ -152,8 +152,8 @@ struct Scan<'o, 'h> {
 pub(super) fn scan<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
     let jobs = jobs(operations);
     let (observations, floors) = (observations(&jobs), [1, -1].map(|sign| Floor::new(&jobs, sign)));
-    let futures = [0, 1].map(|side| Future::new(&floors[side], &observations));
-    let (past, increments) = (Past::new(&jobs, &floors), Increments::new(operations));
+    let futures = [0, 1].map(|side| LaterResponses::new(&floors[side], &observations));
+    let (past, increments) = (PossibleSums::new(&jobs, &floors), Increments::new(operations));
     let latest = |last: &mut Moment, seen: &Span| {
         *last = seen.ret.max(*last);
         Some(*last)
@@ -190,8 +190,8 @@ pub(super) fn scan<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
 }
 
 impl<'h> Scan<'_, 'h> {
-    fn sweep(&self) -> (Causes<'h>, Vec<Jump>) {
-        let (mut transient, mut jumps) = (Causes::default(), Vec::<Jump>::new());
+    fn sweep(&self) -> (Causes<'h>, Vec<LastingViolation>) {
+        let (mut transient, mut jumps) = (Causes::default(), Vec::<LastingViolation>::new());
         let mut sweeps = [Sweep::new(&self.floors[0]), Sweep::new(&self.floors[1])];
         let (mut ended, mut wrong) = (by_end(&self.observations), FxHashSet::default());
         // The first wrong response with each sum.
@@ -223,7 +223,7 @@ impl<'h> Scan<'_, 'h> {
                     ..cause
                 });
             } else {
-                let mut jump = Jump {
+                let mut jump = LastingViolation {
                     first: violation,
                     before,
                     size: (shortfall.amount, i128::MAX),
@@ -238,7 +238,7 @@ impl<'h> Scan<'_, 'h> {
     }
 
     /// Narrows a jump's size with a response that agrees with the new sum.
-    fn follow(&self, jump: &mut Jump, seen: &Span, is_after: bool) {
+    fn follow(&self, jump: &mut LastingViolation, seen: &Span, is_after: bool) {
         let [own, other] = [jump.first.side, 1 - jump.first.side]
             .map(|side| jump.before[side].map(|before| before - self.floors[side].most_excess(seen)));
         if own > Some(0) || seen.job == jump.first.seen.job {
@@ -254,7 +254,7 @@ impl<'h> Scan<'_, 'h> {
         at: usize,
         violation: Violation,
         before: [Option<i128>; 2],
-        jumps: &[Jump],
+        jumps: &[LastingViolation],
     ) -> Option<Vec<CounterFault>> {
         let Violation { seen, side, shortfall } = violation;
         let after = at + self.observations[at..].partition_point(|later| later.call < seen.ret);
@@ -332,8 +332,8 @@ impl<'h> Scan<'_, 'h> {
         Cause { proof, ..culprits.cause(facts, seen.job) }
     }
 
-    fn permanent(&self, jump: Jump) -> Cause<'h> {
-        let Jump { first, size, responses, .. } = jump;
+    fn permanent(&self, jump: LastingViolation) -> Cause<'h> {
+        let LastingViolation { first, size, responses, .. } = jump;
         let (gap, seen) = (self.gap(first, size), first.seen);
         let Some(culprits) = self.increments.permanent(&gap) else {
             let fault = self.increments.origin(&gap).map_or(CounterFault::Unknown, |origin| origin.faults[0]);

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use crate::history::{Operation, Outcome};
 use crate::transactions::graph::{Edges, Relation};
-use crate::transactions::observations::Reading;
+use crate::transactions::observations::ParsedHistory;
 use crate::transactions::phenomena::Within;
 
 /// The interval of a transaction, and its node. `end` is `None` unless it was acknowledged.
@@ -63,16 +63,16 @@ pub(crate) fn in_time(edges: &mut Edges, spans: &[Span], relation: Relation, key
 }
 
 /// Adds an order among these transactions, which are the first nodes.
-pub(crate) fn order(reading: &Reading<'_, '_>, members: &[u32], within: Within, edges: &mut Edges) {
+pub(crate) fn order(parsed: &ParsedHistory<'_, '_>, members: &[u32], within: Within, edges: &mut Edges) {
     let Some(relation) = within.relation() else { return };
     let mut groups: BTreeMap<Option<u64>, Vec<Span>> = BTreeMap::new();
     for (&member, node) in members.iter().zip(0..) {
-        let operation = reading.operation(member);
+        let operation = parsed.operation(member);
         let span = Span::of(operation, node);
         match within {
             Within::Sessions => groups.entry(operation.session()).or_default().push(span),
             Within::Items => {
-                for key in reading.keys_of(member) {
+                for key in parsed.keys_of(member) {
                     groups.entry(Some(key.into())).or_default().push(span);
                 }
             }
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
     use crate::transactions::graph::Graph;
 
-    /// Whom a transaction comes before, through whatever joints.
+    /// The transactions that follow this one, directly or through joints.
     fn after(graph: &Graph, node: u32, transactions: u32) -> Vec<u32> {
         let (mut open, mut found) = (vec![node], Vec::new());
         while let Some(node) = open.pop() {

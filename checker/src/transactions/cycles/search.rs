@@ -1,26 +1,28 @@
-//! The shortest circle of a kind.
+//! Finds the shortest dependency cycle of a kind.
 //!
-//! What may follow what in a circle is a small automaton: it knows only whether the last relation was an anti-dependency.
-//! So the circles of a kind are circles in a graph with two nodes for each node, and those are found without trying and
-//! without time limits: an edge lies on one if both its ends are in the same strongly connected component. From such an
-//! edge, breadth first search finds the shortest way back.
+//! A two-state automaton accepts the cycles of a kind: its state is whether the last edge was an anti-dependency. So they
+//! are the cycles of a product graph with two nodes for each node, and an edge lies on one if both its ends are in the same
+//! strongly connected component. From such an edge, breadth-first search finds the shortest path back.
 //!
-//! Only circles with *exactly one* anti-dependency are none of a graph; there each anti-dependency has to be asked whether
-//! there is a way back without another. That may take long in a large component, so steps are counted.
+//! Example: G-nonadjacent forbids two anti-dependencies in a row. The cycle rw, ww, rw, wr is in its product graph, and
+//! the cycle rw, rw, ww is not.
+//!
+//! Cycles with *exactly one* anti-dependency have no such graph. Each anti-dependency needs its own search for a path back
+//! without another. That can be slow in a large component, so steps are counted.
 
 use std::collections::VecDeque;
 
 use crate::transactions::graph::{Graph, Label, Relation, components};
-use crate::transactions::observations::{NONE, Reading};
+use crate::transactions::observations::{NONE, ParsedHistory};
 use crate::transactions::phenomena::Phenomenon;
 
-/// After so many ways back, no shorter one is looked for.
+/// The number of edges that are tried for a shorter cycle once one is found.
 const TRIED: usize = 64;
 
 /// Cycles are removed in passes, up to these lengths, so that a read is blamed by its shortest cycle.
 const PASSES: [u32; 3] = [2, 4, u32::MAX];
 
-/// One transaction came before another.
+/// An edge between two transactions.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Step {
     pub(crate) from: u32,
@@ -30,10 +32,10 @@ pub(crate) struct Step {
 
 impl Step {
     /// The writes that this step places after its source: those of its target, if it is an anti- or write dependency.
-    pub(crate) fn missed_writes(&self, reading: &Reading<'_, '_>) -> impl Iterator<Item = u32> {
+    pub(crate) fn missed_writes(&self, parsed: &ParsedHistory<'_, '_>) -> impl Iterator<Item = u32> {
         let is_miss = matches!(self.label.relation(), Relation::Anti | Relation::Update | Relation::Write);
         let key = self.label.key();
-        reading.writes_of(self.to).filter(move |(write, _)| is_miss && write.key == key).map(|(_, at)| at)
+        parsed.writes_of(self.to).filter(move |(write, _)| is_miss && write.key == key).map(|(_, at)| at)
     }
 }
 
@@ -44,18 +46,18 @@ pub(crate) fn culprits(steps: &[Step]) -> impl Iterator<Item = &Step> {
     steps.iter().filter(move |step| Some(step.label.relation()) == blamed)
 }
 
-/// The steps that there were are spent.
+/// The budget of steps ran out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Exhausted;
 
-/// What a circle may consist of.
+/// The edges that a cycle of some kind may have.
 #[derive(Debug, Clone, Copy)]
 struct Rule {
-    /// Relations of which it has at least one: bits.
+    /// The bits of the relations of which it needs at least one.
     begins: u32,
-    /// Relations of which the rest consists: bits.
+    /// The bits of the relations that its other edges may have.
     passes: u32,
-    /// Whether no two anti-dependencies may be neighbours.
+    /// Whether adjacent anti-dependencies are forbidden.
     apart: bool,
     /// The most transactions that it may have.
     most: u32,
@@ -82,7 +84,7 @@ impl Rule {
         Self { begins, passes, apart, most }
     }
 
-    /// The state behind an edge; none if the edge may not come here. States are nodes, doubled.
+    /// The state after an edge, or none if the edge is not allowed here. Node `n` has the states `2n` and `2n + 1`.
     fn pass(self, state: u32, (to, label): (u32, Label)) -> Option<u32> {
         let relation = label.relation();
         let was_anti = state & 1;
@@ -96,18 +98,18 @@ impl Rule {
         Some(to * 2 + is_anti)
     }
 
-    /// The state behind the first edge of a circle.
+    /// The state after the first edge of a cycle.
     fn begin(self, (to, label): (u32, Label)) -> Option<u32> {
         let is_anti = self.apart && label.relation() == Relation::Anti;
         (label.relation().bit() & self.begins != 0).then_some(to * 2 + u32::from(is_anti))
     }
 }
 
-/// The shortest circle of a kind that is found in so many steps. `transactions` nodes are such, the others are joints.
+/// The shortest cycle of a kind that is found within `steps`. The first nodes are `transactions`, and the rest joints.
 ///
 /// # Errors
 ///
-/// The steps are spent, and none was found so far.
+/// The steps ran out before a cycle was found.
 pub(crate) fn shortest(
     graph: &Graph,
     transactions: u32,
@@ -115,14 +117,14 @@ pub(crate) fn shortest(
     mut steps: u64,
 ) -> Result<Option<Vec<Step>>, Exhausted> {
     let rule = Rule::of(phenomenon);
-    let mut ways = Ways::new(graph, transactions, rule);
+    let mut paths = PathSearch::new(graph, transactions, rule);
     let (mut best, mut tried) = (None::<Vec<Step>>, 0);
     for from in 0..graph.nodes() as u32 {
         for &edge in graph.from(from) {
-            let Some(begun) = ways.begin(from, edge) else { continue };
+            let Some(begun) = paths.begin(from, edge) else { continue };
             let longest = best.as_ref().map_or(rule.most, |best| best.len() as u32 - 1);
-            match ways.back(graph, begun, from * 2, longest, &mut steps) {
-                Ok(Some(way)) => best = Some(fold(from, edge, &way, transactions)),
+            match paths.back(graph, begun, from * 2, longest, &mut steps) {
+                Ok(Some(path)) => best = Some(fold(from, edge, &path, transactions)),
                 Ok(None) => {}
                 Err(Exhausted) if best.is_none() => return Err(Exhausted),
                 Err(Exhausted) => return Ok(best),
@@ -140,7 +142,7 @@ pub(crate) fn shortest(
 ///
 /// # Errors
 ///
-/// The steps are spent, and there may be more.
+/// The steps ran out, so there may be more cycles.
 pub(crate) fn remove_all(
     mut graph: Graph,
     transactions: u32,
@@ -157,16 +159,17 @@ pub(crate) fn remove_all(
     cut(&mut graph, first);
     let rule = Rule::of(phenomenon);
     for longest in PASSES {
-        let (mut ways, mut is_done) = (Ways::new(&graph, transactions, rule), true);
+        let (mut paths, mut is_done) = (PathSearch::new(&graph, transactions, rule), true);
         for from in 0..transactions {
             for at in 0..graph.from(from).len() {
-                while let Some(begun) = ways.begin(from, graph.from(from)[at]) {
-                    let Some(way) = ways.back(&graph, begun, from * 2, longest.min(rule.most), &mut steps)?
+                while let Some(begun) = paths.begin(from, graph.from(from)[at]) {
+                    let Some(path) =
+                        paths.back(&graph, begun, from * 2, longest.min(rule.most), &mut steps)?
                     else {
                         is_done = false;
                         break;
                     };
-                    let cycle = fold(from, graph.from(from)[at], &way, transactions);
+                    let cycle = fold(from, graph.from(from)[at], &path, transactions);
                     cut(&mut graph, &cycle);
                     others.push(cycle);
                 }
@@ -179,20 +182,20 @@ pub(crate) fn remove_all(
     Ok(())
 }
 
-/// A search for ways that remembers where it was, so that nothing has to be cleared.
-struct Ways {
+/// A reusable path search. Visits are stamped with the number of the search, so that nothing has to be cleared.
+struct PathSearch {
     transactions: u32,
     rule: Rule,
-    /// Of each state: its strongly connected component, which no cycle leaves.
+    /// Each state's strongly connected component, which no cycle leaves.
     component: Vec<u32>,
-    /// Of each state: a number that never decreases along a way. Empty if it would say no more than `component`.
+    /// For each state, a number that never decreases along a path. Empty if it would add nothing to `component`.
     rank: Vec<u32>,
-    /// Of each state: the search that saw it last, how far away it was, and where from by which edge.
+    /// For each state, the last search that visited it, its distance, and the state and edge from which it was reached.
     seen: Vec<(u32, u32, u32, Label)>,
     search: u32,
 }
 
-impl Ways {
+impl PathSearch {
     fn new(graph: &Graph, transactions: u32, rule: Rule) -> Self {
         let number = |may_begin: bool| {
             components(graph.nodes() * 2, |state, next| {
@@ -200,7 +203,7 @@ impl Ways {
                     let edge = *graph.from(state / 2).get(*next as usize / 2)?;
                     let is_first = *next % 2 == 0;
                     *next += 1;
-                    // An edge may be passed, and may be the first of a circle.
+                    // Each edge is tried twice: as the continuation of a cycle, and as its first edge.
                     let to = if is_first {
                         rule.pass(state, edge)
                     } else {
@@ -217,19 +220,18 @@ impl Ways {
         Self { transactions, rule, component: number(true), rank, seen, search: 0 }
     }
 
-    /// False if no cycle has a way from one state to the other.
+    /// False if no cycle has a path from one state to the other.
     fn may_reach(&self, from: u32, to: u32) -> bool {
         let (from, to) = (from as usize, to as usize);
         self.component[from] == self.component[to] && self.rank.get(from) <= self.rank.get(to)
     }
 
-    /// The state behind an edge, if a cycle may begin with it.
+    /// The state after an edge, if a cycle may begin with it.
     fn begin(&self, from: u32, edge: (u32, Label)) -> Option<u32> {
         self.rule.begin(edge).filter(|&begun| self.may_reach(begun, from * 2))
     }
 
-    /// The shortest way between two states, if it leads through fewer than so many transactions. The edges are in the order
-    /// of the way: the node that each leads to, and its label.
+    /// The shortest path between two states through at most `longest` transactions, as the target and label of each edge.
     fn back(
         &mut self,
         graph: &Graph,
@@ -240,7 +242,7 @@ impl Ways {
     ) -> Result<Option<Vec<(u32, Label)>>, Exhausted> {
         self.search += 1;
         let search = self.search;
-        // Transactions are one apart; joints take no room.
+        // Only transactions add to the distance.
         let weight = |state: u32| u32::from(state / 2 < self.transactions);
         let mut open = VecDeque::from([from]);
         self.seen[from as usize] = (search, weight(from), NONE, Label::new(Relation::On, 0));
@@ -275,11 +277,11 @@ impl Ways {
     }
 }
 
-/// The steps between transactions, without the joints. What a passage is, its first edge says.
-fn fold(start: u32, first: (u32, Label), way: &[(u32, Label)], transactions: u32) -> Vec<Step> {
+/// Contracts the joints of a cycle. A path through joints has the label of its first edge.
+fn fold(start: u32, first: (u32, Label), path: &[(u32, Label)], transactions: u32) -> Vec<Step> {
     let (mut from, mut label) = (start, None);
     let mut steps = Vec::new();
-    for &(to, by) in std::iter::once(&first).chain(way) {
+    for &(to, by) in std::iter::once(&first).chain(path) {
         let passage = *label.get_or_insert(by);
         if to < transactions {
             steps.push(Step { from, to, label: passage });

@@ -9,10 +9,10 @@ use crate::history::Outcome;
 use crate::transactions::analysis::{Analysis, Cycles};
 use crate::transactions::cycles::exclusion::Exclusions;
 use crate::transactions::cycles::search::Step;
-use crate::transactions::direct_anomalies::Oddity;
+use crate::transactions::direct_anomalies::DirectAnomaly;
 use crate::transactions::graph::Relation;
 use crate::transactions::losses::{Losses, Missing};
-use crate::transactions::observations::Reading;
+use crate::transactions::observations::ParsedHistory;
 use crate::transactions::observations::atom::Atom;
 use crate::transactions::observations::step::Objects;
 use crate::transactions::phenomena::{Level, Phenomenon, Strength, Within};
@@ -20,7 +20,7 @@ use crate::transactions::subhistory::Case;
 
 /// A violation that follows from a lost write.
 pub(crate) enum Symptom<'a> {
-    Oddity(Oddity),
+    DirectAnomaly(DirectAnomaly),
     Cycle(&'a Cycles, Cow<'a, [Case]>),
 }
 
@@ -44,33 +44,33 @@ pub(crate) struct Traces {
 pub(crate) struct Causes<'c, 'a, 'h> {
     /// The lost writes that violate the level.
     pub(crate) lost: Vec<(Missing, Option<Symptom<'c>>)>,
-    /// The oddities that follow from no other cause.
-    pub(crate) unexplained: Vec<Oddity>,
+    /// The direct anomalies that follow from no other cause.
+    pub(crate) unexplained: Vec<DirectAnomaly>,
     pub(crate) removal: Option<Removal>,
     pub(crate) prefixes: Option<Prefixes<'a, 'h>>,
     pub(crate) traces: Traces,
 }
 
-fn identity(reading: &Reading<'_, '_>, write: u32) -> (u32, Atom) {
-    let write = reading.writes[write as usize];
-    (reading.original(write.key), write.value)
+fn identity(parsed: &ParsedHistory<'_, '_>, write: u32) -> (u32, Atom) {
+    let write = parsed.writes[write as usize];
+    (parsed.original(write.key), write.value)
 }
 
 impl Traces {
-    pub(crate) fn is_unseen(&self, reading: &Reading<'_, '_>, write: u32) -> bool {
-        self.unseen.contains(&identity(reading, write))
+    pub(crate) fn is_unseen(&self, parsed: &ParsedHistory<'_, '_>, write: u32) -> bool {
+        self.unseen.contains(&identity(parsed, write))
     }
 
-    pub(crate) fn is_missing(&self, reading: &Reading<'_, '_>, write: u32) -> bool {
-        self.missing.contains(&identity(reading, write))
+    pub(crate) fn is_missing(&self, parsed: &ParsedHistory<'_, '_>, write: u32) -> bool {
+        self.missing.contains(&identity(parsed, write))
     }
 }
 
 impl<'c, 'a, 'h> Causes<'c, 'a, 'h> {
-    pub(crate) fn new(level: &Level, reading: &Reading<'a, 'h>, analysis: &'c Analysis) -> Self {
-        let losses = Losses::new(reading, &analysis.versions);
-        let outcome = |write: u32| reading.operation(reading.writes[write as usize].by).outcome();
-        let mut symptoms = symptoms(reading, analysis, &losses);
+    pub(crate) fn new(level: &Level, parsed: &ParsedHistory<'a, 'h>, analysis: &'c Analysis) -> Self {
+        let losses = Losses::new(parsed, &analysis.versions);
+        let outcome = |write: u32| parsed.operation(parsed.writes[write as usize].by).outcome();
+        let mut symptoms = symptoms(parsed, analysis, &losses);
         let lost =
             losses.missing.iter().filter(|one| one.is_lost).map(|one| (*one, symptoms.remove(&one.write)));
         let lost: Vec<_> =
@@ -78,7 +78,7 @@ impl<'c, 'a, 'h> Causes<'c, 'a, 'h> {
 
         // The analysis finds an aborted append only in a key's longest read, and a rollback takes it out of that.
         let mut unexplained = analysis.oddities.clone();
-        if reading.objects == Objects::Lists
+        if parsed.objects == Objects::Lists
             && level.is_refuted_by(Phenomenon::CircularInformation, Within::Nothing)
         {
             let known: FxHashSet<u32> = aborted(&unexplained).collect();
@@ -87,66 +87,70 @@ impl<'c, 'a, 'h> Causes<'c, 'a, 'h> {
                 .iter()
                 .filter(|one| outcome(one.write) == Outcome::Fail && !known.contains(&one.write));
             unexplained.extend(
-                failed.filter_map(|one| Some(Oddity::Aborted { read: one.last_seen?, write: one.write })),
+                failed.filter_map(|one| {
+                    Some(DirectAnomaly::Aborted { read: one.last_seen?, write: one.write })
+                }),
             );
         }
 
-        let writes = explained_writes(reading, &losses, !lost.is_empty(), &unexplained);
+        let writes = explained_writes(parsed, &losses, !lost.is_empty(), &unexplained);
         let is_any = writes.contains(&true);
         let reads: Vec<bool> =
-            reading.reads.iter().map(|read| is_any && reading.depends_on(read, &writes)).collect();
+            parsed.reads.iter().map(|read| is_any && parsed.depends_on(read, &writes)).collect();
         unexplained.retain(|oddity| match *oddity {
-            Oddity::Incompatible { read, longest, .. } => !reads[read as usize] && !reads[longest as usize],
-            _ => !oddity.victims(reading).iter().any(|&write| writes[write as usize]),
+            DirectAnomaly::Incompatible { read, longest, .. } => {
+                !reads[read as usize] && !reads[longest as usize]
+            }
+            _ => !oddity.victims(parsed).iter().any(|&write| writes[write as usize]),
         });
         let mut removal =
             Removal { reads: reads.clone(), writes: writes.clone(), exclusions: Exclusions::default() };
-        removal.settle_conflicts(reading, &unexplained);
-        removal.forget_positions(reading, &losses);
+        removal.settle_conflicts(parsed, &unexplained);
+        removal.forget_positions(parsed, &losses);
         let removed = Marks { reads: &removal.reads, writes: &removal.writes };
         let prefixes =
-            Prefixes::new(level, reading, &losses, Marks { reads: &reads, writes: &writes }, removed);
+            Prefixes::new(level, parsed, &losses, Marks { reads: &reads, writes: &writes }, removed);
         let is_needed = removal.reads.contains(&true) || removal.writes.contains(&true);
 
         let committed = |write: &u32| outcome(*write) != Outcome::Fail;
-        let unseen = (0..reading.writes.len() as u32).filter(|&write| !losses.is_seen(write));
+        let unseen = (0..parsed.writes.len() as u32).filter(|&write| !losses.is_seen(write));
         let missing = losses.missing.iter().map(|one| one.write);
         let traces = Traces {
-            unseen: unseen.filter(committed).map(|write| identity(reading, write)).collect(),
-            missing: missing.filter(committed).map(|write| identity(reading, write)).collect(),
+            unseen: unseen.filter(committed).map(|write| identity(parsed, write)).collect(),
+            missing: missing.filter(committed).map(|write| identity(parsed, write)).collect(),
         };
         Self { lost, unexplained, removal: is_needed.then_some(removal), prefixes, traces }
     }
 }
 
-/// The writes of failed transactions that these oddities show.
-fn aborted(oddities: &[Oddity]) -> impl Iterator<Item = u32> {
+/// The writes of failed transactions that these direct anomalies show.
+fn aborted(oddities: &[DirectAnomaly]) -> impl Iterator<Item = u32> {
     oddities.iter().filter_map(|oddity| match *oddity {
-        Oddity::Aborted { write, .. } => Some(write),
+        DirectAnomaly::Aborted { write, .. } => Some(write),
         _ => None,
     })
 }
 
 /// The first violation that follows from each lost write.
 fn symptoms<'a>(
-    reading: &Reading<'_, '_>,
+    parsed: &ParsedHistory<'_, '_>,
     analysis: &'a Analysis,
     losses: &Losses,
 ) -> FxHashMap<u32, Symptom<'a>> {
     let lost = |write: u32| losses.of(write).filter(|missing| missing.is_lost);
     let mut symptoms = FxHashMap::default();
     for &oddity in &analysis.oddities {
-        for write in oddity.victims(reading).into_iter().filter(|&write| lost(write).is_some()) {
-            symptoms.entry(write).or_insert(Symptom::Oddity(oddity));
+        for write in oddity.victims(parsed).into_iter().filter(|&write| lost(write).is_some()) {
+            symptoms.entry(write).or_insert(Symptom::DirectAnomaly(oddity));
         }
     }
     // While a write was still being read, an edge into it did not follow from its loss.
     let victims = |steps: &[Step]| -> Vec<u32> {
         let follows = |step: &Step, missing: &Missing| match step.label.relation() {
-            Relation::Write => reading.objects == Objects::Lists && !losses.is_seen(missing.write),
-            _ => !losses.is_seen(missing.write) || reading.began(step.from) > missing.since,
+            Relation::Write => parsed.objects == Objects::Lists && !losses.is_seen(missing.write),
+            _ => !losses.is_seen(missing.write) || parsed.began(step.from) > missing.since,
         };
-        let pairs = steps.iter().flat_map(|step| step.missed_writes(reading).map(move |write| (step, write)));
+        let pairs = steps.iter().flat_map(|step| step.missed_writes(parsed).map(move |write| (step, write)));
         pairs
             .filter(|&(step, write)| lost(write).is_some_and(|missing| follows(step, missing)))
             .map(|(_, write)| write)
@@ -171,77 +175,77 @@ fn symptoms<'a>(
 ///
 /// A crash loses whole transactions and whole ends of lists, so a single miss suffices for the other writes of those.
 fn explained_writes(
-    reading: &Reading<'_, '_>,
+    parsed: &ParsedHistory<'_, '_>,
     losses: &Losses,
     is_loss_reported: bool,
-    oddities: &[Oddity],
+    oddities: &[DirectAnomaly],
 ) -> Vec<bool> {
-    let failed: FxHashSet<u32> = aborted(oddities).map(|write| reading.writes[write as usize].by).collect();
+    let failed: FxHashSet<u32> = aborted(oddities).map(|write| parsed.writes[write as usize].by).collect();
     let lost = || {
         let lost = losses.missing.iter().filter(|one| one.is_lost && is_loss_reported);
-        lost.map(|one| reading.writes[one.write as usize])
+        lost.map(|one| parsed.writes[one.write as usize])
     };
     let transactions: FxHashSet<u32> = lost().map(|write| write.by).collect();
     let lists: FxHashSet<u32> =
-        lost().filter(|_| reading.objects == Objects::Lists).map(|write| write.key).collect();
+        lost().filter(|_| parsed.objects == Objects::Lists).map(|write| write.key).collect();
     let is_explained = |(write, at): (&crate::transactions::observations::Write, u32)| {
         let (is_failed, is_truncated) = (failed.contains(&write.by), lists.contains(&write.key));
-        let may_be_absent = is_failed || (is_truncated && reading.partial.contains(&write.key));
+        let may_be_absent = is_failed || (is_truncated && parsed.partial.contains(&write.key));
         match losses.of(at) {
             Some(one) if one.is_dependent && is_loss_reported => true,
             Some(_) => is_failed || is_truncated || transactions.contains(&write.by),
-            None => may_be_absent && !losses.is_seen(at) && reading.is_removable(at),
+            None => may_be_absent && !losses.is_seen(at) && parsed.is_removable(at),
         }
     };
-    reading.writes.iter().zip(0..).map(is_explained).collect()
+    parsed.writes.iter().zip(0..).map(is_explained).collect()
 }
 
 impl Removal {
     /// Removes the appends that only removed reads returned, where reads of a list's tail may conceal them.
-    fn forget_positions(&mut self, reading: &Reading<'_, '_>, losses: &Losses) {
-        let mut is_shown = vec![false; reading.writes.len()];
-        let kept = reading.reads.iter().zip(&self.reads).filter(|(_, is_removed)| !**is_removed);
-        for (read, _) in kept.filter(|(read, _)| reading.partial.contains(&read.key)) {
-            let writes = reading.others(read).iter().filter_map(|&element| reading.writer(read.key, element));
+    fn forget_positions(&mut self, parsed: &ParsedHistory<'_, '_>, losses: &Losses) {
+        let mut is_shown = vec![false; parsed.writes.len()];
+        let kept = parsed.reads.iter().zip(&self.reads).filter(|(_, is_removed)| !**is_removed);
+        for (read, _) in kept.filter(|(read, _)| parsed.partial.contains(&read.key)) {
+            let writes = parsed.others(read).iter().filter_map(|&element| parsed.writer(read.key, element));
             writes.for_each(|write| is_shown[write as usize] = true);
         }
-        let keys = reading.reads.iter().zip(&self.reads).filter(|(_, is_removed)| **is_removed);
+        let keys = parsed.reads.iter().zip(&self.reads).filter(|(_, is_removed)| **is_removed);
         let keys: FxHashSet<u32> =
-            keys.map(|(read, _)| read.key).filter(|key| reading.partial.contains(key)).collect();
-        for (_, at) in reading.writes.iter().zip(0..).filter(|(write, _)| keys.contains(&write.key)) {
+            keys.map(|(read, _)| read.key).filter(|key| parsed.partial.contains(key)).collect();
+        for (_, at) in parsed.writes.iter().zip(0..).filter(|(write, _)| keys.contains(&write.key)) {
             self.writes[at as usize] |=
-                losses.is_seen(at) && !is_shown[at as usize] && reading.is_removable(at);
+                losses.is_seen(at) && !is_shown[at as usize] && parsed.is_removable(at);
         }
     }
 
     /// Where whole reads of a list disagree, removes the smaller side, so that the list has an order again.
-    fn settle_conflicts(&mut self, reading: &Reading<'_, '_>, oddities: &[Oddity]) {
+    fn settle_conflicts(&mut self, parsed: &ParsedHistory<'_, '_>, oddities: &[DirectAnomaly]) {
         // For each key, the first disputed position, and the dissenting reads less those that agree with the longest.
         let mut disputes: FxHashMap<u32, (u32, i64)> = FxHashMap::default();
-        let mut dissents = vec![false; reading.reads.len()];
+        let mut dissents = vec![false; parsed.reads.len()];
         for &oddity in oddities {
-            let Oddity::Incompatible { read, place, .. } = oddity else { continue };
-            let key = reading.reads[read as usize].key;
-            if reading.partial.contains(&key) {
+            let DirectAnomaly::Incompatible { read, place, .. } = oddity else { continue };
+            let key = parsed.reads[read as usize].key;
+            if parsed.partial.contains(&key) {
                 continue;
             }
             let (first, majority) = disputes.entry(key).or_insert((place, 0));
             (*first, *majority, dissents[read as usize]) = (place.min(*first), *majority + 1, true);
-            for write in oddity.victims(reading) {
+            for write in oddity.victims(parsed) {
                 let weakest = Strength(Phenomenon::DirtyWrite, Within::Nothing);
-                self.exclusions.add_write(weakest, reading.writes[write as usize].by, key);
+                self.exclusions.add_write(weakest, parsed.writes[write as usize].by, key);
             }
         }
         let is_involved = |disputes: &FxHashMap<u32, (u32, i64)>, at: usize| {
-            let read = &reading.reads[at];
+            let read = &parsed.reads[at];
             disputes.get(&read.key).is_some_and(|&(first, _)| read.length() > first as usize)
         };
         let involved: Vec<usize> = (0..dissents.len()).filter(|&at| is_involved(&disputes, at)).collect();
         for &at in involved.iter().filter(|&&at| !dissents[at]) {
-            disputes.entry(reading.reads[at].key).and_modify(|(_, majority)| *majority -= 1);
+            disputes.entry(parsed.reads[at].key).and_modify(|(_, majority)| *majority -= 1);
         }
         for at in involved {
-            self.reads[at] |= dissents[at] == (disputes[&reading.reads[at].key].1 <= 0);
+            self.reads[at] |= dissents[at] == (disputes[&parsed.reads[at].key].1 <= 0);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Each key as it was before each loss showed.
+//! The history of each key up to the moment at which a loss was observed.
 //!
 //! The reads of a write that disappeared are removed with it, but they may have anomalies of their own. So the prefix of the key's
 //! history in which that write still exists is added to the rest as a separate key. A cycle may then use reads from both sides
@@ -6,7 +6,7 @@
 
 use crate::collections::groups::Groups;
 use crate::transactions::losses::Losses;
-use crate::transactions::observations::{NONE, Reading, Selection};
+use crate::transactions::observations::{NONE, ParsedHistory, Selection};
 use crate::transactions::phenomena::{Level, Within};
 
 /// The most prefixes of one key.
@@ -35,7 +35,7 @@ pub(crate) struct Marks<'m> {
 
 /// The rest of a history, with the prefixes of its keys.
 pub(crate) struct Prefixes<'a, 'h> {
-    pub(crate) reading: Reading<'a, 'h>,
+    pub(crate) parsed: ParsedHistory<'a, 'h>,
     /// Whether every read of a write that disappeared is in a prefix.
     pub(crate) is_complete: bool,
 }
@@ -45,7 +45,7 @@ impl<'a, 'h> Prefixes<'a, 'h> {
     /// `None` if there are no such reads, or if repeated values leave the history undecided anyway.
     pub(crate) fn new(
         level: &Level,
-        whole: &Reading<'a, 'h>,
+        whole: &ParsedHistory<'a, 'h>,
         losses: &Losses,
         lost: Marks<'_>,
         removed: Marks<'_>,
@@ -79,14 +79,14 @@ impl<'a, 'h> Prefixes<'a, 'h> {
 
         let mut unchecked = lost.reads.to_vec();
         builder.selection.reads.iter().for_each(|&(at, _)| unchecked[at as usize] = false);
-        let mut reading = whole.clone();
-        reading.select(builder.selection);
-        Some(Self { reading, is_complete: !unchecked.contains(&true) })
+        let mut parsed = whole.clone();
+        parsed.select(builder.selection);
+        Some(Self { parsed, is_complete: !unchecked.contains(&true) })
     }
 }
 
 /// Those of the lost writes that were read, sorted by key and `since`.
-fn vanished(whole: &Reading<'_, '_>, losses: &Losses, lost: &[bool]) -> Vec<Vanished> {
+fn vanished(whole: &ParsedHistory<'_, '_>, losses: &Losses, lost: &[bool]) -> Vec<Vanished> {
     let seen = losses.missing.iter().filter(|one| lost[one.write as usize]).filter_map(|one| {
         let read = whole.reads[one.last_seen? as usize];
         Some(Vanished { write: one.write, key: read.key, last_seen: one.intact, since: one.since })
@@ -108,7 +108,7 @@ fn vanished(whole: &Reading<'_, '_>, losses: &Losses, lost: &[bool]) -> Vec<Vani
 }
 
 struct Builder<'b, 'a, 'h> {
-    whole: &'b Reading<'a, 'h>,
+    whole: &'b ParsedHistory<'a, 'h>,
     /// By key.
     reads: Groups<u32, u32>,
     writes: Groups<u32, u32>,

@@ -1,4 +1,4 @@
-//! Turns oddities and cycles into facts: the reads and writes that show them, straight from the history.
+//! Turns direct anomalies and cycles into facts: the reads and writes that show them, straight from the history.
 //!
 //! So [`evidence::dependencies`](crate::evidence::dependencies) can verify a cycle without knowing how it was found.
 
@@ -8,10 +8,10 @@ use crate::anomaly::Anomaly;
 use crate::finding::Op;
 use crate::finding::facts::isolation::{self as facts, Cycle, Edge, IsolationFacts, Order, Sighting, Update};
 use crate::transactions::cycles::search::Step;
-use crate::transactions::direct_anomalies::Oddity;
+use crate::transactions::direct_anomalies::DirectAnomaly;
 use crate::transactions::graph::Relation;
 use crate::transactions::observations::step::Objects;
-use crate::transactions::observations::{NONE, Read, Reading};
+use crate::transactions::observations::{NONE, ParsedHistory, Read};
 use crate::transactions::subhistory::Case;
 use crate::transactions::versions::Versions;
 use crate::transactions::versions::lists::Lists;
@@ -25,41 +25,41 @@ const TAIL: usize = 4;
 /// Looks up the evidence for findings.
 #[derive(Clone, Copy)]
 pub(crate) struct Prover<'c, 'a, 'h> {
-    pub(crate) reading: &'c Reading<'a, 'h>,
+    pub(crate) parsed: &'c ParsedHistory<'a, 'h>,
     pub(crate) versions: &'c Versions,
 }
 
 impl Prover<'_, '_, '_> {
     /// The indexes of these transactions in the history.
     pub(crate) fn indexes(&self, transactions: Vec<u32>) -> Vec<u64> {
-        transactions.into_iter().map(|transaction| self.reading.operation(transaction).index).collect()
+        transactions.into_iter().map(|transaction| self.parsed.operation(transaction).index).collect()
     }
 
     fn op(&self, transaction: u32) -> Op {
-        self.reading.operation(transaction).into()
+        self.parsed.operation(transaction).into()
     }
 
     pub(crate) fn write(&self, at: u32) -> facts::Write {
-        let (reading, write) = (self.reading, self.reading.writes[at as usize]);
-        let (key, value) = (reading.name(write.key), reading.value(write.value));
-        facts::Write { op: self.op(write.by), key, value, is_append: reading.objects == Objects::Lists }
+        let (parsed, write) = (self.parsed, self.parsed.writes[at as usize]);
+        let (key, value) = (parsed.name(write.key), parsed.value(write.value));
+        facts::Write { op: self.op(write.by), key, value, is_append: parsed.objects == Objects::Lists }
     }
 
     fn read(&self, read: &Read) -> facts::Read {
-        let (reading, elements) = (self.reading, self.reading.elements(read));
-        let (observed, length) = match reading.objects {
-            Objects::Registers => (reading.value(read.seen), None),
+        let (parsed, elements) = (self.parsed, self.parsed.elements(read));
+        let (observed, length) = match parsed.objects {
+            Objects::Registers => (parsed.value(read.seen), None),
             Objects::Lists => {
                 let tail = elements[elements.len().saturating_sub(TAIL)..].iter();
                 (
-                    tail.map(|&element| reading.value(element)).collect(),
+                    tail.map(|&element| parsed.value(element)).collect(),
                     Some((read.skipped + read.list.1).into()),
                 )
             }
         };
         facts::Read {
             op: self.op(read.by),
-            key: reading.name(read.key),
+            key: parsed.name(read.key),
             step: read.step as usize,
             observed,
             length,
@@ -68,54 +68,57 @@ impl Prover<'_, '_, '_> {
 
     /// [`Prover::read`] of an index into the reads.
     pub(crate) fn read_at(&self, at: u32) -> facts::Read {
-        self.read(&self.reading.reads[at as usize])
+        self.read(&self.parsed.reads[at as usize])
     }
 
-    pub(crate) fn oddity(&self, oddity: Oddity) -> IsolationFacts {
-        let reading = self.reading;
-        let value = |read: u32, place: u32| reading.value(Oddity::value(reading, read, place));
+    pub(crate) fn oddity(&self, oddity: DirectAnomaly) -> IsolationFacts {
+        let parsed = self.parsed;
+        let value = |read: u32, place: u32| parsed.value(DirectAnomaly::value(parsed, read, place));
         let sighting = |read: u32, place: u32| Sighting {
             read: self.read_at(read),
             position: u64::from(place) + 1,
             element: value(read, place),
         };
         let update = |write: u32| Update {
-            read: self.read_at(reading.writes[write as usize].after),
+            read: self.read_at(parsed.writes[write as usize].after),
             write: self.write(write),
         };
         match oddity {
-            Oddity::Internal { at } => self.internal(&reading.odd[at as usize]),
-            Oddity::Phantom { read, place } => {
+            DirectAnomaly::Internal { at } => self.internal(&parsed.odd[at as usize]),
+            DirectAnomaly::Phantom { read, place } => {
                 IsolationFacts::PhantomValue { read: self.read_at(read), value: value(read, place) }
             }
-            Oddity::Duplicate { write, read, place, earlier, first } => IsolationFacts::RepeatedElement {
-                write: self.write(write),
-                first: sighting(earlier, first),
-                second: sighting(read, place),
-                persists: !reading.past.goes_on && self.versions.is_clear(reading.writes[write as usize].key),
-            },
-            Oddity::Aborted { read, write } => {
+            DirectAnomaly::Duplicate { write, read, place, earlier, first } => {
+                IsolationFacts::RepeatedElement {
+                    write: self.write(write),
+                    first: sighting(earlier, first),
+                    second: sighting(read, place),
+                    persists: !parsed.past.goes_on
+                        && self.versions.is_clear(parsed.writes[write as usize].key),
+                }
+            }
+            DirectAnomaly::Aborted { read, write } => {
                 IsolationFacts::AbortedRead { write: self.write(write), read: self.read_at(read) }
             }
-            Oddity::Intermediate { read, write, next } => IsolationFacts::IntermediateRead {
+            DirectAnomaly::Intermediate { read, write, next } => IsolationFacts::IntermediateRead {
                 write: self.write(write),
                 next: self.write(next),
                 read: self.read_at(read),
             },
-            Oddity::Future { read, write } => {
+            DirectAnomaly::Future { read, write } => {
                 IsolationFacts::FutureRead { read: self.read_at(read), write: self.write(write) }
             }
-            Oddity::Incompatible { read, longest, place } => {
+            DirectAnomaly::Incompatible { read, longest, place } => {
                 let (first, second) =
                     (sighting(read.min(longest), place), sighting(read.max(longest), place));
                 IsolationFacts::ConflictingLists { first, second }
             }
-            Oddity::Reordered { write, read } => IsolationFacts::ReorderedAppends {
-                first: self.write(reading.writes[write as usize].before),
+            DirectAnomaly::Reordered { write, read } => IsolationFacts::ReorderedAppends {
+                first: self.write(parsed.writes[write as usize].before),
                 second: self.write(write),
                 read: self.read_at(read),
             },
-            Oddity::LostUpdate { one, other } => {
+            DirectAnomaly::LostUpdate { one, other } => {
                 IsolationFacts::LostUpdate { first: update(one), second: update(other) }
             }
         }
@@ -124,9 +127,9 @@ impl Prover<'_, '_, '_> {
     /// A read that lacks its own transaction's writes, with the last of these that is not in its place.
     fn internal(&self, read: &Read) -> IsolationFacts {
         let own: Vec<u32> = self.writes(read.by, read.key).take(read.own as usize).collect();
-        let seen = self.reading.elements(read).iter().rev();
+        let seen = self.parsed.elements(read).iter().rev();
         let is_in_place =
-            |&(&write, &element): &(&u32, &_)| self.reading.writes[write as usize].value == element;
+            |&(&write, &element): &(&u32, &_)| self.parsed.writes[write as usize].value == element;
         let in_place = own.iter().rev().zip(seen).take_while(is_in_place).count();
         IsolationFacts::MissedOwnWrite {
             write: self.write(own[own.len() - 1 - in_place]),
@@ -141,7 +144,7 @@ impl Prover<'_, '_, '_> {
         let mut cycle = Cycle { transactions: Vec::new(), cases: Vec::new(), case_count: cases.len() };
         let mut seen = FxHashSet::default();
         for (at, case) in cases.iter().enumerate() {
-            let members = rotated(&case.steps).map(|step| step.from).chain(case.writers(self.reading));
+            let members = rotated(&case.steps).map(|step| step.from).chain(case.writers(self.parsed));
             let members: Vec<Op> =
                 members.filter(|&member| seen.insert(member)).map(|member| self.op(member)).collect();
             // Without evidence for an edge, the verifier rejects the cycle.
@@ -187,7 +190,7 @@ impl Prover<'_, '_, '_> {
                 }
             }
             Relation::Session => Edge::Session { before, after },
-            Relation::Item => Edge::SharedKey { before, after, key: self.reading.name(step.label.key()) },
+            Relation::Item => Edge::SharedKey { before, after, key: self.parsed.name(step.label.key()) },
             Relation::RealTime | Relation::On => Edge::RealTime { before, after },
         })
     }
@@ -195,7 +198,7 @@ impl Prover<'_, '_, '_> {
     /// The assumed pairs of writes to a step's key in which the step's target wrote the later one.
     fn overwritten(&self, step: Step, case: &Case) -> impl Iterator<Item = (u32, u32)> {
         case.assumptions.iter().copied().filter(move |&(_, later)| {
-            let later = self.reading.writes[later as usize];
+            let later = self.parsed.writes[later as usize];
             later.by == step.to && later.key == step.label.key()
         })
     }
@@ -204,19 +207,19 @@ impl Prover<'_, '_, '_> {
     fn assumed(&self, step: Step, case: &Case) -> Option<Edge> {
         let mut pairs = self.overwritten(step, case);
         let (earlier, later) =
-            pairs.find(|&(earlier, _)| self.reading.writes[earlier as usize].by == step.from)?;
+            pairs.find(|&(earlier, _)| self.parsed.writes[earlier as usize].by == step.from)?;
         Some(Edge::AssumedOrder { earlier: self.write(earlier), later: self.write(later) })
     }
 
     fn writes(&self, by: u32, key: u32) -> impl Iterator<Item = u32> {
-        self.reading.writes_of(by).filter(move |(write, _)| write.key == key).map(|(_, at)| at)
+        self.parsed.writes_of(by).filter(move |(write, _)| write.key == key).map(|(_, at)| at)
     }
 
     fn replaced(&self, step: Step) -> Option<Edge> {
-        let (reading, key) = (self.reading, step.label.key());
+        let (parsed, key) = (self.parsed, step.label.key());
         let later = self.writes(step.to, key).last()?;
         let earlier =
-            reading.writer(key, reading.reads.get(reading.writes[later as usize].after as usize)?.seen)?;
+            parsed.writer(key, parsed.reads.get(parsed.writes[later as usize].after as usize)?.seen)?;
         Some(Edge::Replaced { earlier: self.write(earlier), later: self.write(later) })
     }
 
@@ -226,7 +229,7 @@ impl Prover<'_, '_, '_> {
         let one = placed(step.from).min_by_key(|&at| lists.place(at))?;
         let other = placed(step.to).max_by_key(|&at| lists.place(at))?;
         let place = [other, one].into_iter().map(|at| lists.place(at)).find(|&place| place != NONE)?;
-        let read = self.read(self.reading.reads.get(lists.shown_by(key, place) as usize)?);
+        let read = self.read(self.parsed.reads.get(lists.shown_by(key, place) as usize)?);
         let (earlier, later) = (self.write(one), self.write(other));
         Some(match lists.place(other) {
             NONE => Edge::UnreadAppend { earlier, later, read },
@@ -238,7 +241,7 @@ impl Prover<'_, '_, '_> {
     fn missed(&self, step: Step, case: &Case) -> Option<(&Read, u32)> {
         let assumed = self.overwritten(step, case).find_map(|(earlier, later)| {
             let (earlier, mut reads) =
-                (self.reading.writes[earlier as usize], self.reading.reads_of(step.from).iter());
+                (self.parsed.writes[earlier as usize], self.parsed.reads_of(step.from).iter());
             Some((reads.find(|read| read.key == earlier.key && read.seen == earlier.value)?, later))
         });
         assumed.or_else(|| self.pairs(step.from, step.to, step.label.key(), false).next())
@@ -246,9 +249,9 @@ impl Prover<'_, '_, '_> {
 
     /// A reader's reads of a key, each with the writes of another transaction that it shows, or that it certainly lacks.
     fn pairs(&self, reader: u32, writer: u32, key: u32, shows: bool) -> impl Iterator<Item = (&Read, u32)> {
-        let reads = self.reading.reads_of(reader).iter().filter(move |read| read.key == key);
+        let reads = self.parsed.reads_of(reader).iter().filter(move |read| read.key == key);
         let pairs = reads.flat_map(move |read| self.writes(writer, key).map(move |write| (read, write)));
-        pairs.filter(move |&(read, write)| self.versions.shows(self.reading, read, write) == Some(shows))
+        pairs.filter(move |&(read, write)| self.versions.shows(self.parsed, read, write) == Some(shows))
     }
 }
 

@@ -41,7 +41,7 @@ impl<'p, 's, 'a, 'h> Polygraph<'p, 's, 'a, 'h> {
         let history = self.history;
         let members = history.members.len() as u32;
         let mut edges = Edges::new(members + self.offset);
-        real_time::order(history.reading, history.members, within, &mut edges);
+        real_time::order(history.parsed, history.members, within, &mut edges);
         edges.all.iter_mut().filter(|edge| edge.to < members).for_each(|edge| edge.to += self.offset);
         (0..self.offset).for_each(|member| edges.add(member + self.offset, member, Relation::On, 0));
         let mut initial: Vec<Observation> = Vec::new();

@@ -34,7 +34,7 @@ fn infer(
 ) -> Option<(Dag, Vec<Inference>)> {
     let mut edges = Edges::new(history.members.len() as u32);
     if is_causal {
-        real_time::order(history.reading, history.members, Within::Sessions, &mut edges);
+        real_time::order(history.parsed, history.members, Within::Sessions, &mut edges);
     }
     // A read of a list shows all earlier versions too, so it depends on a joint that stands for that prefix.
     let mut sources = Vec::new();

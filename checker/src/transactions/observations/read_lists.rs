@@ -10,14 +10,14 @@ const ALIKE: u32 = u32::MAX;
 
 /// All lists that were read.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Shown {
+pub(crate) struct ReadLists {
     /// For each key, the longest list that extends all earlier ones stored here.
     longest: Vec<Vec<Atom>>,
     apart: Vec<Atom>,
 }
 
-impl Shown {
-    /// Stores a list, and returns its start and length for [`Shown::elements`].
+impl ReadLists {
+    /// Stores a list, and returns its start and length for [`ReadLists::elements`].
     pub(crate) fn keep(&mut self, key: u32, list: &[Atom]) -> (u32, u32) {
         let key = key as usize;
         if key >= self.longest.len() {

@@ -1,7 +1,7 @@
 //! Removes the reads and writes that a reported cause explains. That only removes constraints, so a violation among the
 //! rest is one of the whole history.
 
-use super::{NONE, Read, Reading, Write};
+use super::{NONE, ParsedHistory, Read, Write};
 use crate::transactions::observations::step::Objects;
 use crate::transactions::observations::writers::Writers;
 
@@ -9,19 +9,19 @@ use crate::transactions::observations::writers::Writers;
 pub(crate) struct Selection {
     pub(crate) reads: Vec<(u32, u32)>,
     pub(crate) writes: Vec<(u32, u32)>,
-    /// See [`Reading::original`].
+    /// See [`ParsedHistory::original`].
     originals: Vec<u32>,
 }
 
 impl Selection {
     /// All but the marked reads and writes.
-    pub(crate) fn without(reading: &Reading<'_, '_>, reads: &[bool], writes: &[bool]) -> Self {
-        let all_reads = (0_u32..).zip(reading.reads.iter().map(|read| read.key));
-        let all_writes = (0_u32..).zip(reading.writes.iter().map(|write| write.key));
+    pub(crate) fn without(parsed: &ParsedHistory<'_, '_>, reads: &[bool], writes: &[bool]) -> Self {
+        let all_reads = (0_u32..).zip(parsed.reads.iter().map(|read| read.key));
+        let all_writes = (0_u32..).zip(parsed.writes.iter().map(|write| write.key));
         Self {
             reads: all_reads.filter(|&(at, _)| !reads[at as usize]).collect(),
             writes: all_writes.filter(|&(at, _)| !writes[at as usize]).collect(),
-            originals: (0..reading.keys.len() as u32).collect(),
+            originals: (0..parsed.keys.len() as u32).collect(),
         }
     }
 
@@ -32,7 +32,7 @@ impl Selection {
     }
 }
 
-impl Reading<'_, '_> {
+impl ParsedHistory<'_, '_> {
     /// The writes of other transactions that a read returned, each with its position in the list.
     pub(crate) fn returned<'r>(&'r self, read: &'r Read) -> impl Iterator<Item = (u32, u32)> {
         let values = match self.objects {

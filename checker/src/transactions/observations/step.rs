@@ -26,21 +26,21 @@ pub enum Objects {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Act {
+pub(crate) enum StepKind {
     Read,
     Write,
 }
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Step<'h> {
-    pub(crate) act: Act,
-    pub(crate) key: Told<'h>,
-    pub(crate) value: Told<'h>,
+    pub(crate) act: StepKind,
+    pub(crate) key: Operand<'h>,
+    pub(crate) value: Operand<'h>,
 }
 
 /// A key or value in either of the history's representations.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Told<'h> {
+pub(crate) enum Operand<'h> {
     Packed(Packed<'h>),
     Json(&'h Value),
 }
@@ -74,7 +74,7 @@ impl Objects {
     ) -> Option<()> {
         if let Some(mut steps) = steps.steps() {
             return steps.try_for_each(|step| {
-                take(self.step(step.act, Told::Packed(step.key), Told::Packed(step.value))?)
+                take(self.step(step.act, Operand::Packed(step.key), Operand::Packed(step.value))?)
             });
         }
         steps.as_array()?.iter().try_for_each(|step| {
@@ -83,22 +83,23 @@ impl Objects {
                 [act, key, value] => (act, key, value),
                 _ => return None,
             };
-            take(self.step(act.as_str()?, Told::Json(key), Told::Json(value))?)
+            take(self.step(act.as_str()?, Operand::Json(key), Operand::Json(value))?)
         })
     }
 
-    fn step<'h>(self, act: &str, key: Told<'h>, value: Told<'h>) -> Option<Step<'h>> {
+    fn step<'h>(self, act: &str, key: Operand<'h>, value: Operand<'h>) -> Option<Step<'h>> {
         let act = match (act, self) {
-            ("r" | "read", _) => Act::Read,
-            ("append", Self::Lists) | ("w" | "write", Self::Registers) => Act::Write,
+            ("r" | "read", _) => StepKind::Read,
+            ("append", Self::Lists) | ("w" | "write", Self::Registers) => StepKind::Write,
             _ => return None,
         };
-        let is_right = act == Act::Write || self == Self::Registers || value.is_null() || value.is_list();
+        let is_right =
+            act == StepKind::Write || self == Self::Registers || value.is_null() || value.is_list();
         is_right.then_some(Step { act, key, value })
     }
 }
 
-impl Told<'_> {
+impl Operand<'_> {
     pub(crate) fn is_null(self) -> bool {
         match self {
             Self::Packed(packed) => packed.is_null(),

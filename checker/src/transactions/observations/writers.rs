@@ -12,12 +12,12 @@ use super::atom::Atom;
 pub(crate) struct Writers {
     /// For each small integer, the first key that it was written to, and the index of that write plus one.
     near: Vec<(u32, u32)>,
-    /// All others.
+    /// The writes of all other values.
     far: FxHashMap<(u32, Atom), u32>,
 }
 
 impl Writers {
-    /// For a history of so many transactions.
+    /// An empty map for this number of transactions.
     pub(crate) fn new(transactions: usize) -> Self {
         Self { near: vec![(0, 0); 2 * transactions], far: FxHashMap::default() }
     }

@@ -1,102 +1,102 @@
-//! The order of the appends to each list, and what follows from it.
+//! Infers the order of the appends to each list, and the dependencies that follow from it.
 //!
-//! A read of a list shows every append before it, in order. So the longest read of a key has its versions, and every
-//! other read of it must be a beginning of that one. What no read shows was appended after all that was shown, in an order
-//! that nobody can tell and that nobody's answer depends on.
+//! A read returns all earlier appends in order. So the longest read of a key gives its version order, and every other
+//! read must be a prefix of it. Appends that no read returns follow all others, in an order that no result depends on.
 //!
-//! What a transaction appended itself and then read is no version: others may have come between the two before it ended.
+//! Example: reads return `[1]` and `[1, 2]`, and 3 is never read. The order is 1, 2, 3, and the first read precedes the
+//! append of 2. A third read of `[2, 1]` would contradict the second: that is reported, and the key gets no order.
 //!
-//! Of a long list reads show the end only, and what they show is pieced together. Where a place is in none of them, an append that
-//! nobody saw may stand there as well as at the end, so that nothing is concluded from it.
+//! A transaction's read of its own appends does not order them, since others may commit appends before it does.
 //!
-//! Where reads contradict each other there is no order, and nothing is concluded from it: that is the finding.
+//! Abbreviated reads are combined by position. If no read covers some position, an unread append may be there or at the
+//! end, so nothing is inferred from it.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::group_edges::everybody_else;
 use crate::history::Outcome;
-use crate::transactions::direct_anomalies::{Oddity, written_again};
+use crate::transactions::direct_anomalies::{DirectAnomaly, written_again};
 use crate::transactions::graph::{Edges, Relation};
-use crate::transactions::observations::{NONE, Reading};
+use crate::transactions::observations::{NONE, ParsedHistory};
 
-/// So many elements in a row are skipped that are duplicates, or that nobody appended.
+/// The most consecutive duplicate or phantom elements that are skipped to find a version.
 const SKIPPED: usize = 64;
 
 /// The versions of all lists.
 pub(crate) struct Lists {
-    /// Where the versions of each key begin in `order`, and where the last one's end.
+    /// The offset of each key's versions in `order`, followed by its length.
     starts: Vec<u32>,
-    /// The writes that the longest reads show; [`NONE`] for an element that nobody appended, and for a repetition.
+    /// The writes in the longest reads. [`NONE`] for a phantom or duplicate element.
     order: Vec<u32>,
-    /// The place of each write among its key's versions; [`NONE`] if no read shows it.
+    /// The position of each write among its key's versions. [`NONE`] if it was never read.
     places: Vec<u32>,
     /// The longest read of each key.
     longest: Vec<u32>,
-    /// Keys of which nothing is concluded.
+    /// The keys without a version order.
     unclear: Vec<bool>,
-    /// Keys to which somebody appended one value twice, so that nobody knows who appended what.
+    /// The keys to which a value was appended twice, so that it does not identify its writer.
     repeated: FxHashSet<u32>,
-    /// Of each key of which some read shows the end only: a read that shows the element at each place; [`NONE`] where none does.
+    /// For each key with abbreviated reads, a read that covers each position, or [`NONE`].
     pieces: FxHashMap<u32, Vec<u32>>,
-    /// Keys with places that no read shows.
+    /// The keys with positions that no read covers.
     gaps: FxHashSet<u32>,
 }
 
 impl Lists {
-    /// Finds the versions, and tells what contradicts them. Linear in what was read.
-    pub(crate) fn new(reading: &Reading<'_, '_>, odd: &mut Vec<Oddity>) -> Self {
-        let keys = reading.keys.len();
+    /// Infers the version order, and adds its contradictions to `odd`. Linear in the size of the reads.
+    pub(crate) fn new(parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) -> Self {
+        let keys = parsed.keys.len();
         let mut lists = Self {
             starts: Vec::with_capacity(keys + 1),
             order: Vec::new(),
-            places: vec![NONE; reading.writes.len()],
+            places: vec![NONE; parsed.writes.len()],
             longest: vec![NONE; keys],
             unclear: vec![false; keys],
-            repeated: reading.repeated.iter().map(|&(one, _)| reading.writes[one as usize].key).collect(),
+            repeated: parsed.repeated.iter().map(|&(one, _)| parsed.writes[one as usize].key).collect(),
             pieces: FxHashMap::default(),
             gaps: FxHashSet::default(),
         };
-        for (read, at) in reading.reads.iter().zip(0..) {
+        for (read, at) in parsed.reads.iter().zip(0..) {
             let longest = &mut lists.longest[read.key as usize];
-            let length = |at: u32| reading.reads[at as usize].length();
+            let length = |at: u32| parsed.reads[at as usize].length();
             if *longest == NONE || length(*longest) < read.length() {
                 *longest = at;
             }
         }
-        if !reading.partial.is_empty() {
-            lists.piece_together(reading, odd);
+        if !parsed.partial.is_empty() {
+            lists.piece_together(parsed, odd);
         }
         for &key in &lists.repeated {
             lists.unclear[key as usize] = true;
         }
         for key in 0..keys as u32 {
             lists.starts.push(lists.order.len() as u32);
-            lists.enlist(reading, key, odd);
+            lists.enlist(parsed, key, odd);
         }
         lists.starts.push(lists.order.len() as u32);
-        for key in written_again(reading, odd) {
+        for key in written_again(parsed, odd) {
             lists.repeated.insert(key);
             lists.unclear[key as usize] = true;
         }
-        lists.compare(reading, odd);
-        lists.own_orders(reading, odd);
+        lists.compare(parsed, odd);
+        lists.own_orders(parsed, odd);
         lists
     }
 
-    /// Finds a read for each place of the lists that are not shown whole. Linear in what is shown.
-    fn piece_together(&mut self, reading: &Reading<'_, '_>, odd: &mut Vec<Oddity>) {
-        for (read, at) in reading.reads.iter().zip(0..) {
-            if !reading.partial.contains(&read.key) {
+    /// Finds a read for each position of the lists with abbreviated reads. Linear in the size of those.
+    fn piece_together(&mut self, parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) {
+        for (read, at) in parsed.reads.iter().zip(0..) {
+            if !parsed.partial.contains(&read.key) {
                 continue;
             }
-            let longest = &reading.reads[self.longest[read.key as usize] as usize];
+            let longest = &parsed.reads[self.longest[read.key as usize] as usize];
             let shown = self.pieces.entry(read.key).or_insert_with(|| vec![NONE; longest.length()]);
-            for (&element, place) in reading.others(read).iter().zip(read.skipped..) {
+            for (&element, place) in parsed.others(read).iter().zip(read.skipped..) {
                 let other = &mut shown[place as usize];
                 if *other == NONE {
                     *other = at;
-                } else if reading.element(&reading.reads[*other as usize], place) != element {
-                    odd.push(Oddity::Incompatible { read: at, longest: *other, place });
+                } else if parsed.element(&parsed.reads[*other as usize], place) != element {
+                    odd.push(DirectAnomaly::Incompatible { read: at, longest: *other, place });
                     self.unclear[read.key as usize] = true;
                     break;
                 }
@@ -106,7 +106,7 @@ impl Lists {
         self.gaps = self.pieces.iter().filter_map(has_gaps).collect();
     }
 
-    /// A read that shows the element at a place of a key; [`NONE`] if there is none.
+    /// A read that covers a position of a key, or [`NONE`].
     pub(crate) fn shown_by(&self, key: u32, place: u32) -> u32 {
         match self.pieces.get(&key) {
             Some(pieces) => pieces.get(place as usize).copied().unwrap_or(NONE),
@@ -114,28 +114,28 @@ impl Lists {
         }
     }
 
-    /// Takes the versions of a key from its longest read, or from all that show a part of it.
-    fn enlist(&mut self, reading: &Reading<'_, '_>, key: u32, odd: &mut Vec<Oddity>) {
+    /// Takes the versions of a key from its longest read, or from its abbreviated reads.
+    fn enlist(&mut self, parsed: &ParsedHistory<'_, '_>, key: u32, odd: &mut Vec<DirectAnomaly>) {
         let longest = self.longest[key as usize];
         if longest == NONE {
             return;
         }
-        // What the past wrote stands before all that was appended after it.
-        let mut is_past = reading.past.until.is_some();
-        for place in 0..reading.reads[longest as usize].length() as u32 {
+        // The elements of dropped transactions precede those that were appended later.
+        let mut is_past = parsed.past.until.is_some();
+        for place in 0..parsed.reads[longest as usize].length() as u32 {
             let read = self.shown_by(key, place);
             if read == NONE {
                 self.order.push(NONE);
                 continue;
             }
-            let write = reading.writer(key, reading.element(&reading.reads[read as usize], place));
+            let write = parsed.writer(key, parsed.element(&parsed.reads[read as usize], place));
             match write {
                 None if is_past => {}
-                None => odd.push(Oddity::Phantom { read, place }),
+                None => odd.push(DirectAnomaly::Phantom { read, place }),
                 Some(write) if self.repeated.contains(&key) => self.places[write as usize] = place,
                 Some(write) if self.places[write as usize] != NONE => {
                     let first = self.places[write as usize];
-                    odd.push(Oddity::Duplicate {
+                    odd.push(DirectAnomaly::Duplicate {
                         write,
                         read,
                         place,
@@ -147,11 +147,10 @@ impl Lists {
                 }
                 Some(write) => {
                     self.places[write as usize] = place;
-                    let writer = reading.operation(reading.writes[write as usize].by);
-                    is_past &=
-                        reading.past.open || reading.past.until.is_some_and(|until| writer.call < until);
+                    let writer = parsed.operation(parsed.writes[write as usize].by);
+                    is_past &= parsed.past.open || parsed.past.until.is_some_and(|until| writer.call < until);
                     if writer.outcome() == Outcome::Fail {
-                        odd.push(Oddity::Aborted { read, write });
+                        odd.push(DirectAnomaly::Aborted { read, write });
                     }
                 }
             }
@@ -159,51 +158,51 @@ impl Lists {
         }
     }
 
-    /// Holds every read against the longest one of its key.
-    fn compare(&mut self, reading: &Reading<'_, '_>, odd: &mut Vec<Oddity>) {
-        for (read, at) in reading.reads.iter().zip(0..) {
+    /// Compares every read with the longest one of its key.
+    fn compare(&mut self, parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) {
+        for (read, at) in parsed.reads.iter().zip(0..) {
             let longest = self.longest[read.key as usize];
-            let seen = reading.others(read);
-            // Others were compared when they were pieced together, but for what the reader had appended itself.
+            let seen = parsed.others(read);
+            // `piece_together` has compared the other reads, except for their readers' own appends.
             let is_whole = !self.pieces.contains_key(&read.key);
-            let all = reading.others(&reading.reads[longest as usize]);
+            let all = parsed.others(&parsed.reads[longest as usize]);
             if is_whole && seen != &all[..seen.len()] {
                 let place = seen.iter().zip(all).take_while(|(one, other)| one == other).count() as u32;
-                odd.push(Oddity::Incompatible { read: at, longest, place });
+                odd.push(DirectAnomaly::Incompatible { read: at, longest, place });
                 self.unclear[read.key as usize] = true;
                 continue;
             }
-            self.after_the_others(reading, at, odd);
+            self.after_the_others(parsed, at, odd);
             if !is_whole && self.unclear[read.key as usize] {
                 continue;
             }
             let last = read.length().checked_sub(1).map_or(NONE, |last| self.versions(read.key)[last]);
             if last == NONE
                 || self.repeated.contains(&read.key)
-                || reading.writes[last as usize].is_last
-                || reading.writes[last as usize].by == read.by
+                || parsed.writes[last as usize].is_last
+                || parsed.writes[last as usize].by == read.by
             {
                 continue;
             }
             let next =
-                reading.next_write(last).filter(|&next| self.places[next as usize] as usize >= read.length());
-            odd.extend(next.map(|next| Oddity::Intermediate { read: at, write: last, next }));
+                parsed.next_write(last).filter(|&next| self.places[next as usize] as usize >= read.length());
+            odd.extend(next.map(|next| DirectAnomaly::Intermediate { read: at, write: last, next }));
         }
     }
 
-    /// What a reader saw of a list before its own appends must stand there before them for everybody.
-    fn after_the_others(&mut self, reading: &Reading<'_, '_>, at: u32, odd: &mut Vec<Oddity>) {
-        let read = &reading.reads[at as usize];
+    /// A reader's own appends must follow the other elements that it read, in every read.
+    fn after_the_others(&mut self, parsed: &ParsedHistory<'_, '_>, at: u32, odd: &mut Vec<DirectAnomaly>) {
+        let read = &parsed.reads[at as usize];
         let own =
-            reading.writes_of(read.by).filter(|(write, _)| write.key == read.key).take(read.own as usize);
+            parsed.writes_of(read.by).filter(|(write, _)| write.key == read.key).take(read.own as usize);
         let own = own.zip(read.length() as u32..);
         // A lost append may have been removed from them.
         for ((_, write), place) in
-            own.filter(|&((write, _), place)| reading.element(read, place) == write.value)
+            own.filter(|&((write, _), place)| parsed.element(read, place) == write.value)
         {
             if self.places[write as usize] < read.length() as u32 && !self.repeated.contains(&read.key) {
                 let first = self.places[write as usize];
-                odd.push(Oddity::Duplicate {
+                odd.push(DirectAnomaly::Duplicate {
                     write,
                     read: at,
                     place,
@@ -216,9 +215,9 @@ impl Lists {
         }
     }
 
-    /// A transaction appends its elements one after the other, and they must stand so.
-    fn own_orders(&mut self, reading: &Reading<'_, '_>, odd: &mut Vec<Oddity>) {
-        for (write, at) in reading.writes.iter().zip(0_u32..) {
+    /// A transaction's appends must appear in the order of its steps.
+    fn own_orders(&mut self, parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) {
+        for (write, at) in parsed.writes.iter().zip(0_u32..) {
             let place = self.places[at as usize];
             if place == NONE || self.unclear[write.key as usize] {
                 continue;
@@ -227,13 +226,13 @@ impl Lists {
                 && self.places[write.before as usize] > place
                 && !self.may_be_unseen(write.key, write.before)
             {
-                odd.push(Oddity::Reordered { write: at, read: self.shown_by(write.key, place) });
+                odd.push(DirectAnomaly::Reordered { write: at, read: self.shown_by(write.key, place) });
                 self.unclear[write.key as usize] = true;
             }
             let was_read =
-                write.after != NONE && reading.reads[write.after as usize].length() > place as usize;
+                write.after != NONE && parsed.reads[write.after as usize].length() > place as usize;
             if was_read {
-                odd.push(Oddity::Future { read: write.after, write: at });
+                odd.push(DirectAnomaly::Future { read: write.after, write: at });
             }
         }
     }
@@ -248,22 +247,22 @@ impl Lists {
         self.order.iter().copied().filter(|&write| write != NONE)
     }
 
-    /// Whether a write that no read shows may stand before some that are shown.
+    /// Whether a write that was never read may precede some that were.
     pub(crate) fn may_be_unseen(&self, key: u32, write: u32) -> bool {
         self.place(write) == NONE && self.gaps.contains(&key)
     }
 
-    /// The first key with places that no read shows, though all reads of it agree.
+    /// The first key whose reads agree but leave some position uncovered.
     pub(crate) fn gap(&self) -> Option<u32> {
         self.gaps.iter().copied().filter(|&key| self.is_clear(key)).min()
     }
 
-    /// The place of a write among the versions that were read; [`NONE`] comes after them all.
+    /// The position of a write among the versions that were read. [`NONE`] follows them all.
     pub(crate) fn place(&self, write: u32) -> u32 {
         self.places[write as usize]
     }
 
-    /// Whether anything can be concluded from the versions of a key.
+    /// Whether a key has a version order.
     pub(crate) fn is_clear(&self, key: u32) -> bool {
         !self.unclear[key as usize]
     }
@@ -281,7 +280,7 @@ impl Lists {
     /// The first write among some versions of a key. `Some(NONE)` if there is none, and `None` if that is unknown.
     fn first_write<'v>(
         &self,
-        reading: &Reading<'_, '_>,
+        parsed: &ParsedHistory<'_, '_>,
         key: u32,
         versions: impl Iterator<Item = &'v u32>,
     ) -> Option<u32> {
@@ -289,36 +288,41 @@ impl Lists {
             if write != NONE {
                 return Some(write);
             }
-            if skipped == SKIPPED || reading.past.until.is_some() || self.gaps.contains(&key) {
+            if skipped == SKIPPED || parsed.past.until.is_some() || self.gaps.contains(&key) {
                 return None;
             }
         }
         Some(NONE)
     }
 
-    /// The transactions that know most of these keys: who read most of each, who appended the last that this shows, and who
-    /// appended what no read shows.
-    pub(crate) fn newest(&self, reading: &Reading<'_, '_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
+    /// The transactions that determine the latest state of the wanted keys: the longest reader, the writers of the last
+    /// `count` versions, and those whose appends were never read.
+    pub(crate) fn newest(
+        &self,
+        parsed: &ParsedHistory<'_, '_>,
+        is_wanted: &[bool],
+        count: usize,
+    ) -> Vec<u32> {
         let mut newest = Vec::new();
         for key in (0..is_wanted.len() as u32).filter(|&key| is_wanted[key as usize]) {
             let shown = self.versions(key).iter().rev().take(count).filter(|&&write| write != NONE);
-            newest.extend(shown.map(|&write| reading.writes[write as usize].by));
+            newest.extend(shown.map(|&write| parsed.writes[write as usize].by));
             let longest = Some(self.longest[key as usize]).filter(|&read| read != NONE);
-            newest.extend(longest.map(|read| reading.reads[read as usize].by));
+            newest.extend(longest.map(|read| parsed.reads[read as usize].by));
         }
         let is_unread = |(write, at): &(&crate::transactions::observations::Write, usize)| {
             is_wanted[write.key as usize]
                 && self.places[*at] == NONE
-                && reading.operation(write.by).outcome() != Outcome::Fail
+                && parsed.operation(write.by).outcome() != Outcome::Fail
         };
-        newest.extend(reading.writes.iter().zip(0..).filter(is_unread).map(|(write, _)| write.by));
+        newest.extend(parsed.writes.iter().zip(0..).filter(is_unread).map(|(write, _)| write.by));
         newest
     }
 
-    /// Adds who came before whom. Of each version only the next one counts, since the others follow.
-    pub(crate) fn relate(&self, reading: &Reading<'_, '_>, happened: &[bool], edges: &mut Edges) {
-        let by = |write: u32| reading.writes[write as usize].by;
-        for key in (0..reading.keys.len() as u32).filter(|&key| self.is_clear(key)) {
+    /// Adds the dependencies. Each version needs an edge only to the next one, since the others follow transitively.
+    pub(crate) fn relate(&self, parsed: &ParsedHistory<'_, '_>, happened: &[bool], edges: &mut Edges) {
+        let by = |write: u32| parsed.writes[write as usize].by;
+        for key in (0..parsed.keys.len() as u32).filter(|&key| self.is_clear(key)) {
             let mut known = self.versions(key).iter().filter(|&&write| write != NONE);
             let Some(mut last) = known.next() else { continue };
             for next in known {
@@ -326,16 +330,16 @@ impl Lists {
                 last = next;
             }
         }
-        let unread = self.unread(reading, happened);
-        let everybody = self.come_last(reading, &unread, edges);
-        for read in reading.reads.iter().filter(|read| self.is_clear(read.key)) {
+        let unread = self.unread(parsed, happened);
+        let everybody = self.come_last(parsed, &unread, edges);
+        for read in parsed.reads.iter().filter(|read| self.is_clear(read.key)) {
             let (versions, seen) = (self.versions(read.key), read.length());
-            let last = self.first_write(reading, read.key, versions[..seen].iter().rev());
+            let last = self.first_write(parsed, read.key, versions[..seen].iter().rev());
             if let Some(last) = last.filter(|&last| last != NONE) {
                 edges.add(by(last), read.by, Relation::Read, read.key);
             }
             let missed = read.missed();
-            match self.first_write(reading, read.key, versions[seen..].iter()) {
+            match self.first_write(parsed, read.key, versions[seen..].iter()) {
                 Some(NONE) => everybody.after(edges, read.by, read.key, missed),
                 Some(next) => edges.add(read.by, by(next), missed, read.key),
                 None => {}
@@ -343,34 +347,34 @@ impl Lists {
         }
     }
 
-    /// Of each key that has any: transactions that appended to it what no read shows.
-    fn unread(&self, reading: &Reading<'_, '_>, happened: &[bool]) -> Vec<(u32, u32)> {
+    /// The key and transaction of each committed append that was never read, sorted.
+    fn unread(&self, parsed: &ParsedHistory<'_, '_>, happened: &[bool]) -> Vec<(u32, u32)> {
         let is_unread = |(write, at): &(&crate::transactions::observations::Write, usize)| {
             self.places[*at] == NONE
                 && happened[write.by as usize]
                 && self.is_clear(write.key)
                 && !self.gaps.contains(&write.key)
         };
-        let unread = reading.writes.iter().zip(0..).filter(is_unread);
+        let unread = parsed.writes.iter().zip(0..).filter(is_unread);
         let mut unread: Vec<(u32, u32)> = unread.map(|(write, _)| (write.key, write.by)).collect();
         unread.sort_unstable();
         unread.dedup();
         unread
     }
 
-    /// What no read shows comes after what one does.
+    /// Orders the unread appends after the last one that was read.
     fn come_last(
         &self,
-        reading: &Reading<'_, '_>,
+        parsed: &ParsedHistory<'_, '_>,
         unread: &[(u32, u32)],
         edges: &mut Edges,
-    ) -> super::group_edges::Rest {
+    ) -> super::group_edges::Groups {
         for &(key, by) in unread {
-            let last = self.first_write(reading, key, self.versions(key).iter().rev());
+            let last = self.first_write(parsed, key, self.versions(key).iter().rev());
             if let Some(last) = last.filter(|&last| last != NONE) {
-                edges.add(reading.writes[last as usize].by, by, Relation::Write, key);
+                edges.add(parsed.writes[last as usize].by, by, Relation::Write, key);
             }
         }
-        everybody_else(reading.keys.len(), unread, edges)
+        everybody_else(parsed.keys.len(), unread, edges)
     }
 }

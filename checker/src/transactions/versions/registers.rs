@@ -1,110 +1,116 @@
-//! The order of the writes to each register, as far as a history tells it.
+//! Infers the order of the writes to each register, as far as reads reveal it.
 //!
-//! A read of a register shows the last write only, so of two writes that nobody read in between nothing says which came
-//! first. What does tell: a transaction that read a value and then replaced it wrote the next version. Where every write is
-//! such, the order is complete, and so is the judgement. Of the others only what holds in any order is concluded, and
-//! [`inference`](crate::transactions::inference) decides the rest.
+//! A read returns only the last write, so blind writes have no known order. But a transaction that reads a value and then
+//! replaces it writes the next version. If all writes do so, the order is complete, and so is the check. Otherwise only
+//! what holds in every order is inferred here, and [`inference`](crate::transactions::inference) decides the rest.
 //!
-//! Nothing was there before the first write. Where anybody wrote null, nothing may also have been there later, so that who
-//! read it says nothing.
+//! Example: T1 reads 1 and writes 2, and T2 only reads 1. Version 2 follows version 1, so T2 precedes T1.
+//!
+//! A register is null before its first write. If a transaction writes null, reads of null are ambiguous, and are ignored.
 
 use super::group_edges::everybody_else;
 use crate::history::Outcome;
-use crate::transactions::direct_anomalies::{Oddity, written_again};
+use crate::transactions::direct_anomalies::{DirectAnomaly, written_again};
 use crate::transactions::graph::{Edges, Relation};
-use crate::transactions::observations::{NONE, Read, Reading};
+use crate::transactions::observations::{NONE, ParsedHistory, Read};
 
 /// The versions of all registers.
 pub(crate) struct Registers {
-    /// Of each write: the one that replaced it, if a transaction says so.
+    /// For each write, the write that is known to have replaced it.
     next: Vec<u32>,
-    /// Of each read: the write that it shows; [`NONE`] where it shows nothing.
+    /// For each read, the write that it returned, or [`NONE`].
     shown: Vec<u32>,
-    /// Keys that somebody may have emptied again.
+    /// The keys to which null may have been written.
     emptied: Vec<bool>,
-    /// Keys of which two writes cannot be told apart.
+    /// The keys to which a value was written twice.
     unclear: Vec<bool>,
-    /// Whether two transactions replaced the same.
+    /// Whether two transactions replaced the same version.
     forked: bool,
 }
 
 impl Registers {
-    /// Finds who replaced what, and tells what contradicts that. Linear.
-    pub(crate) fn new(reading: &Reading<'_, '_>, odd: &mut Vec<Oddity>) -> Self {
-        let (keys, writes) = (reading.keys.len(), reading.writes.len());
+    /// Infers the successor of each version, and adds the contradictions to `odd`. Linear time.
+    pub(crate) fn new(parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) -> Self {
+        let (keys, writes) = (parsed.keys.len(), parsed.writes.len());
         let mut registers = Self {
             next: vec![NONE; writes],
-            shown: Vec::with_capacity(reading.reads.len()),
-            emptied: vec![reading.past.emptied; keys],
+            shown: Vec::with_capacity(parsed.reads.len()),
+            emptied: vec![parsed.past.emptied; keys],
             unclear: vec![false; keys],
             forked: false,
         };
-        for write in reading.writes.iter().filter(|write| write.value.is_null()) {
+        for write in parsed.writes.iter().filter(|write| write.value.is_null()) {
             registers.emptied[write.key as usize] = true;
         }
-        for &(one, _) in &reading.repeated {
-            registers.unclear[reading.writes[one as usize].key as usize] = true;
+        for &(one, _) in &parsed.repeated {
+            registers.unclear[parsed.writes[one as usize].key as usize] = true;
         }
-        for (read, at) in reading.reads.iter().zip(0..) {
-            let shown = registers.look_up(reading, read, at, odd);
+        for (read, at) in parsed.reads.iter().zip(0..) {
+            let shown = registers.look_up(parsed, read, at, odd);
             registers.shown.push(shown);
         }
-        written_again(reading, odd).for_each(|key| registers.unclear[key as usize] = true);
-        registers.follow(reading, odd);
+        written_again(parsed, odd).for_each(|key| registers.unclear[key as usize] = true);
+        registers.follow(parsed, odd);
         registers
     }
 
-    fn look_up(&self, reading: &Reading<'_, '_>, read: &Read, at: u32, odd: &mut Vec<Oddity>) -> u32 {
+    fn look_up(
+        &self,
+        parsed: &ParsedHistory<'_, '_>,
+        read: &Read,
+        at: u32,
+        odd: &mut Vec<DirectAnomaly>,
+    ) -> u32 {
         if read.seen.is_null() {
             return NONE;
         }
-        let Some(write) = reading.writer(read.key, read.seen) else {
-            if reading.past.until.is_none() {
-                odd.push(Oddity::Phantom { read: at, place: 0 });
+        let Some(write) = parsed.writer(read.key, read.seen) else {
+            if parsed.past.until.is_none() {
+                odd.push(DirectAnomaly::Phantom { read: at, place: 0 });
             }
             return NONE;
         };
-        let found = &reading.writes[write as usize];
+        let found = &parsed.writes[write as usize];
         if self.unclear[read.key as usize] {
             return write;
         }
         if found.by == read.by {
-            odd.push(Oddity::Future { read: at, write });
-        } else if reading.operation(found.by).outcome() == Outcome::Fail {
-            odd.push(Oddity::Aborted { read: at, write });
-        } else if let Some(next) = reading.next_write(write) {
-            odd.push(Oddity::Intermediate { read: at, write, next });
+            odd.push(DirectAnomaly::Future { read: at, write });
+        } else if parsed.operation(found.by).outcome() == Outcome::Fail {
+            odd.push(DirectAnomaly::Aborted { read: at, write });
+        } else if let Some(next) = parsed.next_write(write) {
+            odd.push(DirectAnomaly::Intermediate { read: at, write, next });
         }
         write
     }
 
-    /// Who read a value and then replaced it wrote the next version; two who did that to one value lost an update.
-    fn follow(&mut self, reading: &Reading<'_, '_>, odd: &mut Vec<Oddity>) {
-        let mut first = vec![NONE; reading.keys.len()];
-        for (write, at) in reading.writes.iter().zip(0..) {
+    /// A transaction that replaces a value that it read writes the next version. Two that do so are a lost update.
+    fn follow(&mut self, parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) {
+        let mut first = vec![NONE; parsed.keys.len()];
+        for (write, at) in parsed.writes.iter().zip(0..) {
             if !write.is_last
                 || write.after == NONE
-                || !reading.is_told(write.by)
+                || !parsed.is_committed(write.by)
                 || self.unclear[write.key as usize]
             {
                 continue;
             }
             let replaced = match self.shown[write.after as usize] {
                 NONE if self.emptied[write.key as usize]
-                    || !reading.reads[write.after as usize].seen.is_null() =>
+                    || !parsed.reads[write.after as usize].seen.is_null() =>
                 {
                     continue;
                 }
                 NONE => &mut first[write.key as usize],
-                // It says that it read its own write before it made it.
-                shown if reading.writes[shown as usize].by == write.by => continue,
+                // It read its own write before making it.
+                shown if parsed.writes[shown as usize].by == write.by => continue,
                 shown => &mut self.next[shown as usize],
             };
             if *replaced == NONE {
                 *replaced = at;
             } else {
                 self.forked = true;
-                odd.push(Oddity::LostUpdate { one: *replaced, other: at });
+                odd.push(DirectAnomaly::LostUpdate { one: *replaced, other: at });
             }
         }
     }
@@ -114,7 +120,7 @@ impl Registers {
         self.shown.iter().copied().filter(|&write| write != NONE)
     }
 
-    /// The write that replaced another, if a transaction says so.
+    /// The write that is known to have replaced this one, or [`NONE`].
     pub(crate) fn next(&self, write: u32) -> u32 {
         self.next[write as usize]
     }
@@ -124,41 +130,46 @@ impl Registers {
         !self.unclear[key as usize]
     }
 
-    /// Whether nothing was there only before the first write of a key.
+    /// Whether null can only be the initial state of a key.
     pub(crate) fn begins_empty(&self, key: u32) -> bool {
         !self.emptied[key as usize]
     }
 
-    /// The transactions that know most of these keys: who wrote last, as far as anybody can tell, and what that had replaced.
-    pub(crate) fn newest(&self, reading: &Reading<'_, '_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
+    /// The writers of the last `count` known versions of each wanted key.
+    pub(crate) fn newest(
+        &self,
+        parsed: &ParsedHistory<'_, '_>,
+        is_wanted: &[bool],
+        count: usize,
+    ) -> Vec<u32> {
         let mut last = vec![NONE; is_wanted.len()];
-        for (write, at) in reading.writes.iter().zip(0..) {
-            let is_last = write.is_last && self.next[at as usize] == NONE && reading.is_told(write.by);
+        for (write, at) in parsed.writes.iter().zip(0..) {
+            let is_last = write.is_last && self.next[at as usize] == NONE && parsed.is_committed(write.by);
             if is_last && is_wanted[write.key as usize] {
                 last[write.key as usize] = at;
             }
         }
         let is_known = |&write: &u32| write != NONE;
         let replaced = |write: &u32| {
-            let read = Some(reading.writes[*write as usize].after).filter(is_known)?;
+            let read = Some(parsed.writes[*write as usize].after).filter(is_known)?;
             Some(self.shown[read as usize]).filter(is_known)
         };
         let versions = last.into_iter().filter(is_known);
         let versions = versions.flat_map(|last| std::iter::successors(Some(last), replaced).take(count));
-        versions.map(|write| reading.writes[write as usize].by).collect()
+        versions.map(|write| parsed.writes[write as usize].by).collect()
     }
 
-    /// Adds who certainly came before whom.
-    pub(crate) fn relate(&self, reading: &Reading<'_, '_>, happened: &[bool], edges: &mut Edges) {
-        let by = |write: u32| reading.writes[write as usize].by;
+    /// Adds the dependencies that hold in every version order.
+    pub(crate) fn relate(&self, parsed: &ParsedHistory<'_, '_>, happened: &[bool], edges: &mut Edges) {
+        let by = |write: u32| parsed.writes[write as usize].by;
         for (write, &next) in (0_u32..).zip(&self.next) {
             if next != NONE {
-                edges.add(by(write), by(next), Relation::Write, reading.writes[next as usize].key);
+                edges.add(by(write), by(next), Relation::Write, parsed.writes[next as usize].key);
             }
         }
-        let first = self.first_writers(reading, happened);
-        let everybody = everybody_else(reading.keys.len(), &first, edges);
-        for (read, &shown) in reading.reads.iter().zip(&self.shown) {
+        let first = self.first_writers(parsed, happened);
+        let everybody = everybody_else(parsed.keys.len(), &first, edges);
+        for (read, &shown) in parsed.reads.iter().zip(&self.shown) {
             if self.unclear[read.key as usize] {
                 continue;
             }
@@ -174,13 +185,13 @@ impl Registers {
         }
     }
 
-    /// Of each key, who wrote to it without having read anything else there. Of several who replaced nothing only the
-    /// first: they are a finding of their own.
-    fn first_writers(&self, reading: &Reading<'_, '_>, happened: &[bool]) -> Vec<(u32, u32)> {
-        let mut replaced = vec![false; reading.keys.len()];
+    /// The key and transaction of each committed write, all of which follow the initial state. Of several that replaced
+    /// null, only the first is included, since they are reported as a lost update.
+    fn first_writers(&self, parsed: &ParsedHistory<'_, '_>, happened: &[bool]) -> Vec<(u32, u32)> {
+        let mut replaced = vec![false; parsed.keys.len()];
         let mut writers = Vec::new();
-        for write in reading.writes.iter().filter(|write| write.is_last && happened[write.by as usize]) {
-            let after_nothing = write.after != NONE && reading.reads[write.after as usize].seen.is_null();
+        for write in parsed.writes.iter().filter(|write| write.is_last && happened[write.by as usize]) {
+            let after_nothing = write.after != NONE && parsed.reads[write.after as usize].seen.is_null();
             if !after_nothing || !std::mem::replace(&mut replaced[write.key as usize], true) {
                 writers.push((write.key, write.by));
             }
@@ -190,15 +201,15 @@ impl Registers {
         writers
     }
 
-    /// Whether one order of all versions is known, if every write has a place: then what contradicts it is a circle.
+    /// Whether the version order is total once every write has a position, so that every violation is a cycle.
     pub(crate) fn are_in_order(&self) -> bool {
         !self.forked && !self.emptied.contains(&true) && !self.unclear.contains(&true)
     }
 
-    /// How many writes have no known place: neither did they replace what they had read, nor are they alone.
-    pub(crate) fn unplaced(&self, reading: &Reading<'_, '_>, happened: &[bool]) -> usize {
-        let writes = || reading.writes.iter().filter(|write| write.is_last && happened[write.by as usize]);
-        let mut count = vec![0_u32; reading.keys.len()];
+    /// The number of blind writes to keys with other writes, whose positions are unknown.
+    pub(crate) fn unplaced(&self, parsed: &ParsedHistory<'_, '_>, happened: &[bool]) -> usize {
+        let writes = || parsed.writes.iter().filter(|write| write.is_last && happened[write.by as usize]);
+        let mut count = vec![0_u32; parsed.keys.len()];
         writes().for_each(|write| count[write.key as usize] += 1);
         writes().filter(|write| write.after == NONE && count[write.key as usize] > 1).count()
     }

@@ -18,7 +18,7 @@ pub(in super::super) fn can_be_ordered(
         KvOp::Get(text) => Some(text.as_str()),
         KvOp::Put(_) | KvOp::Append(_) => None,
     });
-    let read = AsRead(read.collect());
+    let read = ReadPrefixes(read.collect());
     let is_of_use = |job: &&&Job<KvOp>| match &job.op {
         KvOp::Put(text) => read.0.iter().any(|read| read.starts_with(text.as_str())),
         KvOp::Append(text) | KvOp::Get(text) => read.0.iter().any(|read| read.contains(text.as_str())),
@@ -28,9 +28,9 @@ pub(in super::super) fn can_be_ordered(
 }
 
 /// The model of a string, reduced to the prefixes of these reads.
-struct AsRead<'r>(Vec<&'r str>);
+struct ReadPrefixes<'r>(Vec<&'r str>);
 
-impl Model for AsRead<'_> {
+impl Model for ReadPrefixes<'_> {
     /// None is any string that is not a prefix of a read.
     type State = Option<String>;
     type Op = KvOp;

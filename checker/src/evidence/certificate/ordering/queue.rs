@@ -22,22 +22,22 @@ use super::super::symbols::Symbol;
 use super::equivalent::{EquivalenceClass, Taken, sorted};
 use super::model::spend;
 use super::visited::{Used, Visited, using};
-use crate::evidence::certificate::semantics::queue::Act;
+use crate::evidence::certificate::semantics::queue::QueueEffect;
 use crate::history::Moment;
 use crate::specification::Job;
 use crate::specification::queue::QueueOp;
 
 /// Whether the strong operations can be ordered, with any of the weak ones between them.
 pub(in super::super) fn can_be_ordered(
-    strong: &[&Job<Act>],
-    weak: &[&Job<Act>],
+    strong: &[&Job<QueueEffect>],
+    weak: &[&Job<QueueEffect>],
     steps: &mut u64,
 ) -> Result<bool, Exhausted> {
     // Each step, and whether it follows the one before it.
     let mut all: Vec<(Job<QueueOp>, bool)> = Vec::new();
     for &&Job { ref op, call, ret, must } in strong.iter().chain(weak) {
         match op {
-            Act::Steps(ordered, loose) => {
+            QueueEffect::Steps(ordered, loose) => {
                 all.extend(
                     ordered.iter().enumerate().map(|(nth, &op)| (Job { op, call, ret, must }, nth > 0)),
                 );
@@ -49,7 +49,7 @@ pub(in super::super) fn can_be_ordered(
                 );
             }
             // Weak dequeues are needed only for elements that members enqueued.
-            Act::AnyNumber => {
+            QueueEffect::AnyNumber => {
                 all.extend(vec![(Job { op: QueueOp::DequeueAny, call, ret, must }, false); strong.len()]);
             }
         }

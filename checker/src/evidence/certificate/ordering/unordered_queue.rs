@@ -34,7 +34,7 @@ pub(in super::super) fn can_be_ordered(
     steps: &mut u64,
 ) -> Result<bool, Exhausted> {
     let (musts, maybes): (Vec<&Call>, Vec<_>) = strong.iter().partition(|call| call.must);
-    let mut musts: Vec<Must> = musts.into_iter().flat_map(single).collect();
+    let mut musts: Vec<RequiredOp> = musts.into_iter().flat_map(single).collect();
     musts.sort_by_key(|must| must.call);
     let maybes: Vec<&Call> = maybes.into_iter().chain(weak.iter().copied()).collect();
     let is_put = |call: &&&Call| matches!(call.op, UnorderedQueueOp::Enqueue(_));
@@ -60,38 +60,38 @@ pub(in super::super) fn can_be_ordered(
 
 /// What a member did at one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Act {
+enum QueueEffect {
     Put(Symbol),
     Take(Symbol),
     FindNothing,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Must {
-    act: Act,
+struct RequiredOp {
+    act: QueueEffect,
     call: Moment,
     ret: Moment,
 }
 
 /// Splits a member into single actions.
-fn single(call: &Call) -> Vec<Must> {
+fn single(call: &Call) -> Vec<RequiredOp> {
     let acts = match &call.op {
-        UnorderedQueueOp::Enqueue(element) => vec![Act::Put(*element)],
+        UnorderedQueueOp::Enqueue(element) => vec![QueueEffect::Put(*element)],
         UnorderedQueueOp::Take { taken, emptied } => {
-            let taken = taken.iter().copied().map(Act::Take);
-            taken.chain(emptied.then_some(Act::FindNothing)).collect()
+            let taken = taken.iter().copied().map(QueueEffect::Take);
+            taken.chain(emptied.then_some(QueueEffect::FindNothing)).collect()
         }
         // A required dequeue always names its element.
         UnorderedQueueOp::TakeAny { .. } => Vec::new(),
     };
-    acts.into_iter().map(|act| Must { act, call: call.call, ret: call.ret }).collect()
+    acts.into_iter().map(|act| RequiredOp { act, call: call.call, ret: call.ret }).collect()
 }
 
 /// Drops each dequeue of an element that no other member names and that can be enqueued at any moment.
-fn leave_out(musts: &mut Vec<Must>, puts: &[&Call]) {
+fn leave_out(musts: &mut Vec<RequiredOp>, puts: &[&Call]) {
     let mut named: HashMap<Symbol, u32> = HashMap::new();
     for must in musts.iter() {
-        if let Act::Put(element) | Act::Take(element) = must.act {
+        if let QueueEffect::Put(element) | QueueEffect::Take(element) = must.act {
             *named.entry(element).or_default() += 1;
         }
     }
@@ -103,13 +103,13 @@ fn leave_out(musts: &mut Vec<Must>, puts: &[&Call]) {
         })
         .collect();
     musts.retain(
-        |must| !matches!(must.act, Act::Take(element) if named[&element] == 1 && free.contains(&element)),
+        |must| !matches!(must.act, QueueEffect::Take(element) if named[&element] == 1 && free.contains(&element)),
     );
 }
 
 struct Search<'a> {
     /// The required actions, in call order.
-    musts: Vec<Must>,
+    musts: Vec<RequiredOp>,
     /// The weak enqueues, and when each of them ends.
     puts: HashMap<&'a UnorderedQueueOp, EquivalenceClass>,
     ends: Vec<Moment>,
@@ -165,29 +165,29 @@ impl Search<'_> {
     fn in_nobodys_way(&self, here: &Configuration) -> Option<usize> {
         let open = || here.placed.open(self.musts.len());
         open().take_while(|&at| self.musts[at].call <= here.now).find(|&at| {
-            let Must { act, ret, .. } = self.musts[at];
+            let RequiredOp { act, ret, .. } = self.musts[at];
             let mut others = open().map(|other| self.musts[other]).take_while(|other| other.call <= ret);
             match act {
-                Act::Put(_) => !others.any(|other| other.act == Act::FindNothing),
-                Act::Take(element) => {
+                QueueEffect::Put(_) => !others.any(|other| other.act == QueueEffect::FindNothing),
+                QueueEffect::Take(element) => {
                     here.inside.binary_search(&element).is_ok()
                         && !others.any(|other| other.act == act && other.ret < ret)
                 }
-                Act::FindNothing => false,
+                QueueEffect::FindNothing => false,
             }
         })
     }
 
     /// The successor states if this member comes next.
     fn place(&self, here: &Configuration, at: usize, deadline: Moment) -> Vec<Configuration> {
-        let Must { act, call, .. } = self.musts[at];
+        let RequiredOp { act, call, .. } = self.musts[at];
         let mut next = Configuration { placed: here.placed.and(at), now: here.now.max(call), ..here.clone() };
         match act {
-            Act::Put(element) => {
+            QueueEffect::Put(element) => {
                 next.inside.insert(next.inside.partition_point(|&other| other < element), element);
                 vec![next]
             }
-            Act::Take(element) => {
+            QueueEffect::Take(element) => {
                 if let Ok(at) = next.inside.binary_search(&element) {
                     next.inside.remove(at);
                     return vec![next];
@@ -200,7 +200,9 @@ impl Search<'_> {
                 };
                 puts.into_iter().flatten().map(brought).collect()
             }
-            Act::FindNothing => self.empty(next).filter(|next| next.now <= deadline).into_iter().collect(),
+            QueueEffect::FindNothing => {
+                self.empty(next).filter(|next| next.now <= deadline).into_iter().collect()
+            }
         }
     }
 

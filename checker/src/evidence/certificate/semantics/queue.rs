@@ -19,22 +19,22 @@ use crate::specification::queue::QueueOp;
 
 /// What an operation did to a queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in super::super) enum Act {
+pub(in super::super) enum QueueEffect {
     /// These steps in this order, and perhaps it took the other elements at any moment.
     Steps(Vec<QueueOp>, Vec<Symbol>),
     /// Any number of dequeues.
     AnyNumber,
 }
 
-fn one(op: QueueOp) -> Act {
-    Act::Steps(vec![op], Vec::new())
+fn one(op: QueueOp) -> QueueEffect {
+    QueueEffect::Steps(vec![op], Vec::new())
 }
 
 pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
     untold: &[&'h Value],
     symbols: &mut Symbols<'h>,
-) -> Option<Interpretation<Act>> {
+) -> Option<Interpretation<QueueEffect>> {
     let full = match (operation.f(), operation.outcome(), operation.result()) {
         ("enqueue", ..) => {
             let element = symbols.of(operation.argument());
@@ -46,7 +46,9 @@ pub(in super::super) fn read<'h>(
         ("dequeue", Outcome::Ok, Some(Value::Null)) | ("drain", Outcome::Ok, _) => {
             return Some(Interpretation::look(one(QueueOp::Empty)));
         }
-        ("drain", Outcome::Info, _) => return Some(Interpretation::in_time(Act::AnyNumber, Act::AnyNumber)),
+        ("drain", Outcome::Info, _) => {
+            return Some(Interpretation::in_time(QueueEffect::AnyNumber, QueueEffect::AnyNumber));
+        }
         ("dequeue", Outcome::Ok, Some(element)) => QueueOp::Dequeue(symbols.of(element)),
         ("dequeue", Outcome::Info, _) => QueueOp::DequeueAny,
         _ => return None,
@@ -54,7 +56,11 @@ pub(in super::super) fn read<'h>(
     Some(Interpretation::in_time(one(full), one(QueueOp::DequeueAny)))
 }
 
-fn drain<'h>(elements: &'h [Value], untold: &[&'h Value], symbols: &mut Symbols<'h>) -> Interpretation<Act> {
+fn drain<'h>(
+    elements: &'h [Value],
+    untold: &[&'h Value],
+    symbols: &mut Symbols<'h>,
+) -> Interpretation<QueueEffect> {
     let untold: HashSet<&Value> = untold.iter().copied().collect();
     let (mut steps, mut loose, mut all) = (Vec::new(), Vec::new(), Vec::new());
     for element in elements {
@@ -63,8 +69,8 @@ fn drain<'h>(elements: &'h [Value], untold: &[&'h Value], symbols: &mut Symbols<
         if untold.contains(element) { loose.push(symbol) } else { steps.push(QueueOp::Dequeue(symbol)) }
     }
     steps.extend((!untold.contains(&Value::Null)).then_some(QueueOp::Empty));
-    let weak = Weak { op: Act::Steps(Vec::new(), all), is_free: true, brings: Vec::new() };
-    Interpretation { full: Act::Steps(steps, loose), weak: Some(weak) }
+    let weak = Weak { op: QueueEffect::Steps(Vec::new(), all), is_free: true, brings: Vec::new() };
+    Interpretation { full: QueueEffect::Steps(steps, loose), weak: Some(weak) }
 }
 
 /// Like `read`, but a weakened dequeue removes its own element, at any moment.
@@ -72,7 +78,7 @@ pub(in super::super) fn read_unique<'h>(
     operation: &Operation<'h>,
     untold: &[&'h Value],
     symbols: &mut Symbols<'h>,
-) -> Option<Interpretation<Act>> {
+) -> Option<Interpretation<QueueEffect>> {
     let mut said = read(operation, untold, symbols)?;
     if operation.f() == "dequeue" && operation.outcome() == Outcome::Ok && said.weak.is_some() {
         said.weak = Some(Weak { op: said.full.clone(), is_free: true, brings: Vec::new() });

@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 
 use super::{Fault, FaultKind, Subject, Transfer};
 use crate::history::{Event, Operation};
-use crate::sensitivity::{CONCURRENT, Dice, INDISTINGUISHABLE, NO_LATER_READ, Reason};
+use crate::sensitivity::{CONCURRENT, INDISTINGUISHABLE, NO_LATER_READ, Reason, Rng};
 use crate::verdict::{Budget, Check, Validity};
 
 /// A concrete change to the reads.
@@ -41,12 +41,12 @@ impl<'b, 'h> Subject<'b, 'h> {
 
     /// Chooses the mutation for a fault. An error says why it cannot be observed.
     pub(super) fn slip(&self, fault: Fault, seed: u64) -> Result<Mutation<'_, 'h>, &'static Reason> {
-        let mut dice = Dice::new(seed, ((fault.place as u64) << 8) | (fault.kind as u64 + 1));
+        let mut rng = Rng::new(seed, ((fault.place as u64) << 8) | (fault.kind as u64 + 1));
         match fault.kind {
-            FaultKind::TornRead => self.torn(&self.crossed[fault.place], &mut dice),
+            FaultKind::TornRead => self.torn(&self.crossed[fault.place], &mut rng),
             FaultKind::HalfTransfer => {
                 let transfer = &self.acknowledged[fault.place];
-                let (account, by) = match dice.below(2) {
+                let (account, by) = match rng.below(2) {
                     0 => (&transfer.to, -transfer.amount),
                     _ => (&transfer.from, transfer.amount),
                 };
@@ -55,7 +55,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         }
     }
 
-    fn torn(&self, read: &Operation<'h>, dice: &mut Dice) -> Result<Mutation<'_, 'h>, &'static Reason> {
+    fn torn(&self, read: &Operation<'h>, rng: &mut Rng) -> Result<Mutation<'_, 'h>, &'static Reason> {
         let transfer = self.open_during(read).ok_or(&INDISTINGUISHABLE)?;
         let (from, to) = (transfer.from.as_str(), transfer.to.as_str());
         let mut ways = [
@@ -64,7 +64,7 @@ impl<'b, 'h> Subject<'b, 'h> {
             (from, transfer.amount),
             (to, -transfer.amount),
         ];
-        dice.shuffle(&mut ways);
+        rng.shuffle(&mut ways);
         let balances = balances_of(read).ok_or(&INDISTINGUISHABLE)?;
         let is_possible = |&&(account, by): &&(&str, i128)| balance(balances, account) + by >= 0;
         let &(account, by) = ways.iter().find(is_possible).ok_or(&INDISTINGUISHABLE)?;

@@ -114,15 +114,15 @@ fn a_history_that_does_not_pass_is_not_measured() {
 
 /// A bank that keeps its promises, with three accounts, six clients, and reads of both sorts.
 fn honest(seed: u64, steps: u64) -> Vec<Event> {
-    let mut dice = Dice::new(seed, 7);
+    let mut rng = Rng::new(seed, 7);
     let mut held = [4_i64; 3];
     let mut open: Vec<Option<(Event, EventType)>> = vec![None; 6];
     let mut events = Vec::new();
     for step in 0..steps {
-        let who = dice.place(6);
+        let who = rng.place(6);
         let event = match open[who].take() {
             None => {
-                let (asked, answer) = one_operation(&mut dice, &mut held);
+                let (asked, answer) = one_operation(&mut rng, &mut held);
                 let process = Process::Client(who as u64 + 6 * step);
                 let invoked = Event { process, ..asked };
                 open[who] = Some((Event { process, ..answer.0 }, answer.1));
@@ -136,17 +136,17 @@ fn honest(seed: u64, steps: u64) -> Vec<Event> {
 }
 
 /// What is asked for, and what is answered: it takes effect when it is invoked.
-fn one_operation(dice: &mut Dice, held: &mut [i64; 3]) -> (Event, (Event, EventType)) {
+fn one_operation(rng: &mut Rng, held: &mut [i64; 3]) -> (Event, (Event, EventType)) {
     let event = |f: &str, value: Value| Event::new(Process::Client(0), EventType::Invoke, f, value);
-    if dice.below(2) == 0 {
-        let via = ["txn", "query"][dice.place(2)];
+    if rng.below(2) == 0 {
+        let via = ["txn", "query"][rng.place(2)];
         let via = |event: Event| Event { via: Some(via.into()), ..event };
         let shown = json!({"a": held[0], "b": held[1], "c": held[2]});
         return (via(event("read", Value::Null)), (via(event("read", shown)), EventType::Ok));
     }
-    let from = dice.place(3);
-    let to = (from + 1 + dice.place(2)) % 3;
-    let amount = 1 + dice.below(4) as i64;
+    let from = rng.place(3);
+    let to = (from + 1 + rng.place(2)) % 3;
+    let amount = 1 + rng.below(4) as i64;
     let names = ["a", "b", "c"];
     let asked = event("transfer", json!({"from": names[from], "to": names[to], "amount": amount}));
     let mut answer = asked.clone();
@@ -156,7 +156,7 @@ fn one_operation(dice: &mut Dice, held: &mut [i64; 3]) -> (Event, (Event, EventT
     }
     held[from] -= amount;
     held[to] += amount;
-    let kind = if dice.below(8) == 0 { EventType::Info } else { EventType::Ok };
+    let kind = if rng.below(8) == 0 { EventType::Info } else { EventType::Ok };
     (asked, (answer, kind))
 }
 

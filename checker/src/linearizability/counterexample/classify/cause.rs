@@ -1,7 +1,7 @@
 //! Finds the operation at fault in a finding, the responses that it explains, and the other causes that fit.
 
 use super::missed_write::losses;
-use super::{Case, Denied, Origin, Reappearance, Rivals, Shape, Undone, Unwritten};
+use super::{Case, CompetingWrites, Denied, Origin, Reappearance, Reversion, Shape, Unwritten};
 use crate::anomaly::CONDITION_ACCEPTED;
 use crate::linearizability::register::object::{Action, Entry};
 use crate::specification::register::ABSENT;
@@ -18,11 +18,11 @@ impl Case<'_, '_> {
         };
         match shape {
             Shape::Unwritten(Unwritten { origin: Origin::Aborted { failed }, .. })
-            | Shape::Undone(Undone { failed: Some(failed), .. }) => Some(*failed),
+            | Shape::Reversion(Reversion { failed: Some(failed), .. }) => Some(*failed),
             Shape::Unwritten(Unwritten { origin: Origin::Future { writer }, .. }) => {
                 Some(self.entry(*writer).op)
             }
-            Shape::Rivals(rivals) => self.abandoned(rivals, denied).map(|entry| entry.op),
+            Shape::CompetingWrites(rivals) => self.abandoned(rivals, denied).map(|entry| entry.op),
             _ => shape.back().map(write),
         }
     }
@@ -33,9 +33,9 @@ impl Case<'_, '_> {
         let is_blind = |at: usize| matches!(self.entry(at).action, Action::Cas { replaced: None, .. });
         let (mut causes, is_blind) = match shape {
             Shape::Stale(stale) => (stale.also.clone(), false),
-            Shape::Undone(undone) => (undone.causes(), false),
+            Shape::Reversion(undone) => (undone.causes(), false),
             Shape::HeldOnOld { back, also } => (also.clone(), is_blind(back.seer)),
-            Shape::Rivals(rivals) => {
+            Shape::CompetingWrites(rivals) => {
                 let wrote = self.abandoned(rivals, denied).and_then(|entry| entry.action.wrote());
                 let causes = losses(wrote.unwrap_or(ABSENT), self.was_unanswered(rivals.value));
                 (causes, rivals.heirs.iter().any(|&at| is_blind(at)))
@@ -48,7 +48,7 @@ impl Case<'_, '_> {
 
     /// Of writes that replaced the same value, the lost one: the first whose value nothing replaced, or else the first that
     /// is not denied.
-    fn abandoned(&self, rivals: &Rivals, denied: Denied) -> Option<&Entry> {
+    fn abandoned(&self, rivals: &CompetingWrites, denied: Denied) -> Option<&Entry> {
         let heirs = || rivals.heirs.iter().map(|&at| self.entry(at));
         let is_dead_end = |heir: &&Entry| {
             let replaces =
@@ -78,8 +78,8 @@ impl Case<'_, '_> {
             |value| (0..self.object.entries.len()).filter(move |&at| self.entry(at).saw() == Some(value));
         match *shape {
             Shape::Stale(ref stale) => (each(&stale.reads, Facet::Reads), stale.reads.len()),
-            Shape::Undone(Undone { failed: Some(_), ref missed, .. }) => (Vec::new(), missed.len()),
-            Shape::Undone(ref undone) => {
+            Shape::Reversion(Reversion { failed: Some(_), ref missed, .. }) => (Vec::new(), missed.len()),
+            Shape::Reversion(ref undone) => {
                 let all = [each(&undone.writes, Facet::Acknowledgements), each(&undone.reads, Facet::Reads)];
                 (all.concat(), undone.missed.len())
             }

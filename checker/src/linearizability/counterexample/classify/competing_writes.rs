@@ -25,7 +25,7 @@ pub(crate) type ValueLifetime = Option<usize>;
 
 /// Operations that replaced a value more often than it was stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Rivals {
+pub(crate) struct CompetingWrites {
     /// The value.
     pub(crate) value: Symbol,
     /// The entries that replaced it, in order of invocation.
@@ -37,7 +37,7 @@ pub(crate) struct Rivals {
 }
 
 /// For each value, the entries that replaced it, each with a moment by which it had done so.
-type Heirs = BTreeMap<Symbol, BTreeMap<usize, Moment>>;
+type Successors = BTreeMap<Symbol, BTreeMap<usize, Moment>>;
 
 /// For each heir, the indexes of the lifetimes that it can have ended.
 type Open = BTreeMap<usize, BTreeSet<usize>>;
@@ -49,13 +49,13 @@ impl Case<'_, '_> {
                 Some(writer) => self.of_one_spell(value, writer, &heirs),
                 None => self.of_several_spells(value, &heirs),
             };
-            rivals.map(Shape::Rivals)
+            rivals.map(Shape::CompetingWrites)
         })
     }
 
     /// The heirs of each value: members of the certificate, and conditional writes that their observations depend on.
-    fn heirs(&self) -> Heirs {
-        let mut heirs = Heirs::new();
+    fn heirs(&self) -> Successors {
+        let mut heirs = Successors::new();
         for &member in self.members {
             let (Some(value), Some(ret)) = (self.entry(member).saw(), self.entry(member).ret) else {
                 continue;
@@ -76,11 +76,16 @@ impl Case<'_, '_> {
         heirs
     }
 
-    fn of_one_spell(&self, value: Symbol, writer: usize, heirs: &BTreeMap<usize, Moment>) -> Option<Rivals> {
+    fn of_one_spell(
+        &self,
+        value: Symbol,
+        writer: usize,
+        heirs: &BTreeMap<usize, Moment>,
+    ) -> Option<CompetingWrites> {
         let mut heirs = heirs.keys();
         let (&first, &second) = (heirs.next()?, heirs.next()?);
         let between = self.was_unanswered(value).then(|| self.seen_between(first, second)).flatten();
-        Some(Rivals { value, heirs: vec![first, second], spells: vec![Some(writer)], between })
+        Some(CompetingWrites { value, heirs: vec![first, second], spells: vec![Some(writer)], between })
     }
 
     /// An entry that saw what `first` wrote, before `second` began.
@@ -92,7 +97,7 @@ impl Case<'_, '_> {
         })
     }
 
-    fn of_several_spells(&self, value: Symbol, heirs: &BTreeMap<usize, Moment>) -> Option<Rivals> {
+    fn of_several_spells(&self, value: Symbol, heirs: &BTreeMap<usize, Moment>) -> Option<CompetingWrites> {
         if heirs.len() < 2 {
             return None;
         }
@@ -109,7 +114,7 @@ impl Case<'_, '_> {
         let open = self.open(value, heirs, &all, &over)?;
         let (heirs, spells) = crisp(left_over(&open)?, &open);
         let spells = spells.into_iter().map(|at| all[at]).collect();
-        Some(Rivals { value, heirs, spells, between: None })
+        Some(CompetingWrites { value, heirs, spells, between: None })
     }
 
     /// The lifetimes that each heir can have ended, including the further heirs that the writes of those lifetimes depend

@@ -11,7 +11,7 @@
 //! Two facets may conflict, such as a read that found nothing and an old image that has the earlier value. One key cannot
 //! settle which is wrong, so the facet that is wrong on other keys is denied ([`crate::linearizability::register_check`]).
 
-use super::{Case, Origin, Rivals, Shape, Stale, Undone, Unwritten};
+use super::{Case, CompetingWrites, Origin, Reversion, Shape, Stale, Unwritten};
 use crate::linearizability::register::object::{Action, Entry};
 use crate::verdict::Facet;
 
@@ -65,7 +65,7 @@ impl Case<'_, '_> {
                 Some(Denied { op: failed, facet: Facet::Acknowledgements })
             }
             Shape::Unwritten(Unwritten { seer, .. }) => seen_by(seer),
-            Shape::Rivals(Rivals { ref heirs, .. }) => {
+            Shape::CompetingWrites(CompetingWrites { ref heirs, .. }) => {
                 let is_conditional = |&heir: &usize| matches!(self.entry(heir).action, Action::Cas { .. });
                 let heir = { heirs.iter().copied() }
                     .filter(|heir| self.members.contains(heir))
@@ -76,10 +76,10 @@ impl Case<'_, '_> {
             }
             Shape::HeldOnOld { back, .. } => of(back.seer, Facet::Conditions),
             Shape::Stale(Stale { back, .. }) => seen_by(back.seer),
-            Shape::Undone(Undone { failed: Some(op), .. }) => {
+            Shape::Reversion(Reversion { failed: Some(op), .. }) => {
                 Some(Denied { op, facet: Facet::Acknowledgements })
             }
-            Shape::Undone(Undone { back, .. }) => {
+            Shape::Reversion(Reversion { back, .. }) => {
                 let newer = self.entry(back.newer);
                 let is_acknowledged = newer.ret.is_some() && newer.action.wrote().is_some();
                 if is_acknowledged { of(back.newer, Facet::Acknowledgements) } else { seen_by(back.newer) }

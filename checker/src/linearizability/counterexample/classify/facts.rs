@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{Case, Denied, Origin, Past, Reappearance, Rivals, Shape, Unwritten};
+use super::{Case, CompetingWrites, Denied, Origin, Reappearance, Shape, Supersession, Unwritten};
 use crate::finding::Op;
 use crate::finding::facts::register::{Missed, Order, RegisterFacts, Response, Source};
 use crate::linearizability::register::object::Action;
@@ -67,20 +67,22 @@ impl Case<'_, '_> {
                 missing: self.value(root),
                 source: self.source(root, origin),
             },
-            Shape::Rivals(Rivals { value, ref heirs, ref spells, between }) => RegisterFacts::ReplacedTwice {
-                value: self.value(value),
-                writes: heirs.iter().map(|&at| self.op(at)).collect(),
-                stored_by: spells.iter().flatten().map(|&at| self.op(at)).collect(),
-                between: between.map(|at| self.op(at)),
-                response: response(denied.facet),
-            },
+            Shape::CompetingWrites(CompetingWrites { value, ref heirs, ref spells, between }) => {
+                RegisterFacts::ReplacedTwice {
+                    value: self.value(value),
+                    writes: heirs.iter().map(|&at| self.op(at)).collect(),
+                    stored_by: spells.iter().flatten().map(|&at| self.op(at)).collect(),
+                    between: between.map(|at| self.op(at)),
+                    response: response(denied.facet),
+                }
+            }
             Shape::HeldOnOld { back, .. } => RegisterFacts::AppliedOnOldValue { missed: self.missed(back) },
             Shape::Stale(ref stale) => RegisterFacts::StaleValue {
                 missed: self.missed(stale.back),
                 seen_later: stale.later.map(|place| self.op_at(place)),
                 overwritten: stale.overwritten.map(|at| self.op(at)),
             },
-            Shape::Undone(ref undone) => RegisterFacts::RolledBack {
+            Shape::Reversion(ref undone) => RegisterFacts::RolledBack {
                 missed: self.missed(undone.back),
                 again: self.op(undone.again),
                 seen_before: undone.before.filter(|_| undone.back.new != ABSENT).map(|at| self.op(at)),
@@ -114,16 +116,16 @@ impl Case<'_, '_> {
             self.value(if [wrote, saw].contains(&Some(value)) { Some(value) } else { wrote.or(saw) })
         };
         let order = match past {
-            Past::Replaced => Order::Replaced {},
-            Past::Shown { shown, then } => Order::RealTime {
+            Supersession::Replaced => Order::Replaced {},
+            Supersession::Shown { shown, then } => Order::RealTime {
                 first: self.op(shown),
                 first_value: shown_by(shown, old),
                 second: self.op(then),
                 second_value: shown_by(then, new),
             },
-            Past::Written { last } => Order::LastWrite { write: self.op(last) },
-            Past::Initial => Order::NeverDeleted {},
-            Past::NoWay => Order::NotRestored {},
+            Supersession::Written { last } => Order::LastWrite { write: self.op(last) },
+            Supersession::Initial => Order::NeverDeleted {},
+            Supersession::NoWay => Order::NotRestored {},
         };
         let (observed, expected) = (self.value(old), self.value(new));
         Missed { read: self.op(seer), observed, newer: self.op(newer), expected, order }

@@ -10,7 +10,7 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::{Case, Past, Reappearance, Shape};
+use super::{Case, Reappearance, Shape, Supersession};
 use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, RESURRECTED};
 use crate::history::Moment;
 use crate::linearizability::general::END;
@@ -37,7 +37,7 @@ pub(crate) struct Stale {
 
 /// An old value that reappeared and persisted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Undone {
+pub(crate) struct Reversion {
     pub(super) back: Reappearance,
     /// Another entry that missed the write.
     pub(super) again: usize,
@@ -53,7 +53,7 @@ pub(crate) struct Undone {
     pub(super) failed: Option<usize>,
 }
 
-impl Undone {
+impl Reversion {
     /// The causes that fit. The name comes first.
     pub(super) fn causes(&self) -> Vec<&'static str> {
         self.failed
@@ -125,7 +125,7 @@ impl<'c> Case<'c, '_> {
         if let Some(again) = again.filter(|_| !is_refuted(back.seer)) {
             let (writes, reads) = self.undone(&back, last);
             let missed = missed.into_iter().filter(|&at| !is_refuted(at)).collect();
-            return Shape::Undone(Undone { back, again, before, missed, writes, reads, failed });
+            return Shape::Reversion(Reversion { back, again, before, missed, writes, reads, failed });
         }
         let is_stale =
             |&at: &usize| self.is_read(back.seer) && self.is_read(at) && (again.is_none() || is_refuted(at));
@@ -162,7 +162,8 @@ impl<'c> Case<'c, '_> {
             others.into_iter().filter_map(|at| self.in_force_after(at)).all(|value| chain.contains(&value));
         reads.retain(|&at| self.entry(at).saw() == Some(back.new));
         let new = self.in_force_after(shown)?;
-        let missed = Reappearance { seer: back.newer, newer: shown, old: back.new, new, past: Past::NoWay };
+        let missed =
+            Reappearance { seer: back.newer, newer: shown, old: back.new, new, past: Supersession::NoWay };
         let later = Some(self.entry(back.seer).op);
         (existed && is_unbroken).then_some(Stale { back: missed, later, overwritten: None, reads, also })
     }
@@ -192,7 +193,7 @@ impl<'c> Case<'c, '_> {
                 newer: spent.after,
                 old: back.old,
                 new,
-                past: Past::NoWay,
+                past: Supersession::NoWay,
             },
             later: None,
             overwritten: Some(back.newer),
@@ -266,9 +267,9 @@ impl<'c> Case<'c, '_> {
     fn old_by(&self, back: &Reappearance) -> Moment {
         let ended = |at: usize| self.entry(at).ret.unwrap_or(END);
         match back.past {
-            Past::Replaced | Past::NoWay => ended(back.newer),
-            Past::Shown { shown: at, .. } | Past::Written { last: at } => ended(at),
-            Past::Initial => Moment::START,
+            Supersession::Replaced | Supersession::NoWay => ended(back.newer),
+            Supersession::Shown { shown: at, .. } | Supersession::Written { last: at } => ended(at),
+            Supersession::Initial => Moment::START,
         }
     }
 

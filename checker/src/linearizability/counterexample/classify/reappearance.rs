@@ -1,13 +1,13 @@
 //! Detects an old value that was observed after a newer one.
 //!
 //! `newer` wrote or saw another value, and ended before `seer` began, which saw the old value. This is a violation only if
-//! the old value was gone by then ([`Past`]), for one of these reasons:
+//! the old value was gone by then ([`Supersession`]), for one of these reasons:
 //!
 //! - Conditional writes, or the old images of members, lead from the old value to the newer one.
 //! - A member that wrote or saw the old value ended before one began that wrote or saw the newer one, and the old value has
 //!   only one writer.
 //! - Nothing can have restored it: every write of it invoked before it was seen either ended before `newer` began, or
-//!   required an impossible value. An indeterminate write counts as ended once a member has shown its effect ([`Spent`]).
+//!   required an impossible value. An indeterminate write counts as ended once a member has shown its effect ([`AppliedWrite`]).
 //!
 //! For example, in the sequence write 1, write 2, read 1, `newer` is write 2, `seer` is the read, and the second reason
 //! holds.
@@ -19,12 +19,12 @@
 use rustc_hash::FxHashSet;
 
 use super::super::cycle::Blocks;
-use super::{COMPARED, Case, Rivals, Shape};
+use super::{COMPARED, Case, CompetingWrites, Shape};
 use crate::specification::register::{ABSENT, Symbol};
 
 /// Why the old value was gone when the newer one was current.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Past {
+pub(crate) enum Supersession {
     /// It had been replaced on the way to the newer one.
     Replaced,
     /// `shown` wrote or saw it, and had ended before `then` began, which wrote or saw the newer one.
@@ -47,12 +47,12 @@ pub(crate) struct Reappearance {
     pub(crate) newer: usize,
     pub(crate) old: Symbol,
     pub(crate) new: Symbol,
-    pub(crate) past: Past,
+    pub(crate) past: Supersession,
 }
 
 /// An indeterminate write that had been applied: `shown` saw its value after `after` wrote or saw another, and no other write
 /// explains that.
-pub(super) struct Spent {
+pub(super) struct AppliedWrite {
     write: usize,
     pub(super) after: usize,
     pub(super) shown: usize,
@@ -64,12 +64,12 @@ impl Case<'_, '_> {
     }
 
     /// The reappearance in which `seer` missed a competing write that had ended before it began.
-    pub(super) fn return_after_rival(&self, rivals: &Rivals, seer: usize) -> Option<Reappearance> {
+    pub(super) fn return_after_rival(&self, rivals: &CompetingWrites, seer: usize) -> Option<Reappearance> {
         let old = self.entry(seer).saw()?;
         let is_newer = |&at: &usize| self.members.contains(&at) && self.entry(at).precedes(self.entry(seer));
         let newer = rivals.heirs.iter().copied().filter(is_newer).max_by_key(|&at| self.entry(at).ret)?;
         let new = self.entry(newer).action.wrote().filter(|&new| new != old)?;
-        Some(Reappearance { seer, newer, old, new, past: Past::NoWay })
+        Some(Reappearance { seer, newer, old, new, past: Supersession::NoWay })
     }
 
     /// A reappearance among the members or, failing that, between a member and a write that a member saw.
@@ -116,10 +116,10 @@ impl Case<'_, '_> {
         blocks: &Blocks<'_, '_>,
         (old, seer): (Symbol, usize),
         (new, newer): (Symbol, usize),
-    ) -> Option<Past> {
+    ) -> Option<Supersession> {
         if let Some(own) = blocks.of_value(old) {
             if self.replaced_for(new, seer).contains(&old) {
-                return Some(Past::Replaced);
+                return Some(Supersession::Replaced);
             }
             let other = blocks.of_value(new);
             if other == Some(own) {
@@ -129,7 +129,7 @@ impl Case<'_, '_> {
             let shown = [Some(newer), last].into_iter().flatten().find_map(|then| {
                 let is_before = |&shown: &usize| self.entry(shown).precedes(self.entry(then));
                 let own = self.first_to_show(old).filter(is_before).or(blocks.first_ended(own));
-                own.filter(is_before).map(|shown| Past::Shown { shown, then })
+                own.filter(is_before).map(|shown| Supersession::Shown { shown, then })
             });
             if shown.is_some() {
                 return shown;
@@ -164,7 +164,7 @@ impl Case<'_, '_> {
         &self,
         (old, seer): (Symbol, usize),
         (new, newer): (Symbol, usize),
-    ) -> Option<Past> {
+    ) -> Option<Supersession> {
         let (ended, ret) = (self.entry(newer).ret?, self.entry(seer).ret?);
         let begun = self.entry(newer).call;
         // The write of `seer` follows its own observation.
@@ -181,15 +181,15 @@ impl Case<'_, '_> {
         }
         let writers = || self.writers(old).filter(|&at| others(at) && self.entry(at).call < ret);
         Some(match writers().map(|at| ended_with(&spent, at)).max_by_key(|&at| self.entry(at).ret) {
-            _ if writers().any(is_open) => Past::NoWay,
-            Some(last) if last == newer => Past::Replaced,
-            Some(last) => Past::Written { last },
-            None => Past::Initial,
+            _ if writers().any(is_open) => Supersession::NoWay,
+            Some(last) if last == newer => Supersession::Replaced,
+            Some(last) => Supersession::Written { last },
+            None => Supersession::Initial,
         })
     }
 
     /// The indeterminate writes of a value that members had shown before `newer` took effect, in that order.
-    pub(super) fn spent(&self, value: Symbol, newer: usize) -> Vec<Spent> {
+    pub(super) fn spent(&self, value: Symbol, newer: usize) -> Vec<AppliedWrite> {
         let mut spent = Vec::new();
         if self.members.len() > COMPARED || self.only_writer(value).is_some() {
             return spent;
@@ -206,7 +206,7 @@ impl Case<'_, '_> {
             if let [write] = open.take(2).collect::<Vec<_>>()[..]
                 && self.entry(ended_with(&spent, write)).ret.is_none()
             {
-                spent.push(Spent { write, after, shown });
+                spent.push(AppliedWrite { write, after, shown });
             }
         }
         spent
@@ -240,12 +240,12 @@ impl Case<'_, '_> {
             let entry = self.entry(delete);
             self.entry(writer).precedes(entry) && entry.precedes(self.entry(newer))
         })?;
-        let past = Past::Shown { shown: writer, then: delete };
+        let past = Supersession::Shown { shown: writer, then: delete };
         Some(Reappearance { seer: newer, newer: delete, old: new, new: ABSENT, past })
     }
 }
 
 /// The entry by whose end a write had been applied: the one that showed it, or else itself.
-fn ended_with(spent: &[Spent], write: usize) -> usize {
+fn ended_with(spent: &[AppliedWrite], write: usize) -> usize {
     spent.iter().find(|spent| spent.write == write).map_or(write, |spent| spent.shown)
 }
