@@ -41,7 +41,6 @@ impl<I: Id, T: Copy> Groups<I, T> {
         Self { starts, items, of: PhantomData }
     }
 
-    /// Sorts each list.
     pub(crate) fn sorted(mut self) -> Self
     where
         T: Ord,
@@ -52,7 +51,6 @@ impl<I: Id, T: Copy> Groups<I, T> {
         self
     }
 
-    /// The list with this id.
     pub(crate) fn of(&self, thing: I) -> &[T] {
         &self.items[self.starts[thing.index()] as usize..self.starts[thing.index() + 1] as usize]
     }

@@ -28,7 +28,6 @@ impl Id for u32 {
     }
 }
 
-/// Declares types that implement [`Id`].
 macro_rules! ids {
     ($($(#[$about:meta])* $visibility:vis $name:ident;)+) => {$(
         $(#[$about])*

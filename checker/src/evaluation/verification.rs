@@ -1,4 +1,4 @@
-//! Has the findings of a check confirmed by a verifier that shares no code with it.
+//! Confirms a check's findings with a verifier that shares no code with it.
 //!
 //! A wrong proof is a bug in growler, whatever the system under test did. If it proves nothing, its finding is no violation.
 //! If it only has an operation too many, or the verifier cannot decide, the violation stands.
@@ -20,7 +20,7 @@ const VERIFIERS: [(&str, Verifier); 3] = [
     ("isolation", dependencies::verify_all),
 ];
 
-/// So many wrong proofs are described one by one.
+/// The most wrong proofs that are described individually.
 const DESCRIBED: usize = 3;
 
 /// Records the verifier's result in each finding. Returns a note if some stay unconfirmed.

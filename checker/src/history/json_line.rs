@@ -221,7 +221,6 @@ struct Draft {
 }
 
 impl Draft {
-    /// Reads the value of a field.
     fn take<'de, A: MapAccess<'de>>(
         &mut self,
         field: Field,

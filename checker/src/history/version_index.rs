@@ -117,7 +117,6 @@ pub(crate) struct Entry<'h> {
     pub(crate) session: SessionId,
     /// How many of the session's earlier reads and writes were acknowledged.
     pub(crate) before: u32,
-    /// When it was invoked.
     pub(crate) call: Moment,
     /// When it was completed; [`Moment::END`] where it may still take effect.
     pub(crate) end: Moment,
@@ -133,7 +132,6 @@ pub(crate) struct Entry<'h> {
     life: Option<LifeId>,
     /// The store's timestamp of the version read or written, if the response has one.
     pub(crate) stamp: Option<Stamp<'h>>,
-    /// The version number, if the response has one.
     pub(crate) number: Option<i64>,
     /// Under a total order: the latest position that this response may have reached.
     has: u64,
@@ -147,7 +145,6 @@ impl Entry<'_> {
     }
 }
 
-/// The version index of a history.
 #[derive(Debug)]
 pub(crate) struct VersionIndex<'h> {
     /// In order of invocation.
@@ -156,7 +153,6 @@ pub(crate) struct VersionIndex<'h> {
     pub(crate) entries: IdVec<OpId, Entry<'h>>,
     /// The keys, in the order of their first operations.
     pub(crate) keys: IdVec<KeyId, Option<&'h Key>>,
-    /// The order of each key.
     pub(crate) orders: IdVec<KeyId, Order>,
     /// The sessions, in the order of their first operations. Each is a sequence.
     pub(crate) sessions: IdVec<SessionId, Session>,
@@ -281,17 +277,14 @@ impl<'h> VersionIndex<'h> {
         of_actor.get(first).filter(|&&(counter, _)| counter == dot.counter).map(|&(_, place)| place)
     }
 
-    /// The name of an actor.
     pub(crate) fn actor(&self, actor: ActorId) -> &'h str {
         self.actors.names[actor]
     }
 
-    /// The actors of all keys.
     pub(crate) fn actors(&self) -> impl ExactSizeIterator<Item = ActorId> + use<'h> {
         self.actors.names.ids()
     }
 
-    /// The order of an operation's key.
     pub(crate) fn order(&self, place: OpId) -> Order {
         self.orders[self.entry_at(place).key]
     }

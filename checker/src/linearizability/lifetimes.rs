@@ -26,7 +26,6 @@ use crate::specification::register::{Need, Register, RegisterOp, Symbol};
 /// Which job may replace a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Successor {
-    /// Any job.
     Any,
     /// The conditional write that must take effect on it.
     Only(JobId),
@@ -55,7 +54,6 @@ struct Role {
     blind: Option<Symbol>,
 }
 
-/// The lifetimes of all values of one problem.
 #[derive(Debug)]
 pub(crate) struct Lifetimes {
     values: Vec<Lifetime>,

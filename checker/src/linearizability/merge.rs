@@ -13,7 +13,6 @@ use crate::finding::wording::named;
 use crate::history::{Key, Moment};
 use crate::verdict::{Facet, Facets, Reach, Report, Validity};
 
-/// The result for one object.
 #[derive(Debug)]
 pub(crate) struct ObjectReport {
     /// The result for the history without the excluded observations.
@@ -36,7 +35,6 @@ pub(crate) struct FacetResults {
     pub(crate) alone: [Validity; 3],
     /// Like `alone`, but if only a combination is invalid, the kinds that contradict each other are invalid.
     pub(crate) facets: [Validity; 3],
-    /// What was observed.
     pub(crate) observed: Observed,
     /// The observations that remain after exclusions. The excluded ones may or may not be correct.
     pub(crate) left: Observed,
@@ -44,7 +42,6 @@ pub(crate) struct FacetResults {
     pub(crate) unchecked: Option<Facet>,
 }
 
-/// How much was observed of an object.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Observed {
     reads: u64,
@@ -87,7 +84,6 @@ pub(crate) struct Span {
     pub(crate) indeterminate: bool,
 }
 
-/// An object that was checked.
 pub(crate) trait CheckedObject {
     /// Its key; `None` if events carry no key.
     fn key(&self) -> Option<&Key>;
@@ -96,7 +92,6 @@ pub(crate) trait CheckedObject {
     fn spans(&self) -> Box<dyn DoubleEndedIterator<Item = Span> + '_>;
 }
 
-/// Puts the findings of all objects together.
 pub(crate) fn merge<O: CheckedObject>(objects: &[O], reports: Vec<ObjectReport>) -> Report {
     let objects: Vec<&dyn CheckedObject> =
         objects.iter().map(|object| object as &dyn CheckedObject).collect();

@@ -263,7 +263,6 @@ pub(crate) struct Entry<O> {
     said: Said<O>,
 }
 
-/// The history of one object.
 #[derive(Clone)]
 pub(crate) struct Object<'h, O> {
     key: Option<&'h Key>,
@@ -432,7 +431,6 @@ impl<'h, O> Object<'h, O> {
         self.entries.iter().map(Entry::job).collect()
     }
 
-    /// The operation of an entry.
     fn operation(&self, entry: usize) -> &Operation<'h> {
         &self.ops[self.entries[entry].op]
     }

@@ -37,7 +37,6 @@ pub struct Monitor {
     events: u64,
 }
 
-/// One key.
 #[derive(Debug)]
 struct Item {
     window: Window,
@@ -50,7 +49,6 @@ struct Item {
     is_settled: bool,
 }
 
-/// The limits of one check of a window.
 const LIMITS: Limits = Limits { steps: 1_000_000, bytes: 1 << 26 };
 
 /// The minimum window length for a compaction.

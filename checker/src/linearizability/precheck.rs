@@ -38,7 +38,6 @@ pub struct Fault {
 }
 
 impl Unexplained {
-    /// The jobs of the counterexample.
     pub(crate) fn suspects(&self) -> Vec<usize> {
         std::iter::once(self.job).chain(self.others.iter().copied()).collect()
     }

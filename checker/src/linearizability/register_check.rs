@@ -163,7 +163,7 @@ pub(crate) struct CheckProgress {
     limits: Limits,
     /// What is left for all other searches for an order, in steps.
     to_order: u64,
-    /// The same for certificates.
+    /// What is left for all other searches for a certificate, in steps.
     to_prove: u64,
     /// The steps of the searches for an order.
     pub(crate) steps: u64,

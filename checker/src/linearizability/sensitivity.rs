@@ -47,7 +47,6 @@ struct Subject<'o, 'h> {
     places: [Vec<Position>; FaultKind::COUNT],
 }
 
-/// A fault selected for injection.
 #[derive(Debug, Clone, Copy)]
 struct SelectedFault {
     subject: usize,
@@ -61,7 +60,6 @@ struct SelectedFault {
 /// `Ok` if the fault was detected, or else the reason why not.
 type Outcome = Result<(), &'static Reason>;
 
-/// Measures sensitivity over the objects of one history.
 pub(crate) fn measure(objects: &[Object<'_>], engine: Engine, plan: &SensitivityPlan<'_>) -> Sensitivity {
     let images = Images::of(objects);
     let budget = Budget::default();

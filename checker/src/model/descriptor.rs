@@ -12,7 +12,6 @@ use crate::linearizability::HistoryError;
 use crate::provenance::ObjectKind;
 use crate::verdict::Check;
 
-/// One built-in data model.
 pub(crate) struct Descriptor {
     /// Its name after `--model`.
     pub(crate) name: &'static str,
@@ -44,13 +43,11 @@ pub(crate) struct Descriptor {
 }
 
 impl Descriptor {
-    /// Its function of this name.
     pub(crate) fn function(&self, name: &str) -> Option<&'static Function> {
         self.functions.iter().find(|function| function.name == name)
     }
 }
 
-/// One function of a model.
 pub(crate) struct Function {
     pub(crate) name: &'static str,
     pub(crate) access: Access,

@@ -170,7 +170,6 @@ fn are_unique(mut ops: impl Iterator<Item = QueueOp>) -> bool {
     ops.all(|op| !matches!(op, QueueOp::Enqueue(element) if !enqueued.insert(element)))
 }
 
-/// What is known of one element.
 #[derive(Debug, Default)]
 struct Element {
     /// The number of its enqueues, required or optional.

@@ -205,7 +205,6 @@ impl Vocabulary for Set {
     }
 }
 
-/// What is known of one element.
 #[derive(Debug, Clone)]
 struct Element {
     adds: usize,

@@ -3,7 +3,6 @@
 //! A measurement needs a few thousand well-distributed numbers that are the same on every platform and in every release.
 //! With a library, an upgrade could change what a seed produces.
 
-/// A stream of random numbers.
 #[derive(Debug, Clone)]
 pub(crate) struct Rng {
     state: u64,
@@ -38,7 +37,6 @@ impl Rng {
         self.below(length as u64) as usize
     }
 
-    /// The Fisher-Yates shuffle.
     pub(crate) fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
             items.swap(last, self.place(last + 1));

@@ -91,7 +91,6 @@ impl Analysis {
     }
 }
 
-/// The state of a running analysis.
 struct Analyzer<'c, 'a, 'h> {
     level: &'static Level,
     parsed: &'c ParsedHistory<'a, 'h>,
@@ -236,7 +235,7 @@ impl Analyzer<'_, '_, '_> {
             .collect();
         let is_new =
             |strength: Strength| is_open(strength) && !cycles.iter().any(|&cycle| strength.includes(cycle));
-        // What violates even the weakest level leaves no level open, or was reported before this analysis.
+        // Skips the culprits of the weakest level: they leave no level open, or were reported before this analysis.
         let excluded = self.exclusions.at(Strength(Phenomenon::DirtyWrite, Within::Nothing));
         let Inferred { refutations, undecided } =
             inference::infer((parsed, versions, excluded), &members, wanted, is_new, budget);
@@ -298,7 +297,7 @@ impl Analyzer<'_, '_, '_> {
     }
 
     /// Adds the stale reads of registers to the reported ones with the same transaction or value, and excludes them. With
-    /// `takes_all`, the first reported one takes all others, since each would need a search of its own.
+    /// `takes_all`, all other stale reads are added to the first reported one, since each would need a search of its own.
     fn exclude_stale_reads(&mut self, takes_all: bool) {
         let (Versions::Registers(registers), parsed) = (self.versions, self.parsed) else { return };
         let is_stale = |found: &Cycles| found.name == Strength::STALE_READ.name();

@@ -29,7 +29,6 @@ pub(crate) struct Kind {
     is_complete: bool,
 }
 
-/// What the search of a component found.
 #[derive(Debug, Default)]
 pub(crate) struct Searched {
     pub(crate) kinds: Vec<Kind>,
@@ -39,7 +38,6 @@ pub(crate) struct Searched {
     pub(crate) may_hide: bool,
 }
 
-/// One component and its data dependencies.
 pub(crate) struct Component<'c, 'a, 'h> {
     parsed: &'c ParsedHistory<'a, 'h>,
     versions: &'c Versions,

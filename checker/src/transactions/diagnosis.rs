@@ -259,7 +259,7 @@ impl Reporter {
     }
 }
 
-/// The cycles that share no culprit with a reported one of their kind. The kind alone does not tell, since a diagnosis may
+/// The cycles that share no culprit with a reported one of their kind. Comparing kinds is not enough, since a diagnosis may
 /// give two cycles of one kind different names.
 fn unreported(parsed: &ParsedHistory<'_, '_>, cycles: Vec<Cycles>, reported: &[Cycles]) -> Vec<Cycles> {
     let mut known = FxHashSet::default();

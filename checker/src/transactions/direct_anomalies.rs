@@ -39,7 +39,6 @@ pub(crate) enum DirectAnomaly {
 }
 
 impl DirectAnomaly {
-    /// Its name in the catalogue.
     pub(crate) fn kind(self) -> &'static str {
         match self {
             Self::Internal { .. } => anomaly::INTERNAL,

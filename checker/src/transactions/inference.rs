@@ -46,7 +46,6 @@ pub(crate) struct Refutation {
     pub(crate) is_minimal: bool,
 }
 
-/// What was established about some transactions.
 #[derive(Default)]
 pub(crate) struct Inferred {
     /// The weakest levels that fail.

@@ -16,7 +16,7 @@ use crate::history::Outcome;
 /// The number of elements at the end of a list that are searched for a later append.
 const TAIL: usize = 16;
 
-/// Of the elements that reads show at one position, this many on each side of a read may be in its list.
+/// If reads show several elements at one position, this many before and after a read are considered for its list.
 const RIVALS: usize = 8;
 
 /// A write that disappeared. Numbers are indexes into the reads and writes of a [`ParsedHistory`].
@@ -25,7 +25,7 @@ pub(crate) struct Missing {
     pub(crate) write: u32,
     /// The last read that returned it.
     pub(crate) last_seen: Option<u32>,
-    /// The latest start of a read that had it, if only before the tail that it returned.
+    /// The latest start of a read that included it, possibly among the omitted elements of an abbreviated list.
     pub(crate) intact: u32,
     /// The event after which no read had it.
     pub(crate) since: u32,
@@ -42,7 +42,7 @@ pub(crate) struct Missing {
     pub(crate) is_dependent: bool,
 }
 
-/// What the reads of other transactions show of a write.
+/// The reads of a write by other transactions.
 #[derive(Debug, Clone, Copy, Default)]
 struct Sighting {
     /// The last event at which one of them may have returned it.
@@ -53,7 +53,6 @@ struct Sighting {
     last: Option<(u32, u32)>,
 }
 
-/// Which writes were read, and which disappeared.
 pub(crate) struct Losses {
     sightings: Vec<Sighting>,
     /// Sorted by write.
@@ -225,9 +224,9 @@ struct Search<'s, 'a, 'h> {
 /// Among some reads of a register, those that returned the oldest values.
 #[derive(Debug, Clone, Copy, Default)]
 struct Oldest {
-    /// Of two different transactions.
+    /// The two oldest, by different transactions.
     reads: [Option<u32>; 2],
-    /// Of a transaction that replaced the value.
+    /// The oldest by a transaction that replaced the value.
     update: Option<u32>,
 }
 
@@ -259,7 +258,7 @@ impl Search<'_, '_, '_> {
         }
     }
 
-    /// The write as missed by a read, without any evidence that it is lost.
+    /// Records that a read missed a write, without claiming that the write is lost.
     fn missed(&self, write: u32, read: u32) -> Missing {
         let Sighting { until, began, last } = self.sightings[write as usize];
         Missing {
@@ -276,7 +275,7 @@ impl Search<'_, '_, '_> {
         }
     }
 
-    /// The write as missed by the first of these reads that began after it was last known to exist, and that read's index.
+    /// Records a miss by the first of these reads that began after the write last existed. Also returns that read's index.
     fn suspect(&self, write: u32, reads: &[u32]) -> Option<(Missing, usize)> {
         let Sighting { until, last, .. } = self.sightings[write as usize];
         let known = match last {
@@ -322,7 +321,7 @@ impl Search<'_, '_, '_> {
         Some(writer.and_then(|by| self.parsed.acknowledged(by)).unwrap_or(NONE))
     }
 
-    /// [`Oldest`] of each suffix of these reads. Of equally old ones, the earliest counts.
+    /// [`Oldest`] of each suffix of these reads. Ties go to the earliest read.
     fn oldest(&self, registers: &Registers, reads: &[u32]) -> Vec<Oldest> {
         let (mut suffixes, mut oldest) = (Vec::with_capacity(reads.len()), Oldest::default());
         for &read in reads.iter().rev() {

@@ -134,11 +134,7 @@ pub(crate) struct ParsedHistory<'a, 'h> {
 }
 
 impl<'a, 'h> ParsedHistory<'a, 'h> {
-    /// Parses all operations, in linear time.
-    ///
-    /// # Errors
-    ///
-    /// The first operation that is not a transaction on these objects.
+    /// Parses all operations, in linear time. Fails at the first that is not a transaction on these objects.
     pub(crate) fn new(objects: Objects, operations: &'a [Operation<'h>]) -> Result<Self, VocabularyError> {
         Self::after(DroppedPrefix::default(), objects, operations)
     }
@@ -391,7 +387,6 @@ impl<'a, 'h> ParsedHistory<'a, 'h> {
         self.shown.is_full() || self.atoms.is_full()
     }
 
-    /// The elements that a read returned.
     pub(crate) fn elements(&self, read: &Read) -> &[Atom] {
         self.shown.elements(self.original(read.key), read.list)
     }
@@ -407,7 +402,6 @@ impl<'a, 'h> ParsedHistory<'a, 'h> {
         self.elements(read)[(place - read.skipped) as usize]
     }
 
-    /// The JSON value of an atom.
     pub(crate) fn value(&self, atom: Atom) -> Value {
         self.atoms.value(atom)
     }
@@ -474,7 +468,6 @@ impl<'a, 'h> ParsedHistory<'a, 'h> {
         self.asked.iter().copied().chain(self.reads.iter().map(|read| (read.by, read.key)))
     }
 
-    /// The operation of a transaction.
     pub(crate) fn operation(&self, transaction: u32) -> &Operation<'h> {
         &self.operations[transaction as usize]
     }

@@ -27,7 +27,6 @@ pub const GENERATION: usize = 1 << 16;
 /// The number of latest versions kept for an item that is still being read.
 const VERSIONS: usize = 64;
 
-/// The budget of one check.
 const BUDGET: Budget = Budget { steps: 10_000_000, bytes: 256 << 20 };
 
 /// Checks transactions during a run.
@@ -102,7 +101,7 @@ impl Monitor {
         answer
     }
 
-    /// Which events to retain, and a summary of the dropped ones.
+    /// Selects the events to retain, and returns a summary of the dropped ones.
     fn sort_out(&self, parsed: &ParsedHistory<'_, '_>, versions: &Versions) -> (Vec<bool>, DroppedPrefix) {
         let is_young = |by: u32| parsed.operation(by).ret.is_none_or(|ret| ret >= self.young);
         let mut is_read = vec![false; parsed.keys.len()];

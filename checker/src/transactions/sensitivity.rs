@@ -23,7 +23,6 @@ use crate::linearizability::mutants::{Places, copied};
 use crate::sensitivity::{CHECK_IGNORED, LONG_FORK, Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, Validity};
 
-/// A fault, and the lists that it concerns.
 #[derive(Debug, Clone, Copy)]
 struct Fault<'h> {
     kind: &'static str,

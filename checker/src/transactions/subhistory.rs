@@ -140,7 +140,7 @@ impl<'s, 'a, 'h> Subhistory<'s, 'a, 'h> {
         self.spans.iter().map(|span| span.end.unwrap_or(NONE)).collect()
     }
 
-    /// The case that a cycle of edges stands for, given pairs of an earlier and a later version. Node `n` and node
+    /// Converts a cycle of edges to a case, given pairs of an earlier and a later version. Node `n` and node
     /// `n + members.len()` both belong to member `n`.
     pub(crate) fn case(&self, cycle: &[Edge], order: impl IntoIterator<Item = (u32, u32)>) -> Case {
         let edges = cycle.iter().filter(|edge| edge.label.relation() != Relation::On);

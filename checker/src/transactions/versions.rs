@@ -12,7 +12,6 @@ use super::versions::lists::Lists;
 use super::versions::registers::Registers;
 use crate::history::Outcome;
 
-/// What is known of the versions.
 pub(crate) enum Versions {
     Lists(Lists),
     Registers(Registers),

@@ -17,7 +17,6 @@ use super::observations::atom::Atom;
 use super::observations::{NONE, ParsedHistory};
 use crate::history::Outcome;
 
-/// The state of one register during the simulation.
 #[derive(Debug, Clone, Default)]
 struct Register {
     /// The current write. `None` initially.

@@ -20,7 +20,6 @@ pub(crate) const KEPT: u64 = 1_000;
 /// Reasons for an unknown result that a report lists.
 const REASONS: usize = 10;
 
-/// A report in the making.
 #[derive(Debug)]
 pub(crate) struct Findings {
     report: Report,
@@ -124,7 +123,6 @@ impl Findings {
         }
     }
 
-    /// A measurement for the stats.
     pub(crate) fn stat(&mut self, name: &str, value: impl Into<Value>) {
         self.report.stats.insert(name.to_owned(), value.into());
     }

@@ -1,4 +1,4 @@
-//! What a check returns before anything is put into words, and its conversion to [`CheckResult`].
+//! The result of a check as data, without sentences, and its conversion to [`CheckResult`].
 
 use std::collections::BTreeMap;
 

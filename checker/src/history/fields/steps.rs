@@ -163,7 +163,6 @@ fn take<'t>(bytes: &mut &'t [u8], last: &mut i64) -> Option<Packed<'t>> {
     })
 }
 
-/// An iterator over a packed list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Elements<'t> {
     bytes: &'t [u8],
@@ -200,7 +199,6 @@ impl Step<'_> {
     }
 }
 
-/// An iterator over packed steps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Steps<'t>(pub(crate) &'t [u8]);
 

@@ -39,7 +39,6 @@ pub(super) fn event(line: &str, names: &mut Names) -> Option<Event> {
     if scanner.at == line.len() { draft.finish::<serde_json::Error>().ok() } else { None }
 }
 
-/// A cursor in a line.
 struct Scanner<'t> {
     line: &'t str,
     at: usize,

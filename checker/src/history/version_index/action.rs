@@ -4,7 +4,6 @@ use serde_json::Value;
 
 use crate::history::Operation;
 
-/// What an operation does to its key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Action {
     /// `read`.

@@ -8,7 +8,7 @@ use crate::history::Timestamp;
 /// One event of an actor, which identifies a version. In a clock, all of the actor's events up to the counter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Dot {
-    /// [`VersionIndex::actor`](super::Book::actor) has its name. No two keys share an actor.
+    /// [`VersionIndex::actor`](super::VersionIndex::actor) has its name. No two keys share an actor.
     pub(crate) actor: ActorId,
     /// Counts from 1.
     pub(crate) counter: u64,
@@ -19,7 +19,6 @@ pub(crate) fn counter(clock: &[Dot], actor: ActorId) -> u64 {
     clock.iter().find(|dot| dot.actor == actor).map_or(0, |dot| dot.counter)
 }
 
-/// Whether a clock covers a dot.
 pub(crate) fn covers(clock: &[Dot], dot: Dot) -> bool {
     counter(clock, dot.actor) >= dot.counter
 }

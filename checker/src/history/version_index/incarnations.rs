@@ -7,7 +7,6 @@ use super::{ActorId, Moment, Order, VersionIndex};
 use crate::collections::ids::{Id, IdVec, ids};
 
 ids! {
-    /// The id of an incarnation of a key.
     pub(crate) LifeId;
 }
 

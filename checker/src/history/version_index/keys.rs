@@ -11,7 +11,6 @@ ids! {
     pub(crate) ActorId;
 }
 
-/// The actors of all keys, numbered.
 #[derive(Debug, Default)]
 pub(super) struct Actors<'h> {
     /// Short names, which are nearly all, keyed by their packed bytes so that a lookup follows no pointer.

@@ -15,13 +15,11 @@ ids! {
 /// A client's sequence of operations. After an indeterminate operation, the client continues under a new process number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Session {
-    /// The client's number.
     pub(crate) client: u64,
     /// Set if the client had concurrent operations. Each of its processes is then a separate session.
     process: Option<u64>,
 }
 
-/// All sessions, numbered.
 pub(super) struct Sessions {
     pub(super) all: IdVec<SessionId, Session>,
     crowded: FxHashSet<u64>,

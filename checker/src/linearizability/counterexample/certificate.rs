@@ -73,7 +73,6 @@ fn reordered(entries: &[usize], round: usize) -> Vec<usize> {
     order
 }
 
-/// The search for a certificate of one object.
 struct Search<'o, 'h, P> {
     object: &'o Object<'h>,
     minimiser: Minimiser<P>,

@@ -60,24 +60,34 @@ use crate::verdict::{Dropped, Facet};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Shape {
     /// A rejected condition observed the value that it required.
-    RefusedItsOwn { refused: usize },
+    RefusedItsOwn {
+        refused: usize,
+    },
     /// An applied condition replaced a value other than the required one.
-    AcceptedAnother { accepted: usize },
+    AcceptedAnother {
+        accepted: usize,
+    },
     /// A write replaced its own value.
-    MetItself { writer: usize },
+    MetItself {
+        writer: usize,
+    },
     /// An observed value cannot have been stored.
     Unwritten(Unwritten),
     /// A true condition was rejected, without an old image.
-    RefusedOpaquely { refused: usize },
+    RefusedOpaquely {
+        refused: usize,
+    },
     /// Operations replaced the same value.
     CompetingWrites(CompetingWrites),
     /// A condition held on a value that had been replaced; `also` are the other causes that fit.
-    HeldOnOld { back: Reappearance, also: Vec<&'static str> },
+    HeldOnOld {
+        back: Reappearance,
+        also: Vec<&'static str>,
+    },
     /// An old value was observed, with no proof that the newer one was lost.
     Stale(Stale),
     /// An old value reappeared and persisted.
     Reversion(Reversion),
-    /// None of these.
     Other,
 }
 

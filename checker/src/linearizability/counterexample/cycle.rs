@@ -26,7 +26,7 @@ pub(crate) struct Blocks<'b, 'h> {
     of: UnionFind<usize>,
     /// The values that members wrote or saw.
     named: Vec<Symbol>,
-    /// The certificate.
+    /// The certificate's entries.
     members: &'b [usize],
 }
 

@@ -40,7 +40,6 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
         self.limits.steps = self.limits.steps.min(steps);
     }
 
-    /// The steps that all attempts took.
     pub(crate) fn steps(&self) -> u64 {
         self.steps
     }

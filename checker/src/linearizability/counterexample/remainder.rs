@@ -40,7 +40,6 @@ enum Kind<'h> {
     Plain,
 }
 
-/// Per-value facts for classifying responses.
 struct ValueFacts<'o, 'h> {
     object: &'o Object<'h>,
     /// For each value, when its first write began, and the number of its writes.

@@ -50,7 +50,6 @@ pub(crate) struct Weakening<'o, 'h> {
     /// The entries that write each value.
     pub(crate) writers: Rc<Buckets>,
     timed: Timed,
-    /// The state of each value.
     marks: Vec<ValueState>,
     /// The round in which each entry was last a member.
     strong: Vec<u32>,
@@ -213,7 +212,6 @@ impl<'o, 'h> Weakening<'o, 'h> {
         self.named.push(value);
     }
 
-    /// Marks a value as needed.
     fn want(&mut self, value: Symbol) {
         self.name(value);
         if !std::mem::replace(&mut self.marks[value as usize].wanted, true) {
@@ -345,7 +343,6 @@ fn in_time(entry: &Entry) -> Option<Job<RegisterOp>> {
     Some(Job { op: bare(entry)?, call, ret, must: false })
 }
 
-/// The timed writes of an object.
 #[derive(Debug)]
 struct Timed {
     /// Those that ended, in order of their calls.

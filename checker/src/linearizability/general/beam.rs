@@ -11,7 +11,7 @@
 use super::configuration;
 use super::open_jobs::OpenJobs;
 
-/// The first walk keeps one configuration: what returns takes effect, and little else is tried.
+/// The first walk keeps one configuration: operations take effect as they return, and little else is tried.
 const FIRST: usize = 1;
 
 /// How many configurations the second walk keeps.
@@ -35,7 +35,6 @@ pub(super) struct Checkpoint {
     pub(super) frontier: Vec<u64>,
 }
 
-/// The width of the walk.
 #[derive(Debug)]
 pub(super) struct Beam {
     width: usize,
@@ -64,7 +63,7 @@ impl Beam {
         self.width >= WIDEST || (seen <= self.width.max(SECOND) * LOOKS && reached < enough)
     }
 
-    /// Whether so many configurations are too many.
+    /// Whether this number of configurations exceeds the width.
     pub(super) fn is_exceeded_by(&self, configurations: usize) -> bool {
         self.width < WIDEST && configurations > self.width
     }

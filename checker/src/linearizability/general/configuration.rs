@@ -24,7 +24,6 @@ impl Layout {
         1 + self.mask + self.counts
     }
 
-    /// The bits of a row.
     pub(super) fn mask(self, row: &[u64]) -> &[u64] {
         &row[1..=self.mask]
     }
@@ -66,7 +65,6 @@ pub(super) fn halves(word: u64) -> [u32; 2] {
     [word as u32, (word >> 32) as u32]
 }
 
-/// The number of the state.
 pub(super) fn state(row: &[u64]) -> u32 {
     halves(row[0])[0]
 }
@@ -99,23 +97,21 @@ pub(super) fn remove(row: &mut [u64], slot: u32) {
 /// What the bits that are in use mean for dominance.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Roles {
-    /// Better done than open: reads and free jobs.
+    /// Applying these dominates leaving them open: reads and free jobs.
     pub(super) free: Vec<u64>,
-    /// Better open than done: optional jobs.
+    /// Leaving these open dominates applying them: optional jobs.
     pub(super) optional: Vec<u64>,
-    /// Neither.
+    /// All other jobs. Configurations that differ in one are incomparable.
     pub(super) contested: Vec<u64>,
 }
 
 impl Roles {
-    /// Gives all roles this many words.
     pub(super) fn widen(&mut self, words: usize) {
         for mask in [&mut self.free, &mut self.optional, &mut self.contested] {
             mask.resize(words, 0);
         }
     }
 
-    /// Takes a slot out of its role.
     pub(super) fn remove(&mut self, slot: u32) {
         for mask in [&mut self.free, &mut self.optional, &mut self.contested] {
             mask[slot as usize / 64] &= !(1 << (slot % 64));

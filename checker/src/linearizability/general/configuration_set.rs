@@ -12,7 +12,7 @@ pub(super) struct ConfigurationSet {
     rows: Vec<u64>,
     /// The next row of the same state and contested jobs; and whether the row is still undominated.
     entries: Vec<(u32, bool)>,
-    /// The first of them.
+    /// The first row of each such chain.
     heads: Index,
     alive: usize,
     /// How many rows were compared since this was last taken.
@@ -24,7 +24,6 @@ impl ConfigurationSet {
         Self { layout, rows: Vec::new(), entries: Vec::new(), heads: Index::default(), alive: 0, compared: 0 }
     }
 
-    /// Empties the set, for rows of this layout.
     pub(super) fn reset(&mut self, layout: Layout) {
         self.layout = layout;
         self.rows.clear();
@@ -63,7 +62,6 @@ impl ConfigurationSet {
         Some(new)
     }
 
-    /// The row that arrived at this place.
     pub(super) fn row(&self, at: usize) -> &[u64] {
         &self.rows[at * self.layout.stride()..][..self.layout.stride()]
     }
@@ -83,7 +81,6 @@ impl ConfigurationSet {
         self.entries.len()
     }
 
-    /// How many rows are undominated.
     pub(super) fn alive(&self) -> usize {
         self.alive
     }
@@ -94,7 +91,6 @@ impl ConfigurationSet {
         rows.zip(&self.entries).filter_map(|(row, &(_, alive))| alive.then_some(row))
     }
 
-    /// Bytes of rows and their entries.
     pub(super) fn bytes(&self) -> u64 {
         let each = self.layout.stride() * size_of::<u64>() + size_of::<(u32, bool)>() + 2 * size_of::<u64>();
         (self.entries.len() * each) as u64

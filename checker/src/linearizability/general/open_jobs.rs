@@ -65,7 +65,6 @@ impl OpenJobs {
         self.vacant.push(slot);
     }
 
-    /// Inserts a mover in sorted position.
     pub(super) fn add_mover(&mut self, mover: OpenWrite) {
         let order = |mover: &OpenWrite| (mover.ret, !mover.must);
         let at = self.movers.partition_point(|other| order(other) <= order(&mover));

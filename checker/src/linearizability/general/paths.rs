@@ -13,7 +13,6 @@ pub(super) const START: Link = u32::MAX;
 /// Fewer links than this are not worth a collection.
 const FEW: usize = 1 << 16;
 
-/// The arena of all paths.
 #[derive(Debug, Default)]
 pub(super) struct PathArena {
     /// The job, and the link before.
@@ -23,7 +22,6 @@ pub(super) struct PathArena {
 }
 
 impl PathArena {
-    /// Appends a job to a path.
     pub(super) fn extend(&mut self, way: Link, job: JobId) -> Link {
         let link = Link::try_from(self.links.len()).unwrap_or(START);
         self.links.push((job, way));

@@ -17,7 +17,6 @@ const CLUES: usize = 16;
 /// This many comparisons of configurations count as one step.
 const COMPARISONS: u64 = 16;
 
-/// A search in progress.
 pub(super) struct Search<'a, M: Model, G> {
     model: &'a M,
     guide: &'a G,
@@ -278,7 +277,6 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         Ok(())
     }
 
-    /// Garbage-collects unreachable paths and states.
     fn collect(&mut self) {
         let stride = self.index.layout.stride();
         // The numbers that it holds are about to change.

@@ -31,7 +31,6 @@ const FEW: usize = 1 << 12;
 /// The maximum size of the transition cache.
 const STEPS: usize = 1 << 14;
 
-/// The states seen so far.
 pub(super) struct States<'a, M: Model> {
     model: &'a M,
     states: Vec<M::State>,
@@ -52,7 +51,6 @@ impl<'a, M: Model> States<'a, M> {
         Self { model, states, index, steps, choices, bytes: 0, kept: 0 }
     }
 
-    /// The state with this number.
     pub(super) fn get(&self, number: u32) -> &M::State {
         &self.states[number as usize]
     }

@@ -8,7 +8,6 @@ use super::{END, Job, JobId, Moment};
 use crate::collections::ids::{Id, IdVec, numbered};
 use crate::specification::Model;
 
-/// What happens at a moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum JobEvent {
     Call(JobId),

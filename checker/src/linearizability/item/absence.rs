@@ -39,15 +39,18 @@ use crate::collections::ids::{Id, IdVec};
 use crate::history::Moment;
 use crate::linearizability::general::{END, Exhausted, Limits};
 
-/// How a sweep ended.
 #[derive(Debug)]
 pub(super) enum SweepResult {
     /// The tasks in a legal order.
     Order(Vec<TaskId>),
     /// The last state died at this moment.
-    Dead { at: Moment },
-    /// A limit was reached.
-    Undecided { at: Moment, why: Exhausted },
+    Dead {
+        at: Moment,
+    },
+    Undecided {
+        at: Moment,
+        why: Exhausted,
+    },
 }
 
 /// An event of the sweep. Events at the same moment are processed in this order.
@@ -104,7 +107,6 @@ impl PackedEvent {
     }
 }
 
-/// A sweep in progress.
 struct Sweep<'t> {
     tasks: &'t Tasks,
     steps: Vec<PackedEvent>,
@@ -120,7 +122,6 @@ struct Sweep<'t> {
 pub(super) struct Start {
     /// Whether there is no item.
     pub(super) absent: bool,
-    /// Tasks that are open.
     pub(super) open: Vec<TaskId>,
 }
 
@@ -297,7 +298,6 @@ impl<'t> Sweep<'t> {
         way.last = Some(self.log.push((task, way.last)));
     }
 
-    /// Handles the start of a task's interval.
     fn open(&mut self, way: &mut SweepState, at: TaskId, task: &Task) {
         let free = !way.is_busy();
         match task.sort {

@@ -32,7 +32,6 @@ ids! {
 /// A maximal chain of values.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Block {
-    /// Its first and its last value.
     pub(super) first: Symbol,
     pub(super) last: Symbol,
     /// f: the first return of its jobs.
@@ -46,7 +45,6 @@ pub(super) struct Block {
 }
 
 impl Block {
-    /// Whether it is a forward zone.
     pub(super) fn is_forward(&self) -> bool {
         self.first_ret < self.last_call
     }
@@ -55,11 +53,9 @@ impl Block {
 /// One cluster of a block on the timeline; the delete that ends a block is one without reads.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Link {
-    /// Its writer.
     pub(super) writer: JobId,
     /// The value; [`ABSENT`] for the delete.
     pub(super) value: Symbol,
-    /// Of the writer.
     pub(super) call: Moment,
     pub(super) ret: Moment,
     /// The first return and the last call among the reads.
@@ -67,7 +63,6 @@ pub(super) struct Link {
     pub(super) last_read: Moment,
 }
 
-/// All blocks.
 pub(super) fn find(facts: &Facts<'_>) -> Result<IdVec<BlockId, Block>, Conflict> {
     let mut blocks = IdVec::default();
     let mut chain = Vec::new();
@@ -192,12 +187,10 @@ fn future(facts: &Facts<'_>, chain: &[Link]) -> Conflict {
 }
 
 impl Link {
-    /// The first return of its jobs.
     pub(super) fn first_ret(&self) -> Moment {
         self.ret.min(self.first_read)
     }
 
-    /// The last call of its jobs.
     pub(super) fn last_call(&self) -> Moment {
         self.call.max(self.last_read)
     }

@@ -24,7 +24,6 @@ use crate::history::Moment;
 use crate::linearizability::general::{END, Job, JobId};
 use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 
-/// What is known of one value.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Fact {
     /// The job that writes it, if one does.
@@ -37,7 +36,6 @@ pub(super) struct Fact {
     pub(super) last_call: Moment,
 }
 
-/// What is known of all values and jobs.
 #[derive(Debug)]
 pub(super) struct Facts<'j> {
     pub(super) jobs: &'j [Job<RegisterOp>],
@@ -47,12 +45,10 @@ pub(super) struct Facts<'j> {
     pub(super) taken: IdVec<JobId, bool>,
 }
 
-/// Why the algorithm stopped early.
 #[derive(Debug)]
 pub(super) enum ItemError {
     /// A value has two writers, or a job is of a shape that this algorithm does not know.
     Unsuited,
-    /// The jobs contradict each other.
     Conflict(Conflict),
 }
 

@@ -18,11 +18,8 @@ use crate::history::Moment;
 use crate::linearizability::general::{END, Job, JobId, Limits};
 use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 
-/// Inserts all opaque refusals into the order. Returns `None` if no place was found for one of them.
-///
-/// # Errors
-///
-/// If there is one that no order satisfies.
+/// Inserts all opaque refusals into the order. Returns `None` if no place was found for one of them, and a
+/// conflict if no order satisfies it.
 pub(super) fn insert(
     facts: &Facts<'_>,
     order: Vec<JobId>,

@@ -20,7 +20,6 @@ ids! {
     pub(super) LogId;
 }
 
-/// A state of the sweep.
 #[derive(Debug, Clone)]
 pub(super) struct SweepState {
     pub(super) absent: bool,
@@ -39,7 +38,6 @@ pub(super) struct SweepState {
     pub(super) last: Option<LogId>,
 }
 
-/// Drops every dominated state.
 pub(super) fn prune(ways: &mut Vec<SweepState>) {
     let mut kept: Vec<SweepState> = Vec::with_capacity(ways.len());
     for way in ways.drain(..) {

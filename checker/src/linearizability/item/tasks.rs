@@ -32,16 +32,13 @@ use crate::linearizability::general::{END, Job, JobId};
 use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 
 ids! {
-    /// The number of a task.
     pub(super) TaskId;
-    /// The number of a choice.
     pub(super) ChoiceId;
 }
 
 /// What a task is made of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Subject {
-    /// A block.
     Block(BlockId),
     /// A job that is in no block.
     Job(JobId),
@@ -49,7 +46,6 @@ pub(super) enum Subject {
     Nothing,
 }
 
-/// The kind of a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TaskKind {
     Delete,
@@ -75,7 +71,6 @@ pub(super) struct Task {
     pub(super) close: Moment,
     /// The end of a zone that is longer than what was cut out, else [`Moment::START`].
     pub(super) until: Moment,
-    /// Whether it must take effect.
     pub(super) must: bool,
     /// The choice that it is part of, if it is part of one.
     pub(super) choice: Option<ChoiceId>,
@@ -89,13 +84,11 @@ pub(super) struct Choice {
 }
 
 impl Choice {
-    /// Its tasks.
     pub(super) fn tasks(self) -> impl Iterator<Item = TaskId> + Clone {
         (self.first.index()..self.end.index()).map(TaskId::new)
     }
 }
 
-/// All tasks and choices of a history.
 #[derive(Debug)]
 pub(super) struct Tasks {
     pub(super) all: IdVec<TaskId, Task>,

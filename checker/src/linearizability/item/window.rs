@@ -77,12 +77,10 @@ impl Window {
         Self { jobs: Vec::new(), heads: 0, carry, from: Moment::START }
     }
 
-    /// How many jobs are held.
     pub(crate) fn len(&self) -> usize {
         self.jobs.len()
     }
 
-    /// All jobs.
     pub(crate) fn jobs_mut(&mut self) -> &mut [Job<RegisterOp>] {
         &mut self.jobs
     }
@@ -99,11 +97,8 @@ impl Window {
         jobs.get_mut(place)
     }
 
-    /// Returns the conflict, if the jobs so far cannot be ordered.
-    ///
-    /// # Errors
-    ///
-    /// If a value has two writers. The window can then decide nothing, now or later.
+    /// Returns the conflict, if the jobs so far cannot be ordered. Fails if a value has two writers, since the window
+    /// can then decide nothing, now or later.
     pub(crate) fn conflict(&self, values: usize, limits: Limits) -> Result<Option<Conflict>, RepeatedValues> {
         let found =
             self.scene(values).and_then(|scene| match absence::go_on(&scene.tasks, &scene.starts, limits) {
@@ -176,7 +171,6 @@ impl Window {
     }
 }
 
-/// A value has two writers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RepeatedValues;
 

@@ -47,7 +47,6 @@ pub(super) fn order(facts: &Facts<'_>, blocks: &IdVec<BlockId, Block>) -> Result
     Ok(zones)
 }
 
-/// A forward zone on the timeline.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Span {
     pub(super) start: Moment,

@@ -15,7 +15,6 @@ use crate::linearizability::counterexample::minimise::Core;
 use crate::provenance::ObjectKind;
 
 impl<O> Object<'_, O> {
-    /// The indexes of a certificate's operations.
     pub(super) fn indexes(&self, certificate: &Core) -> Vec<u64> {
         certificate.members.iter().map(|&at| self.operation(at).index).collect()
     }

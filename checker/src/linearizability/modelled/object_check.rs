@@ -39,7 +39,6 @@ const PROOF_LEAST: u64 = 100_000;
 /// After this many failed proofs of causes, no more are attempted.
 const FAILED_ATTEMPTS: usize = 100;
 
-/// The state of checking one refuted object.
 struct ObjectCheck<'a, V> {
     check: &'a Modelled<V>,
     progress: CheckProgress,
@@ -50,7 +49,6 @@ struct ObjectCheck<'a, V> {
 }
 
 impl<V: Vocabulary> Modelled<V> {
-    /// Checks one object.
     pub(super) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> (ObjectReport, Tally) {
         let progress = CheckProgress::new(limits, object.entries.len());
         let mut inquiry = ObjectCheck {

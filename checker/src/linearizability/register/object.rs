@@ -29,7 +29,6 @@ pub(crate) enum Action {
 }
 
 impl Action {
-    /// The value that it wrote.
     pub(crate) fn wrote(self) -> Option<Symbol> {
         match self {
             Self::Write { new, .. } | Self::Cas { new, .. } => Some(new),
@@ -63,7 +62,6 @@ impl Action {
 pub(crate) struct Entry {
     /// Its place in [`Object::ops`].
     pub(crate) op: usize,
-    /// When it was invoked.
     pub(crate) call: Moment,
     /// When it was completed; none where it is indeterminate.
     pub(crate) ret: Option<Moment>,
@@ -93,7 +91,6 @@ impl Entry {
     }
 }
 
-/// The history of one object.
 #[derive(Debug, Clone)]
 pub(crate) struct Object<'h> {
     /// Its key; `None` if events carry no key.
@@ -198,7 +195,6 @@ impl<'h> Object<'h> {
         Ok(Self { key, ops, entries, values: interner.values, failed })
     }
 
-    /// The operation of an entry.
     pub(crate) fn operation(&self, entry: usize) -> &Operation<'h> {
         &self.ops[self.entries[entry].op]
     }

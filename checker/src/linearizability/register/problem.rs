@@ -12,11 +12,9 @@ use crate::verdict::Facet;
 /// The input of a search for an order.
 #[derive(Debug)]
 pub(crate) struct Problem {
-    /// The jobs to be ordered.
     pub(crate) jobs: Vec<Job<RegisterOp>>,
     /// All values are below this.
     pub(crate) values: usize,
-    /// The possible initial values.
     pub(crate) initial: Vec<Symbol>,
     /// The cost of building it, in steps.
     pub(crate) work: u64,
@@ -28,7 +26,6 @@ impl Problem {
         Self { work: jobs.len() as u64, jobs, values, initial: vec![ABSENT] }
     }
 
-    /// The whole history of an object.
     pub(crate) fn whole(object: &Object<'_>) -> Self {
         Self::new(object.entries.iter().map(as_recorded).collect(), object.values.len())
     }

@@ -35,18 +35,15 @@ pub(crate) enum Reduction {
     Aggressive,
 }
 
-/// A problem that is ready to be searched.
 #[derive(Debug)]
 pub(crate) struct Reduced {
     pub(crate) jobs: Vec<Job<RegisterOp>>,
     /// The index of each job in the original problem.
     pub(crate) origins: IdVec<JobId, JobId>,
-    /// The guide for the search.
     pub(crate) lifetimes: Lifetimes,
 }
 
 impl Reduced {
-    /// Reduces a problem.
     pub(crate) fn new(problem: &Problem, reduction: Reduction) -> Self {
         let mut draft = Draft::new(problem, reduction);
         draft.decide();
@@ -83,7 +80,6 @@ impl Fact {
     }
 }
 
-/// A reduction in progress.
 struct Draft {
     jobs: Vec<Job<RegisterOp>>,
     kept: Vec<bool>,
@@ -165,7 +161,6 @@ impl Draft {
         fact.demanded |= must;
     }
 
-    /// The optional writers of each value.
     fn optional_writers(&self) -> Buckets {
         let writes = |job: &Job<RegisterOp>| if job.must { None } else { job.op.set };
         Buckets::new(self.facts.len(), self.jobs.iter().map(writes))

@@ -5,8 +5,8 @@
 //!
 //! Opaque refusals ("the value was not e at some moment") defeat the reductions, and make the problem NP-complete even
 //! with unique values: any indeterminate write, even an unobserved one, may explain a refusal. Usually none is needed, so
-//! the first, *bold* search omits such writes. An order that it finds is valid, since every refusal is still checked. If
-//! it finds none, a *careful* search with all writes decides.
+//! the first, *aggressive* search omits such writes. An order that it finds is valid, since every refusal is still checked. If
+//! it finds none, an *exact* search with all writes decides.
 
 use super::problem::Problem;
 use super::reduce::{Reduced, Reduction};
@@ -26,11 +26,10 @@ pub enum Engine {
     General,
 }
 
-/// The bold search may use the step limit divided by this.
+/// The aggressive search may use the step limit divided by this.
 const BOLD_SHARE: u64 = 4;
 
 impl Problem {
-    /// Looks for an order.
     pub(crate) fn solve(&self, engine: Engine, limits: Limits) -> Solution {
         let solution = match engine {
             Engine::Auto => self.solve_at_once(limits),
@@ -99,17 +98,13 @@ impl Problem {
     }
 }
 
-/// The result of solving a problem.
 #[derive(Debug)]
 pub(crate) struct Solution {
-    /// The answer.
     pub(crate) answer: Answer,
-    /// The steps that it took.
     pub(crate) steps: u64,
     /// If there is no order: values that may be involved.
     pub(crate) clues: Vec<Symbol>,
     /// If there is no order: jobs that may form a counterexample.
     pub(crate) suspects: Vec<JobId>,
-    /// The order, if one was found.
     pub(crate) order: Option<Vec<JobId>>,
 }

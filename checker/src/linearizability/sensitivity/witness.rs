@@ -16,7 +16,6 @@ ids! {
     pub(super) Position;
 }
 
-/// A replayed order.
 #[derive(Debug)]
 pub(super) struct Witness {
     /// Jobs, one for each entry, in order of their effects.
@@ -29,11 +28,9 @@ pub(super) struct Witness {
     versions: Vec<Version>,
 }
 
-/// One value of the register.
 #[derive(Debug, Clone, Copy)]
 struct Version {
     value: Symbol,
-    /// When it was written.
     since: Moment,
     /// The position of its write; 0 for the initial absence.
     turn: Position,

@@ -95,7 +95,6 @@ fn leave_out(job: &mut Job<CounterOp>) {
     job.must = false;
 }
 
-/// The windows, in order of time.
 fn windows(jobs: &[Job<CounterOp>]) -> Vec<Window> {
     let mut windows: Vec<Window> = Vec::new();
     let look = |job: &Job<CounterOp>| match job.op {

@@ -19,7 +19,6 @@ use crate::specification::register::{ABSENT, Symbol};
 /// The approximate size of one memoised dead end.
 const BYTES_EACH: u64 = 200;
 
-/// A value of a register.
 #[derive(Clone, Copy, Default)]
 struct Version {
     register: usize,

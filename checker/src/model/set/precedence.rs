@@ -50,7 +50,6 @@ struct Read<'j> {
     is_placed: bool,
 }
 
-/// The sort in progress.
 pub(super) struct Precedence<'j> {
     jobs: &'j [Job<SetOp>],
     elements: Vec<Element>,

@@ -18,7 +18,7 @@ pub(crate) struct Exclusions {
     pub(crate) originals: Vec<u32>,
 }
 
-/// What is left out of one search.
+/// The exclusions that apply to one search.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Excluded<'e> {
     all: &'e Exclusions,
@@ -57,7 +57,7 @@ impl Exclusions {
         }
     }
 
-    /// What violates `strength` or a weaker level.
+    /// The exclusions for violations of `strength` or of a weaker level.
     pub(crate) fn at(&self, strength: Strength) -> Excluded<'_> {
         let all = Phenomenon::ALL.into_iter().flat_map(|one| Within::ALL.map(|within| Strength(one, within)));
         Excluded { all: self, strengths: all.filter(|&weaker| strength.includes(weaker)).map(bit).sum() }

@@ -46,7 +46,6 @@ pub(crate) fn culprits(steps: &[Step]) -> impl Iterator<Item = &Step> {
     steps.iter().filter(move |step| Some(step.label.relation()) == blamed)
 }
 
-/// The budget of steps ran out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Exhausted;
 
@@ -106,10 +105,7 @@ impl Rule {
 }
 
 /// The shortest cycle of a kind that is found within `steps`. The first nodes are `transactions`, and the rest joints.
-///
-/// # Errors
-///
-/// The steps ran out before a cycle was found.
+/// Fails if the steps run out before any cycle is found.
 pub(crate) fn shortest(
     graph: &Graph,
     transactions: u32,
@@ -139,10 +135,7 @@ pub(crate) fn shortest(
 }
 
 /// Cuts the culprits of the cycle `first`, and then those of every other cycle of its kind, which it adds to `others`.
-///
-/// # Errors
-///
-/// The steps ran out, so there may be more cycles.
+/// Fails if the steps run out, in which case there may be more cycles.
 pub(crate) fn remove_all(
     mut graph: Graph,
     transactions: u32,

@@ -24,7 +24,6 @@ pub(crate) enum Symptom<'a> {
     Cycle(&'a Cycles, Cow<'a, [Case]>),
 }
 
-/// What the reported causes explain.
 pub(crate) struct Removal {
     /// For each read and each write, whether it is removed.
     pub(crate) reads: Vec<bool>,
@@ -33,14 +32,13 @@ pub(crate) struct Removal {
     pub(crate) exclusions: Exclusions,
 }
 
-/// The writes that never appeared or that disappeared, by key and value, which stay the same after a [`Removal`].
+/// The writes that were never read or that disappeared. They are identified by key and value, which a [`Removal`] preserves.
 #[derive(Default)]
 pub(crate) struct Traces {
     unseen: FxHashSet<(u32, Atom)>,
     missing: FxHashSet<(u32, Atom)>,
 }
 
-/// The causes of an analysis's violations.
 pub(crate) struct Causes<'c, 'a, 'h> {
     /// The lost writes that violate the level.
     pub(crate) lost: Vec<(Missing, Option<Symptom<'c>>)>,

@@ -109,12 +109,12 @@ fn vanished(whole: &ParsedHistory<'_, '_>, losses: &Losses, lost: &[bool]) -> Ve
 
 struct Builder<'b, 'a, 'h> {
     whole: &'b ParsedHistory<'a, 'h>,
-    /// By key.
+    /// The reads and writes of each key.
     reads: Groups<u32, u32>,
     writes: Groups<u32, u32>,
     /// The transactions that read a write that disappeared.
     is_witness: Vec<bool>,
-    /// The reads of a prefix precede all later writes. Where real time says so too, these are left out.
+    /// The reads of a prefix precede all later writes. If real time implies that, those writes are omitted.
     has_later_writes: bool,
     /// The writes that no further prefix has, and those that the current one lacks.
     gone: Vec<bool>,
@@ -131,7 +131,7 @@ impl Builder<'_, '_, '_> {
         for _ in 0..MOST {
             let size = self.selection.reads.len() + self.selection.writes.len();
             let Some(first) = vanished.first().filter(|_| size < room) else { return };
-            // The loss shows in the next read. The writes that disappeared before it share a prefix.
+            // The next read reveals the loss. The writes that disappeared before it share a prefix.
             let reads = self.reads.of(first.key);
             let shows =
                 reads.get(reads.partition_point(|read| began(read) <= first.since)).map_or(NONE, began);
@@ -154,7 +154,7 @@ impl Builder<'_, '_, '_> {
         for &at in self.reads.of(key) {
             let read = &whole.reads[at as usize];
             let completed = whole.acknowledged(read.by);
-            // A read that overlaps the last sight of a write may follow its loss, unless its transaction saw such a write.
+            // A read that overlaps the last read of a write may follow its loss, unless its transaction saw such a write.
             let is_in_time = if self.is_witness[read.by as usize] {
                 completed.unwrap_or(whole.began(read.by)) <= end
             } else {

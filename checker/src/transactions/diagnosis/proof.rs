@@ -16,7 +16,7 @@ use crate::transactions::subhistory::Case;
 use crate::transactions::versions::Versions;
 use crate::transactions::versions::lists::Lists;
 
-/// The number of cases that the facts spell out.
+/// The number of cases that the facts list.
 const CASES: usize = 4;
 
 /// The number of a list's last elements that the facts hold.

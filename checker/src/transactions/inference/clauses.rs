@@ -31,7 +31,6 @@ struct Clause {
     premises: Vec<Premise>,
 }
 
-/// The state of the search.
 #[derive(Debug, Default)]
 pub(crate) struct Clauses {
     /// The true literals, in order of assignment.
@@ -92,11 +91,7 @@ impl Clauses {
         self.clauses.len() as u32 - 1
     }
 
-    /// Assigns what the learned clauses force now that a literal is true.
-    ///
-    /// # Errors
-    ///
-    /// A clause whose literals are all false.
+    /// Assigns what the learned clauses force now that a literal is true. The error is a clause with only false literals.
     pub(crate) fn propagate(&mut self, literal: Literal) -> Result<(), u32> {
         let (falsified, mut at) = (literal ^ 1, 0);
         while let Some(&clause) = self.watches[falsified as usize].get(at) {

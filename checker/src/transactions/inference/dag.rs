@@ -86,11 +86,7 @@ impl Dag {
     }
 
     /// Orders the nodes by the earliest deadline among each node and its descendants, and returns them in that order.
-    /// Nodes beyond the end of `deadlines` have none of their own.
-    ///
-    /// # Errors
-    ///
-    /// The edges of a cycle.
+    /// Nodes beyond the end of `deadlines` have none of their own. The error lists the edges of a cycle.
     pub(crate) fn sort(&mut self, mut deadlines: Vec<u32>) -> Result<Vec<u32>, Vec<u32>> {
         let nodes = self.heads.len();
         deadlines.resize(nodes, NONE);

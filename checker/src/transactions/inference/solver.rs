@@ -2,9 +2,9 @@
 //!
 //! The solver keeps one topological order of the graph, starting from the order of completion. If that order satisfies the
 //! dependencies between all consecutive versions, it is an execution that explains every read. Otherwise the solver picks an
-//! order for two offending versions and inserts its edges. A cycle becomes a conflict for [`Clauses`].
+//! order for two versions that violate it and inserts its edges. A cycle becomes a conflict for [`Clauses`].
 //!
-//! Only pairs that offend get a variable, and backtracking keeps the topological order. So the work stays local, and is close to
+//! Only such pairs get a variable, and backtracking keeps the topological order. So the work stays local, and is close to
 //! linear when the real execution was close to real-time order.
 //!
 //! Example: T1 and T2 write x and complete in that order, and then T3 reads T1's version. Putting T1's version first

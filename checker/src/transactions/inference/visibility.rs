@@ -66,18 +66,14 @@ fn infer(
     Some((dag, inferences))
 }
 
-/// Whether an inference says more than the read does. A list shows the order of all versions up to its last.
+/// Whether an inference adds to what the read itself shows. A list shows the order of all versions up to its last.
 fn is_new(history: &Subhistory<'_, '_, '_>, (read, visible): Inference) -> bool {
     let is_list = history.versions.get(read.version as usize).is_some_and(|version| version.place != NONE);
     if is_list { visible > read.version } else { visible != read.version }
 }
 
 /// A cycle for each read of a list that lacks the append of a visible transaction, a short one first; and whether the steps
-/// sufficed to find them all.
-///
-/// # Errors
-///
-/// It could not be decided whether there is one.
+/// sufficed to find them all. Fails if it cannot decide whether there is one.
 pub(crate) fn missed_appends(
     history: &Subhistory<'_, '_, '_>,
     is_causal: bool,

@@ -22,7 +22,6 @@ pub(crate) struct Atoms {
 }
 
 impl Atom {
-    /// JSON's null.
     pub(crate) const NULL: Self = Self(u32::MAX);
 
     /// An index for tables of small integers. Any other value has an index of at least 2³¹.

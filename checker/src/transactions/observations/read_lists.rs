@@ -8,7 +8,6 @@ use super::atom::Atom;
 /// The start offset that marks a prefix of the key's longest list.
 const ALIKE: u32 = u32::MAX;
 
-/// All lists that were read.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ReadLists {
     /// For each key, the longest list that extends all earlier ones stored here.
@@ -36,7 +35,6 @@ impl ReadLists {
         (start, list.len() as u32)
     }
 
-    /// The elements of a stored list.
     pub(crate) fn elements(&self, key: u32, (start, length): (u32, u32)) -> &[Atom] {
         match start {
             _ if length == 0 => &[],

@@ -115,7 +115,6 @@ impl Operand<'_> {
         }
     }
 
-    /// Interns the value.
     pub(crate) fn atom(self, atoms: &mut Atoms) -> Atom {
         match self {
             Self::Packed(Packed::Scalar(scalar)) => atoms.of_scalar(scalar),

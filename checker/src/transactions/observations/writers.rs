@@ -17,7 +17,6 @@ pub(crate) struct Writers {
 }
 
 impl Writers {
-    /// An empty map for this number of transactions.
     pub(crate) fn new(transactions: usize) -> Self {
         Self { near: vec![(0, 0); 2 * transactions], far: FxHashMap::default() }
     }
@@ -31,7 +30,6 @@ impl Writers {
         }
     }
 
-    /// Records the index of a write.
     pub(crate) fn set(&mut self, key: u32, value: Atom, write: u32) {
         match self.near.get_mut(value.place()) {
             Some(near) if near.1 == 0 || near.0 == key => *near = (key, write + 1),

@@ -22,7 +22,6 @@ use crate::transactions::observations::{NONE, ParsedHistory};
 /// The most consecutive duplicate or phantom elements that are skipped to find a version.
 const SKIPPED: usize = 64;
 
-/// The versions of all lists.
 pub(crate) struct Lists {
     /// The offset of each key's versions in `order`, followed by its length.
     starts: Vec<u32>,
@@ -30,7 +29,6 @@ pub(crate) struct Lists {
     order: Vec<u32>,
     /// The position of each write among its key's versions. [`NONE`] if it was never read.
     places: Vec<u32>,
-    /// The longest read of each key.
     longest: Vec<u32>,
     /// The keys without a version order.
     unclear: Vec<bool>,

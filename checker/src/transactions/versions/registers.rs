@@ -14,7 +14,6 @@ use crate::transactions::direct_anomalies::{DirectAnomaly, written_again};
 use crate::transactions::graph::{Edges, Relation};
 use crate::transactions::observations::{NONE, ParsedHistory, Read};
 
-/// The versions of all registers.
 pub(crate) struct Registers {
     /// For each write, the write that is known to have replaced it.
     next: Vec<u32>,

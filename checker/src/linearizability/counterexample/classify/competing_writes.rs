@@ -26,7 +26,6 @@ pub(crate) type ValueLifetime = Option<usize>;
 /// Operations that replaced a value more often than it was stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CompetingWrites {
-    /// The value.
     pub(crate) value: Symbol,
     /// The entries that replaced it, in order of invocation.
     pub(crate) heirs: Vec<usize>,

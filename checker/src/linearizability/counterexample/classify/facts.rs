@@ -19,7 +19,6 @@ fn response(facet: Facet) -> Response {
 }
 
 impl Case<'_, '_> {
-    /// The operation of an entry.
     fn op(&self, at: usize) -> Op {
         self.object.operation(at).into()
     }

@@ -19,7 +19,6 @@ use super::Case;
 use crate::linearizability::register::object::{Action, Entry};
 use crate::specification::register::{ABSENT, Symbol};
 
-/// The origin of an impossible value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Origin {
     /// No operation wrote it.
