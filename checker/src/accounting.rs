@@ -6,19 +6,20 @@
 //! notes its blind spots.
 
 mod roles;
-mod shapes;
 mod summary;
 
 use std::collections::BTreeMap;
 
 use roles::Role;
+use serde_json::Value;
 
+use crate::finding::wording::clipped;
 use crate::finding::{Note, NoteKind};
-use crate::history::History;
+use crate::history::{History, Operation, Outcome, REPLICA_READ, TRANSACTION};
 use crate::linearizability::modelled::VocabularyError;
 use crate::linearizability::{HistoryError, InputError};
 use crate::model::built_in;
-use crate::model::descriptor::Descriptor;
+use crate::model::descriptor::{Descriptor, Function};
 use crate::verdict::{CheckResult, Report, Usage, Validity};
 
 /// Checks that every operation has a function and values that this model defines, under any consistency model.
@@ -31,7 +32,7 @@ pub fn understand(model: &str, history: &History<'_>) -> Result<(), VocabularyEr
     let Some(model) = built_in(model) else { return Ok(()) };
     let operations = history.operations();
     if history.understood.get() != Some(&model.name) {
-        operations.iter().try_for_each(|operation| shapes::check(model, operation, &operations[0]))?;
+        operations.iter().try_for_each(|operation| check_shape(model, operation, &operations[0]))?;
         history.understood.get_or_init(|| model.name);
     }
     Ok(())
@@ -105,4 +106,46 @@ fn count(
         }
     }
     (usage, ignored)
+}
+
+/// Checks an operation against its model's functions and values. `first` is the history's first operation. The steps of
+/// transactions are left to their checks, which parse all of them under every consistency model.
+fn check_shape(
+    model: &Descriptor,
+    operation: &Operation<'_>,
+    first: &Operation<'_>,
+) -> Result<(), VocabularyError> {
+    let (name, f, outcome) = (model.name, operation.f(), operation.outcome());
+    let has_only_transactions = matches!(model.functions, [Function { name: TRANSACTION, .. }]);
+    if has_only_transactions || (outcome == Outcome::Fail && !operation.condition_failed()) {
+        return Ok(());
+    }
+    let Some(Function { argument, result, .. }) = model.function(f) else {
+        return Err(VocabularyError::UnknownFunction {
+            index: operation.index,
+            f: f.to_owned(),
+            model: name,
+        });
+    };
+    let wrong = |index, expected, found: &Value| {
+        let found = clipped(&found.to_string());
+        Err(VocabularyError::Shape { index, f: f.to_owned(), model: name, expected, found })
+    };
+    if let Some(expected) = model.single_key.filter(|_| operation.key() != first.key()) {
+        return wrong(operation.index, expected, &serde_json::to_value(operation.key()).unwrap_or_default());
+    }
+    if !(argument.fits)(operation, operation.argument()) {
+        return wrong(operation.index, argument.expected, operation.argument());
+    }
+    let Some(completion) = operation.completion.filter(|_| outcome == Outcome::Ok) else { return Ok(()) };
+    if f == REPLICA_READ && operation.node().is_none() {
+        return wrong(operation.index, "the `node` that was read", &Value::Null);
+    }
+    // A file without usable indexes has its operations numbered by position.
+    let index = operation.index + completion.index.saturating_sub(operation.invocation.index);
+    if (result.fits)(operation, &completion.value) {
+        Ok(())
+    } else {
+        wrong(index, result.expected, &completion.value)
+    }
 }

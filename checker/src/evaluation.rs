@@ -114,15 +114,12 @@ impl Evaluation {
 /// Follows an evaluation, so that a caller can limit its time and memory and keep what was found until then.
 pub trait Progress {
     /// The budget of the next check, or `None` to stop.
-    fn budget(&mut self, check: &'static str, usual: Budget) -> Option<Budget> {
-        let _ = check;
+    fn budget(&mut self, _check: &'static str, usual: Budget) -> Option<Budget> {
         Some(usual)
     }
 
     /// A check found violations, which are verified next. `report` gives them as they stand.
-    fn found(&mut self, check: &'static str, report: &dyn Fn() -> Report) {
-        let _ = (check, report);
-    }
+    fn found(&mut self, _check: &'static str, _report: &dyn Fn() -> Report) {}
 
     /// A check is finished.
     fn finished(&mut self, check: &'static str, outcome: Finished);

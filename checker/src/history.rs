@@ -8,7 +8,6 @@ mod builder;
 mod completions;
 mod event;
 pub(crate) mod fields;
-mod identifiers;
 pub(crate) mod json_line;
 mod memory_limit;
 mod moment;
@@ -17,7 +16,6 @@ mod overlaps;
 mod paired;
 mod pairing;
 mod payload;
-mod value_key;
 pub(crate) mod version_index;
 
 pub use builder::HistoryBuilder;
@@ -34,19 +32,17 @@ pub(crate) use fields::steps::Packed;
 pub use fields::steps::{Scalar, StepPacker};
 pub use fields::timestamp::Timestamp;
 pub use fields::version::Version;
-pub(crate) use identifiers::{KeyId, OpId};
 #[doc(hidden)]
 pub use memory_limit::{Full, Room};
 pub use moment::Moment;
-pub(crate) use operation::Objects;
 pub use operation::{
     CONDITION_FAILED, FINAL, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ, by_key,
 };
+pub(crate) use operation::{KeyId, Objects, OpId};
 #[doc(hidden)]
 pub use overlaps::Overlaps;
 pub use paired::History;
 pub use pairing::{PairError, pair};
 pub use payload::{TRANSACTION, contradicts, is_transaction, objects_of};
-pub(crate) use payload::{elements, key_name};
-pub(crate) use value_key::ValueKey;
+pub(crate) use payload::{ValueKey, elements, key_name};
 pub use version_index::{Order, Rules};

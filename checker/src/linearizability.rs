@@ -106,7 +106,8 @@ impl Linearizable {
         let objects = self.objects(history)?;
         let all = entries_of(&objects);
         Ok(in_parallel(objects.iter(), |object| {
-            let solution = Problem::whole(object).solve(self.engine, share(budget, object, all));
+            let solution =
+                Problem::whole(object).solve(self.engine, share(budget, object.entries.len(), all));
             let index = |job: JobId| object.operation(job.index()).index;
             let order = solution.order.map(|order| order.into_iter().map(index).collect());
             Linearization { key: object.key.cloned(), order }
@@ -131,8 +132,9 @@ impl Check for Linearizable {
         match self.objects(history) {
             Ok(objects) => {
                 let all = entries_of(&objects);
-                let findings =
-                    register_check::judge_all(&objects, self.engine, |object| share(budget, object, all));
+                let findings = register_check::judge_all(&objects, self.engine, |object| {
+                    share(budget, object.entries.len(), all)
+                });
                 let mut result = merge(&objects, findings);
                 wrong_key::note(&objects, &mut result.findings);
                 result
@@ -167,10 +169,10 @@ fn entries_of(objects: &[Object<'_>]) -> usize {
     objects.iter().map(|object| object.entries.len()).sum()
 }
 
-/// This object's share of the budget, in proportion to its number of operations.
-fn share(budget: &Budget, object: &Object<'_>, all: usize) -> Limits {
+/// An object's share of the budget, in proportion to its number of operations.
+fn share(budget: &Budget, operations: usize, all: usize) -> Limits {
     let part = |total: u64| {
-        let exact = u128::from(total) * object.entries.len() as u128 / all.max(1) as u128;
+        let exact = u128::from(total) * operations as u128 / all.max(1) as u128;
         u64::try_from(exact).unwrap_or(u64::MAX)
     };
     Limits { steps: part(budget.steps), bytes: part(budget.bytes) }

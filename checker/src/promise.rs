@@ -38,8 +38,8 @@ pub struct Info {
     pub checked: bool,
 }
 
-const fn promise(name: &'static str, checked: bool, about: &'static str) -> Info {
-    Info { name, about, checked }
+const fn promise(name: &'static str, about: &'static str) -> Info {
+    Info { name, about, checked: true }
 }
 
 /// Every promise that can be named.
@@ -49,70 +49,61 @@ pub fn catalogue() -> &'static [Info] {
 }
 
 const CATALOGUE: &[Info] = &[
-    promise("linearizable", true, "each operation takes effect atomically between invocation and response"),
+    promise("linearizable", "each operation takes effect atomically between invocation and response"),
     promise(
         "dynamodb-region",
-        true,
         "DynamoDB's single-region guarantees: each item is linearizable for writes and strongly \
          consistent reads, transactions are serializable, and eventually consistent reads return only \
          values that were written",
     ),
     promise(
         "dynamodb-global",
-        true,
         "DynamoDB's eventually consistent global tables: regions converge, the last writer wins, and a write \
          supersedes what its region had before",
     ),
-    promise("read-uncommitted", true, "no cycles of write-write dependencies (G0)"),
-    promise("strong-session-read-uncommitted", true, "read uncommitted in each client's session order"),
-    promise("strong-read-uncommitted", true, "read uncommitted in real-time order"),
+    promise("read-uncommitted", "no cycles of write-write dependencies (G0)"),
+    promise("strong-session-read-uncommitted", "read uncommitted in each client's session order"),
+    promise("strong-read-uncommitted", "read uncommitted in real-time order"),
     promise(
         "read-committed",
-        true,
         "transactions read only committed data; there are no cycles of write-write and write-read \
          dependencies (G1)",
     ),
-    promise("strong-session-read-committed", true, "read committed in each client's session order"),
-    promise("strong-read-committed", true, "read committed in real-time order"),
-    promise("read-atomic", true, "read committed, and transactions become visible atomically"),
+    promise("strong-session-read-committed", "read committed in each client's session order"),
+    promise("strong-read-committed", "read committed in real-time order"),
+    promise("read-atomic", "read committed, and transactions become visible atomically"),
     promise(
         "snapshot-isolation",
-        true,
         "each transaction reads from one snapshot; concurrent transactions never write the same object",
     ),
     promise(
         "strong-session-snapshot-isolation",
-        true,
         "snapshot isolation in each client's session order: a snapshot includes the client's earlier \
          transactions",
     ),
     promise(
         "strong-snapshot-isolation",
-        true,
         "snapshot isolation in real-time order: a snapshot includes every transaction committed before it",
     ),
-    promise("serializable", true, "transactions appear to execute one at a time"),
-    promise("strong-session-serializable", true, "serializable in each client's session order"),
-    promise("strict-serializable", true, "serializable in real-time order"),
-    promise("conservation", true, "every transactional read returns the same total balance"),
+    promise("serializable", "transactions appear to execute one at a time"),
+    promise("strong-session-serializable", "serializable in each client's session order"),
+    promise("strict-serializable", "serializable in real-time order"),
+    promise("conservation", "every transactional read returns the same total balance"),
     promise(
         "bounded",
-        true,
         "Jepsen's counter check: a read includes every increment acknowledged before it, and none invoked after it",
     ),
     promise(
         "eventual",
-        true,
         "replicas converge once faults are healed and writes stop; no acknowledged write is missing \
          unless it was superseded",
     ),
     promise(
         "sessions",
-        true,
         "eventual consistency with the four session guarantees: read your writes, monotonic reads, \
          monotonic writes, writes follow reads",
     ),
-    promise("causal", true, "session guarantees, and no effect is visible before its causes"),
+    promise("causal", "session guarantees, and no effect is visible before its causes"),
 ];
 
 /// The catalogue's entry of this name.

@@ -22,19 +22,25 @@ impl<I, T> Default for Groups<I, T> {
 }
 
 impl<I: Id, T: Copy> Groups<I, T> {
-    /// Groups `(id, item)` pairs into `things` lists, keeping their order. Linear.
-    pub(crate) fn new(things: usize, pairs: &[(I, T)]) -> Self {
-        let mut starts = vec![0; things + 1];
-        for &(thing, _) in pairs {
-            starts[thing.index() + 1] += 1;
+    /// Groups `(id, item)` pairs into `count` lists, keeping their order. Linear.
+    pub(crate) fn new(count: usize, pairs: &[(I, T)]) -> Self {
+        Self::of_pairs(count, pairs.iter().copied())
+    }
+
+    /// Like [`Groups::new`], in two passes over an iterator.
+    pub(crate) fn of_pairs(count: usize, pairs: impl Iterator<Item = (I, T)> + Clone) -> Self {
+        let mut starts = vec![0; count + 1];
+        for (id, _) in pairs.clone() {
+            starts[id.index() + 1] += 1;
         }
-        for at in 0..things {
+        for at in 0..count {
             starts[at + 1] += starts[at];
         }
         let mut next = starts.clone();
-        let mut items: Vec<T> = pairs.iter().map(|&(_, item)| item).collect();
-        for &(thing, item) in pairs {
-            let at = &mut next[thing.index()];
+        let mut items =
+            pairs.clone().next().map_or_else(Vec::new, |(_, any)| vec![any; starts[count] as usize]);
+        for (id, item) in pairs {
+            let at = &mut next[id.index()];
             items[*at as usize] = item;
             *at += 1;
         }
@@ -62,6 +68,16 @@ impl<I: Id, T: Copy> Groups<I, T> {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.items.is_empty()
+    }
+}
+
+/// The indexes of a list, grouped by value and ascending within each group.
+pub(crate) type Buckets = Groups<u32, usize>;
+
+impl Buckets {
+    /// Groups indexes by the value that `of` yields for each, which must be below `values`. Skips those without one.
+    pub(crate) fn of_indexes(values: usize, of: impl Iterator<Item = Option<u32>> + Clone) -> Self {
+        Self::of_pairs(values, of.enumerate().filter_map(|(at, value)| Some((value?, at))))
     }
 }
 

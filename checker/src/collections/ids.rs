@@ -17,7 +17,7 @@ pub(crate) trait Id: Copy + Ord + Default {
     fn index(self) -> usize;
 }
 
-/// For the transaction graphs, which number everything with plain integers.
+/// For symbols and the transaction graphs, which are numbered with plain integers.
 impl Id for u32 {
     fn new(index: usize) -> Self {
         number(index).get() - 1

@@ -41,8 +41,7 @@ impl<I: Id, T: Copy + Default> Rows<I, T> {
     }
 
     pub(crate) fn is_empty(&self, list: I) -> bool {
-        let (start, end) = self.bounds[list];
-        start == end
+        self.of(list).is_empty()
     }
 }
 

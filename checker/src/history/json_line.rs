@@ -9,6 +9,7 @@ mod scanner;
 mod values;
 
 use serde::de::{Error, IgnoredAny, MapAccess};
+use serde::ser::SerializeStruct;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -16,91 +17,52 @@ use values::{Json, Maybe, Text};
 
 use super::fields::key;
 use super::{
-    CausalContext, Consistency, Event, EventType, Extra, Key, LazyValue, Name, Names, Number, Observation,
-    Process, Reason, Timestamp, Version,
+    Consistency, Event, EventType, Extra, Key, LazyValue, Name, Names, Number, Observation, Process, Reason,
+    Version,
 };
 
-/// An event's fields in the order in which they are written.
-#[derive(Serialize)]
-struct Line<'e> {
-    index: u64,
-    time: u64,
-    process: Process,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    client: Option<Number>,
-    #[serde(rename = "type")]
-    kind: EventType,
-    f: &'e Name,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    key: Option<&'e Key>,
-    value: &'e LazyValue,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    observed: Option<&'e Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    error: Option<&'e Reason>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    consistency: Option<Consistency>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    via: Option<&'e Name>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    node: Option<&'e Name>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    partition: Option<&'e Name>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    intended: Option<Number>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    token: Option<&'e str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    attempt: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    version: Option<&'e Version>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    context: Option<&'e CausalContext>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    sent: Option<&'e CausalContext>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    timestamp: Option<&'e Timestamp>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    siblings: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    region: Option<&'e Name>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    api: Option<&'e str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    calls: Option<&'e RawValue>,
+/// Serialises a struct of the fields that are present, in the given order.
+macro_rules! present_fields {
+    ($serializer:ident, $($name:literal: $field:expr,)+) => {{
+        let mut line = $serializer.serialize_struct("Line", 0 $(+ usize::from($field.is_some()))+)?;
+        $(if let Some(field) = &$field {
+            line.serialize_field($name, field)?;
+        })+
+        line.end()
+    }};
 }
 
 impl Serialize for Event {
     fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
         let extra = self.extra();
-        Line {
-            index: self.index,
-            time: self.time,
-            process: self.process,
-            client: self.client,
-            kind: self.kind,
-            f: &self.f,
-            key: self.key.as_ref(),
-            value: &self.value,
-            observed: self.observed.as_deref(),
-            error: self.error.as_ref(),
-            consistency: self.consistency,
-            via: self.via.as_ref(),
-            node: self.node.as_ref(),
-            partition: self.partition.as_ref(),
-            intended: self.intended,
-            token: extra.token.as_deref(),
-            attempt: extra.attempt,
-            version: extra.version.as_ref(),
-            context: extra.context.as_ref(),
-            sent: extra.sent.as_ref(),
-            timestamp: extra.timestamp.as_ref(),
-            siblings: extra.siblings,
-            region: extra.region.as_ref(),
-            api: self.value.observation().map(|observation| observation.api),
-            calls: self.value.observation().and_then(|observation| observation.calls.as_deref()),
+        let observation = self.value.observation();
+        present_fields! { s,
+            "index": Some(self.index),
+            "time": Some(self.time),
+            "process": Some(self.process),
+            "client": self.client,
+            "type": Some(self.kind),
+            "f": Some(&self.f),
+            "key": self.key,
+            "value": Some(&self.value),
+            "observed": self.observed,
+            "error": self.error,
+            "consistency": self.consistency,
+            "via": self.via,
+            "node": self.node,
+            "partition": self.partition,
+            "intended": self.intended,
+            "token": extra.token,
+            "attempt": extra.attempt,
+            "version": extra.version,
+            "context": extra.context,
+            "sent": extra.sent,
+            "timestamp": extra.timestamp,
+            "siblings": extra.siblings,
+            "region": extra.region,
+            "api": observation.map(|observation| observation.api),
+            "calls": observation.and_then(|observation| observation.calls.as_deref()),
         }
-        .serialize(s)
     }
 }
 
@@ -243,10 +205,7 @@ impl Draft {
             Field::Key => self.key = map.next_value_seed(Maybe(key::Visitor(names)))?,
             Field::Value => self.value = map.next_value_seed(Json(&mut names.room))?.into(),
             Field::Observed => self.observed = Some(map.next_value_seed(Json(&mut names.room))?.into()),
-            Field::Error => {
-                self.error =
-                    map.next_value_seed(Maybe(Json(&mut names.room)))?.map(|value| names.reason(value));
-            }
+            Field::Error => self.error = json(map, names)?.map(|value| names.reason(value)),
             Field::Consistency => self.consistency = map.next_value()?,
             Field::Via => self.via = map.next_value_seed(Maybe(Text(names)))?,
             Field::Node => self.node = map.next_value_seed(Maybe(Text(names)))?,
@@ -254,20 +213,11 @@ impl Draft {
             Field::Intended => self.intended = number(map)?,
             Field::Token => self.extra().token = map.next_value()?,
             Field::Attempt => self.extra().attempt = map.next_value()?,
-            Field::Version => {
-                self.extra().version = map.next_value_seed(Maybe(Json(&mut names.room)))?.map(Version::from);
-            }
-            Field::Context => {
-                self.extra().context =
-                    map.next_value_seed(Maybe(Json(&mut names.room)))?.map(|value| names.context(value));
-            }
-            Field::Sent => {
-                self.extra().sent =
-                    map.next_value_seed(Maybe(Json(&mut names.room)))?.map(|value| names.context(value));
-            }
+            Field::Version => self.extra().version = json(map, names)?.map(Version::from),
+            Field::Context => self.extra().context = json(map, names)?.map(|value| names.context(value)),
+            Field::Sent => self.extra().sent = json(map, names)?.map(|value| names.context(value)),
             Field::Timestamp => {
-                self.extra().timestamp =
-                    map.next_value_seed(Maybe(Json(&mut names.room)))?.map(|value| names.timestamp(value));
+                self.extra().timestamp = json(map, names)?.map(|value| names.timestamp(value));
             }
             Field::Siblings => self.extra().siblings = map.next_value()?,
             Field::Region => self.extra().region = map.next_value_seed(Maybe(Text(names)))?,
@@ -311,6 +261,11 @@ impl Draft {
             extra: self.extra.filter(|extra| **extra != Extra::NOTHING),
         })
     }
+}
+
+/// Reads any JSON value. None for null.
+fn json<'de, A: MapAccess<'de>>(map: &mut A, names: &mut Names) -> Result<Option<Value>, A::Error> {
+    map.next_value_seed(Maybe(Json(&mut names.room)))
 }
 
 /// Reads a number that may be null.

@@ -10,8 +10,8 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::payload::is_argument;
-use super::{Consistency, Event, EventType, Key, KeyId, LazyValue, Number};
-use crate::collections::ids::IdVec;
+use super::{Consistency, Event, EventType, Key, LazyValue, Number};
+use crate::collections::ids::{IdVec, ids};
 
 /// What is known of an operation once the history has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -285,6 +285,13 @@ impl<'h> Objects<'h> {
             number
         })
     }
+}
+
+ids! {
+    /// The index of an operation in its history.
+    pub(crate) OpId;
+    /// The index of a key, in order of first use.
+    pub(crate) KeyId;
 }
 
 #[cfg(test)]

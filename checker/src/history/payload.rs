@@ -1,4 +1,4 @@
-//! Checks that the values of an invocation and its completion agree.
+//! The values of events: helpers that read them, and the check that an invocation's and its completion's agree.
 //!
 //! An invocation carries the argument; a completion repeats it or carries the result. If the invocation has no value, that
 //! of the `ok` counts, as in Jepsen, whose clients may choose it during the call. If both have one they must agree, or it
@@ -80,6 +80,20 @@ fn fills_in(before: &Value, after: &Value) -> bool {
                 && before.iter().zip(after).all(|(before, after)| fills_in(before, after))
         }
         (before, after) => before == after,
+    }
+}
+
+/// A JSON value as the key of a hash table. Integers are stored inline, because following a reference into a long history
+/// would miss the cache at each lookup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum ValueKey<'h> {
+    Integer(i64),
+    Other(&'h Value),
+}
+
+impl<'h> From<&'h Value> for ValueKey<'h> {
+    fn from(value: &'h Value) -> Self {
+        value.as_i64().map_or(Self::Other(value), Self::Integer)
     }
 }
 

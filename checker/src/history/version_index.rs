@@ -33,10 +33,8 @@
 
 mod action;
 mod clock;
-mod decoding;
 mod incarnations;
 mod keys;
-mod kinds;
 mod session;
 #[cfg(test)]
 mod tests;
@@ -48,15 +46,14 @@ use crate::collections::counter_search::upto;
 use crate::collections::groups::Groups;
 use crate::collections::ids::{Id, IdVec};
 use crate::collections::span::Span;
-use crate::history::{Key, Objects, Operation, Outcome};
+use crate::history::{CausalContext, Event, Key, Objects, Operation, Outcome, Version};
 pub(crate) use crate::history::{KeyId, Moment, OpId};
 
-pub(crate) use action::Action;
+pub(crate) use action::{Action, OperationKinds};
 pub(crate) use clock::{Dot, Stamp, add, counter, covers, includes, meet};
 pub(crate) use incarnations::LifeId;
 pub(crate) use keys::ActorId;
 use keys::{Actors, Deletes};
-pub(crate) use kinds::OperationKinds;
 use session::Sessions;
 pub(crate) use session::{Session, SessionId};
 
@@ -145,7 +142,7 @@ impl Entry<'_> {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct VersionIndex<'h> {
     /// In order of invocation.
     pub(crate) operations: Arc<Vec<Operation<'h>>>,
@@ -177,17 +174,7 @@ impl<'h> VersionIndex<'h> {
         let mut index = Self {
             entries: Vec::with_capacity(operations.len()).into(),
             operations: Arc::clone(operations),
-            keys: IdVec::default(),
-            orders: IdVec::default(),
-            sessions: IdVec::default(),
-            kinds: OperationKinds::default(),
-            actors: Actors::default(),
-            dots: Vec::new(),
-            deletes: IdVec::default(),
-            sets: IdVec::default(),
-            writers: Groups::default(),
-            lives: IdVec::default(),
-            last_writes: IdVec::default(),
+            ..Self::default()
         };
         let (mut keys, mut sessions) = (Objects::default(), Sessions::new(operations));
         for operation in operations.iter() {
@@ -394,7 +381,70 @@ impl<'h> VersionIndex<'h> {
 
     /// Whether a delete of the key was invoked before the response at `later` arrived, and had not ended by `since`.
     pub(crate) fn may_be_deleted(&self, later: OpId, since: Moment) -> bool {
-        let entry = self.entry_at(later);
-        self.deletes[entry.key].any(since, entry.end)
+        self.deleted_until(later) > since
+    }
+
+    /// Builds an operation's entry, except for the fields that depend on the whole history.
+    fn entry(&mut self, operation: &Operation<'h>, key: KeyId, session: SessionId) -> Entry<'h> {
+        let (outcome, act) = (operation.outcome(), Action::of(operation));
+
+        let mut entry = Entry {
+            key,
+            session,
+            before: 0,
+            call: Moment::of(operation.call),
+            end: Moment::or_end(operation.ret.filter(|_| outcome != Outcome::Info)),
+            act,
+            outcome,
+            kind: self.kinds.of(operation, act),
+            clock: None,
+            sent: None,
+            dots: None,
+            life: None,
+            stamp: None,
+            number: None,
+            has: ANYTHING,
+            needs: NOTHING,
+        };
+        let found_out = || operation.completion.and_then(|event| event.extra().sent.as_ref());
+        let sent = operation.invocation.extra().context.as_ref().or_else(found_out);
+        entry.sent = sent.and_then(|context| self.read_clock(key, context));
+        if let Some(extra) = operation.completion.filter(|_| outcome == Outcome::Ok).map(Event::extra) {
+            entry.clock = extra.context.as_ref().and_then(|context| self.read_clock(key, context));
+            entry.dots = extra.version.as_ref().and_then(|version| self.read_dots(key, version));
+            entry.stamp = extra.timestamp.as_ref().and_then(Stamp::read);
+            entry.number = extra.version.as_ref().and_then(Version::as_i64);
+        }
+        entry
+    }
+
+    /// Parses `{"n1/3": 5, …}`. None for any other shape.
+    fn read_clock(&mut self, key: KeyId, context: &'h CausalContext) -> Option<Span> {
+        let start = self.dots.len();
+        for &(ref name, counter) in context.clock()? {
+            if counter > 0 {
+                let actor = self.actors.named(key, name);
+                self.dots.push(Dot { actor, counter });
+            }
+        }
+        self.dots[start..].sort_unstable();
+        Some(Span::since(start, &self.dots))
+    }
+
+    /// Parses `n1/3:5|n2/1:2` or the empty string. None for any other shape.
+    fn read_dots(&mut self, key: KeyId, version: &'h Version) -> Option<Span> {
+        let text = version.as_str()?;
+        let start = self.dots.len();
+        for dot in text.split('|').filter(|_| !text.is_empty()) {
+            let read = dot.rsplit_once(':').and_then(|(name, counter)| Some((name, counter.parse().ok()?)));
+            let Some((name, counter)) = read else {
+                self.dots.truncate(start);
+                return None;
+            };
+            let actor = self.actors.number(key, name, None);
+            self.dots.push(Dot { actor, counter });
+        }
+        self.dots[start..].sort_unstable();
+        Some(Span::since(start, &self.dots))
     }
 }

@@ -40,6 +40,7 @@ use tasks::Tasks;
 
 use super::general::Exhausted;
 pub use super::general::{END, Job, JobId, Limits};
+use crate::collections::groups::Groups;
 use crate::collections::ids::Id;
 use crate::history::Moment;
 use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
@@ -137,7 +138,7 @@ fn decide(jobs: &[Job<RegisterOp>], values: usize, limits: Limits) -> Result<Ans
         SweepResult::Dead { at } => Answer::Not(Conflict { suspects: Vec::new(), at }),
         SweepResult::Undecided { at, why } => Answer::Unknown(Doubt::Exhausted { at, why }),
         SweepResult::Order(placed) => {
-            let reads = Reads::new(&facts);
+            let reads = reads(&facts);
             let mut order = Vec::with_capacity(jobs.len());
             for task in placed {
                 tasks::jobs_of(&facts, &blocks, &tasks.all[task], &reads, &mut order);
@@ -151,43 +152,12 @@ fn decide(jobs: &[Job<RegisterOp>], values: usize, limits: Limits) -> Result<Ans
 }
 
 /// The plain reads of each value, in order of their calls.
-struct Reads {
-    starts: Vec<u32>,
-    jobs: Vec<JobId>,
-}
-
-impl Reads {
-    fn new(facts: &Facts<'_>) -> Self {
-        let value_of = |at: JobId| match facts.job(at).op {
-            RegisterOp { need: Need::Is(value), set: None } if value != ABSENT && facts.taken[at] => {
-                Some(value)
-            }
-            _ => None,
-        };
-        let mut starts = vec![0_u32; facts.values.len() + 1];
-        for at in facts.taken.ids() {
-            if let Some(value) = value_of(at) {
-                starts[value as usize] += 1;
-            }
+fn reads(facts: &Facts<'_>) -> Groups<Symbol, JobId> {
+    let read = |at: JobId| match facts.job(at).op {
+        RegisterOp { need: Need::Is(value), set: None } if value != ABSENT && facts.taken[at] => {
+            Some((value, at))
         }
-        // Inclusive prefix sums; filling from the back turns them into start offsets.
-        let mut sum = 0;
-        for start in &mut starts {
-            sum += *start;
-            *start = sum;
-        }
-        let mut jobs = vec![JobId::default(); sum as usize];
-        for at in facts.taken.ids().rev() {
-            if let Some(value) = value_of(at) {
-                starts[value as usize] -= 1;
-                jobs[starts[value as usize] as usize] = at;
-            }
-        }
-        Self { starts, jobs }
-    }
-
-    fn of(&self, value: Symbol) -> &[JobId] {
-        let range = self.starts[value as usize]..self.starts[value as usize + 1];
-        &self.jobs[range.start as usize..range.end as usize]
-    }
+        _ => None,
+    };
+    Groups::of_pairs(facts.values.len(), (0..facts.jobs.len()).map(JobId::new).filter_map(read))
 }

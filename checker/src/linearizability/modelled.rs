@@ -89,22 +89,20 @@ mod object_check;
 mod rollbacks;
 mod semantics;
 mod sensitivity;
-mod symbols;
 
 use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 
 pub(crate) use semantics::hold_in_time;
-pub use semantics::{Said, Said as Translation, Weak};
+pub use semantics::{Names, Said, Said as Translation, Weak};
 pub use sensitivity::SingleFault;
 use serde_json::Value;
-pub use symbols::Names;
 
 use super::general::{self, Answer, END, Job, Limits, Outcome, Unguided};
 use super::merge::{CheckedObject, Span, merge};
 pub use super::precheck::{Fault, Unexplained, find as find_unexplained};
-use super::{HistoryError, in_parallel};
+use super::{HistoryError, in_parallel, share};
 use crate::history::{self, Event, History, Key, Moment, Operation};
 use crate::provenance::ObjectKind;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
@@ -210,6 +208,9 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
         VocabularyError::Shape { index, f, model: self.name(), expected, found: found.to_string() }
     }
 }
+
+/// The result of [`Vocabulary::say`].
+pub(crate) type Translated<O> = Result<Option<Said<O>>, VocabularyError>;
 
 /// Why a history does not fit a model. Messages identify the event by its `index`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -362,13 +363,9 @@ impl<V: Vocabulary> Check for Modelled<V> {
             Ok(objects) => objects,
             Err(error) => return Report::undecided(error.to_string()),
         };
-        let all = objects.iter().map(|object| object.entries.len()).sum::<usize>().max(1);
+        let all = objects.iter().map(|object| object.entries.len()).sum();
         let judged = in_parallel(objects.iter(), |object| {
-            let part = |total: u64| {
-                let exact = u128::from(total) * object.entries.len() as u128 / all as u128;
-                u64::try_from(exact).unwrap_or(u64::MAX)
-            };
-            self.judge(object, Limits { steps: part(budget.steps), bytes: part(budget.bytes) })
+            self.judge(object, share(budget, object.entries.len(), all))
         });
         let (reports, tallies): (Vec<_>, Vec<_>) = judged.into_iter().unzip();
         let mut report = merge(&objects, reports);
@@ -422,12 +419,9 @@ impl<O: Clone> Entry<O> {
     }
 }
 
-impl<'h, O> Object<'h, O> {
+impl<'h, O: Clone> Object<'h, O> {
     /// All operations as they were recorded.
-    pub(crate) fn jobs(&self) -> Vec<Job<O>>
-    where
-        O: Clone,
-    {
+    pub(crate) fn jobs(&self) -> Vec<Job<O>> {
         self.entries.iter().map(Entry::job).collect()
     }
 

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use crate::history::{Event, EventType, Operation};
 use crate::sensitivity::{
-    AMID_WRITES, CONCURRENT, INDETERMINATE, NO_LATER_READ, Reason, Rng, Sampled, Sensitivity,
-    SensitivityPlan, UNDECIDED, tallies,
+    AMID_WRITES, CONCURRENT, INDETERMINATE, NO_LATER_READ, Reason, Sampled, Sensitivity, SensitivityPlan,
+    UNDECIDED, tallies,
 };
 use crate::verdict::{Budget, Check, Validity};
 
@@ -20,7 +20,7 @@ const STEPS_AN_EVENT: u64 = 1_000;
 #[derive(Debug)]
 pub(crate) struct Places<F>(BTreeMap<String, Vec<F>>);
 
-impl<F: Clone + Send + Sync> Places<F> {
+impl<F: Sync> Places<F> {
     pub(crate) fn new() -> Self {
         Self(BTreeMap::new())
     }
@@ -42,16 +42,9 @@ impl<F: Clone + Send + Sync> Places<F> {
         plan: &SensitivityPlan<'_>,
         copy: impl Fn(&F) -> Vec<Event> + Sync,
     ) -> Option<Sensitivity> {
-        let sampled = |(number, (name, faults)): (u64, (String, Vec<F>))| {
-            let mut rng = Rng::new(plan.seed, number);
-            let places = faults.len() as u64;
-            let wanted = rng.one_of_each_stratum(places, plan.injections);
-            let picked =
-                wanted.filter_map(|place| faults.get(usize::try_from(place).ok()?).cloned()).collect();
-            Sampled { name, places, picked }
-        };
-        let kinds = (0..).zip(self.0).map(sampled).collect();
-        let outcome = |fault: &F| {
+        let kinds =
+            (0..).zip(&self.0).map(|(stream, (name, faults))| Sampled::of_stream(stream, name, faults, plan));
+        let outcome = |fault: &&F| {
             let events = copy(fault);
             let steps = STEPS_AN_EVENT * events.len() as u64;
             match check.check(&events, &Budget { steps, ..Budget::default() }).valid {
@@ -60,7 +53,7 @@ impl<F: Clone + Send + Sync> Places<F> {
                 Validity::Valid => Err(why(&events)),
             }
         };
-        let sensitivity = Sensitivity { kinds: tallies(kinds, plan, outcome) };
+        let sensitivity = Sensitivity { kinds: tallies(kinds.collect(), plan, outcome) };
         (!sensitivity.kinds.is_empty()).then_some(sensitivity)
     }
 }
@@ -91,10 +84,7 @@ pub(crate) fn copied<'o, 'h: 'o>(
             events.push((ret, completion));
         }
     }
-    by_position(events)
-}
 
-fn by_position(mut events: Vec<(usize, Event)>) -> Vec<Event> {
     events.sort_by_key(|(position, _)| *position);
     events.into_iter().map(|(_, event)| event).collect()
 }

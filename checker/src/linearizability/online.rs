@@ -173,18 +173,14 @@ impl Item {
         let mut names = vec![None; self.symbols.len()];
         names[ABSENT as usize] = Some(ABSENT);
         let mut fresh = ABSENT;
-        let mut rename = |value: &mut Symbol| {
-            let name = names[*value as usize].get_or_insert_with(|| {
+        let mut rename = |value: Symbol| {
+            *names[value as usize].get_or_insert_with(|| {
                 fresh += 1;
                 fresh
-            });
-            *value = *name;
+            })
         };
         for job in self.window.jobs_mut() {
-            if let Need::Is(value) | Need::Not(value) = &mut job.op.need {
-                rename(value);
-            }
-            job.op.set.as_mut().map(&mut rename);
+            job.op = job.op.renamed(&mut rename);
         }
         self.symbols.retain(|_, symbol| match names[*symbol as usize] {
             Some(name) => {

@@ -38,6 +38,11 @@ pub struct Fault {
 }
 
 impl Unexplained {
+    /// An anomaly of this `kind`, for which the response of `job` is to blame.
+    pub(crate) fn blaming(job: usize, others: Vec<usize>, kind: &'static str, why: &'static str) -> Self {
+        Self { job, others, fault: Some(Fault { kind, why, denied: job }) }
+    }
+
     pub(crate) fn suspects(&self) -> Vec<usize> {
         std::iter::once(self.job).chain(self.others.iter().copied()).collect()
     }

@@ -1,6 +1,5 @@
 //! Turns the history of one register into a search problem, reduces it and solves it.
 
-pub(crate) mod buckets;
 pub(crate) mod exclusion;
 pub(crate) mod object;
 pub(crate) mod problem;

@@ -19,7 +19,6 @@
 
 use super::counterexample::certificate;
 use super::counterexample::classify::{self, Classified, Denied};
-use super::counterexample::minimise::Core;
 use super::counterexample::remainder::{MOST, Remainder};
 use super::counterexample::weaken::Weakening;
 use super::general::{Answer, END, Exhausted, Limits};
@@ -219,19 +218,11 @@ impl CheckProgress {
         self.certificate_steps += steps;
     }
 
-    /// Whether to report a certificate. The first is always reported. A later one must be irreducible: if its budget ran
-    /// out, it may contain every operation, and be too large to read or to describe in time.
-    pub(crate) fn is_worth_telling(&self, certificate: &Core) -> bool {
-        certificate.irreducible || self.denied.is_empty()
-    }
-
-    /// Records that an anomaly blamed this kind of observation. Returns whether to exclude all remaining ones of the
-    /// kind.
-    pub(crate) fn denies(&mut self, facet: Facet) -> bool {
+    /// Records that an anomaly blamed this kind of observation.
+    pub(crate) fn denies(&mut self, facet: Facet) {
         self.denied.push(facet);
         let is_enough = self.denied.iter().filter(|&&denied| denied == facet).count() == MOST;
         self.same_until = self.same_until.filter(|_| !is_enough);
-        is_enough
     }
 
     /// Records that an exclusion does not affect operations that returned before `position`. `None`: it may affect any.
@@ -299,7 +290,9 @@ impl CheckProgress {
         let mut history = Weakening::new(object);
         let (certificate, steps) = certificate::find(&mut history, at, solution, engine, self.to_prove());
         self.proved(steps);
-        if !self.is_worth_telling(&certificate) {
+        // The first certificate is always reported. A later one must be irreducible: if its budget ran out, it may contain
+        // every operation, and be too large to read or to describe in time.
+        if !certificate.irreducible && !self.denied.is_empty() {
             return None;
         }
         let mut cures = Vec::new();

@@ -64,8 +64,9 @@ pub(crate) fn measure(objects: &[Object<'_>], engine: Engine, plan: &Sensitivity
     let images = Images::of(objects);
     let budget = Budget::default();
     let all = entries_of(objects);
-    let subject = |object| Subject::new(object, engine, share(&budget, object, all));
-    let subjects: Vec<Subject<'_, '_>> = in_parallel(objects.iter(), subject).into_iter().flatten().collect();
+    let limits = |object: &Object<'_>| share(&budget, object.entries.len(), all);
+    let subjects = in_parallel(objects.iter(), |object| Subject::new(object, engine, limits(object)));
+    let subjects: Vec<Subject<'_, '_>> = subjects.into_iter().flatten().collect();
     let mut kinds = FaultKind::all().map(|kind| {
         let places = subjects.iter().map(|subject| subject.places[kind.number()].len() as u64).sum();
         sampling::Sampled { name: kind.name(), places, picked: Vec::new() }

@@ -26,7 +26,7 @@ use crate::anomaly::NONLINEARIZABLE;
 use crate::history::{Event, Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, Job, Limits};
 use crate::linearizability::modelled::{
-    Fault, Modelled, Names, Said, SingleFault, Unexplained, Vocabulary, VocabularyError, Weak,
+    Modelled, Names, Said, SingleFault, Translated, Unexplained, Vocabulary, Weak,
 };
 use crate::provenance::ObjectKind;
 use crate::provenance::causes::counter::bounds::{Floor, Sweep, by_end, observations};
@@ -34,8 +34,8 @@ use crate::provenance::causes::sums;
 pub use crate::specification::counter::{Counter, CounterOp, Sums};
 
 const WHOLE: &str = "an integer";
-const INCREMENT: Shape = Shape { expected: WHOLE, fits: |_, value| is_integer(value) };
-const SUM: Shape = Shape { expected: WHOLE, fits: |_, value| value.is_null() || is_integer(value) };
+const INCREMENT: Shape = Shape { expected: WHOLE, fits: |_, value| whole(value).is_some() };
+const SUM: Shape = Shape { expected: WHOLE, fits: |_, value| value.is_null() || whole(value).is_some() };
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "counter",
@@ -48,7 +48,7 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     single_key: None,
     is_inferred: |_| true,
     initial: Initial::Written {
-        calls: |value, _| is_integer(value).then(|| vec![("add", value.clone())]).ok_or(WHOLE),
+        calls: |value, _| whole(value).map(|_| vec![("add", value.clone())]).ok_or(WHOLE),
         values: None,
     },
     validate: |history| Modelled::new(Counter).validate(history),
@@ -66,10 +66,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     test_needs: READS_AND_WRITES,
 };
 
-fn is_integer(value: &Value) -> bool {
-    value.is_i64() || value.is_u64()
-}
-
 impl Vocabulary for Counter {
     const OBJECT_KIND: Option<ObjectKind> = DESCRIPTOR.provenance;
 
@@ -77,11 +73,7 @@ impl Vocabulary for Counter {
         DESCRIPTOR.name
     }
 
-    fn say<'h>(
-        &self,
-        operation: &Operation<'h>,
-        _: &mut Names<'h>,
-    ) -> Result<Option<Said<CounterOp>>, VocabularyError> {
+    fn say<'h>(&self, operation: &Operation<'h>, _: &mut Names<'h>) -> Translated<CounterOp> {
         let sum = |value: &Value| {
             let found = if value.is_null() { Some(0) } else { whole(value) };
             found.ok_or_else(|| self.shape(operation, WHOLE, value))
@@ -159,9 +151,8 @@ fn violation(jobs: &[Job<CounterOp>]) -> Option<Unexplained> {
         }
         let (floor, shortfall) =
             sweeps.iter_mut().find_map(|sweep| Some((sweep.floor, sweep.shortfall(seen)?)))?;
-        let fault =
-            Fault { kind: NONLINEARIZABLE, why: "The counter was outside its bounds", denied: seen.job };
-        Some(Unexplained { job: seen.job, others: floor.needed(seen, shortfall), fault: Some(fault) })
+        let why = "The counter was outside its bounds";
+        Some(Unexplained::blaming(seen.job, floor.needed(seen, shortfall), NONLINEARIZABLE, why))
     })
 }
 

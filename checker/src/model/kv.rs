@@ -22,7 +22,7 @@ use super::descriptor::{
 };
 use crate::history::{Operation, Outcome};
 use crate::linearizability::general::Job;
-use crate::linearizability::modelled::{Modelled, Names, Said, Unexplained, Vocabulary, VocabularyError};
+use crate::linearizability::modelled::{Modelled, Names, Said, Translated, Unexplained, Vocabulary};
 use crate::provenance::ObjectKind;
 use crate::provenance::causes::strings::Texts;
 use crate::specification::Model;
@@ -64,11 +64,7 @@ impl Vocabulary for Kv {
         DESCRIPTOR.name
     }
 
-    fn say<'h>(
-        &self,
-        operation: &Operation<'h>,
-        _: &mut Names<'h>,
-    ) -> Result<Option<Said<KvOp>>, VocabularyError> {
+    fn say<'h>(&self, operation: &Operation<'h>, _: &mut Names<'h>) -> Translated<KvOp> {
         let text = |value: &Value| match value {
             Value::String(text) => Ok(text.clone()),
             other => Err(self.shape(operation, "a string", other)),

@@ -21,7 +21,7 @@ use super::descriptor::{
 use crate::history::{Event, Operation, Outcome, TRANSACTION, key_name};
 use crate::linearizability::general::{Answer, Job, Limits};
 use crate::linearizability::modelled::{
-    Modelled, Names, Said, Unexplained, Vocabulary, VocabularyError, Weak, find_unexplained,
+    Modelled, Names, Said, Translated, Unexplained, Vocabulary, Weak, find_unexplained,
 };
 use crate::provenance::ObjectKind;
 pub use crate::specification::multi_register::{MultiRegister, Txn, TxnStep};
@@ -77,11 +77,7 @@ impl Vocabulary for MultiRegister {
         DESCRIPTOR.name
     }
 
-    fn say<'h>(
-        &self,
-        operation: &Operation<'h>,
-        names: &mut Names<'h>,
-    ) -> Result<Option<Said<Txn>>, VocabularyError> {
+    fn say<'h>(&self, operation: &Operation<'h>, names: &mut Names<'h>) -> Translated<Txn> {
         if operation.f() != "txn" {
             return Err(self.unknown(operation));
         }
@@ -117,11 +113,7 @@ impl Vocabulary for MultiRegister {
 
     /// The parts of a transaction are the registers that it read.
     fn parts(&self, txn: &Txn, _all: &[&Txn]) -> Vec<Symbol> {
-        let read = txn.0.iter().filter_map(|step| match *step {
-            TxnStep::Read(register, _) => Some(register),
-            TxnStep::Write(..) => None,
-        });
-        read.collect::<BTreeSet<Symbol>>().into_iter().collect()
+        txn.reads().map(|(register, _)| register).collect::<BTreeSet<Symbol>>().into_iter().collect()
     }
 
     fn without(&self, txn: &Txn, parts: &[Symbol]) -> Txn {
@@ -153,35 +145,17 @@ impl Vocabulary for MultiRegister {
     }
 
     fn repeated(&self, calls: &[&Txn]) -> Vec<bool> {
-        let writes = |call: &Txn| {
-            call.0.clone().into_iter().filter_map(|step| match step {
-                TxnStep::Write(register, value) => Some((register, value)),
-                TxnStep::Read(..) => None,
-            })
-        };
         let mut times: HashMap<(Symbol, Symbol), u32> = HashMap::new();
-        for write in calls.iter().flat_map(|call| writes(call).collect::<HashSet<_>>()) {
+        for write in calls.iter().flat_map(|call| call.writes().collect::<HashSet<_>>()) {
             *times.entry(write).or_default() += 1;
         }
-        calls.iter().map(|call| writes(call).any(|write| times[&write] > 1)).collect()
+        calls.iter().map(|call| call.writes().any(|write| times[&write] > 1)).collect()
     }
 
     fn unexplained(&self, jobs: &[Job<Txn>]) -> Option<Unexplained> {
-        let written = |txn: &Txn, each: &mut dyn FnMut((Symbol, Symbol))| {
-            for step in &txn.0 {
-                if let TxnStep::Write(register, value) = *step {
-                    each((register, value));
-                }
-            }
-        };
+        let written = |txn: &Txn, each: &mut dyn FnMut((Symbol, Symbol))| txn.writes().for_each(each);
         let read = |txn: &Txn, each: &mut dyn FnMut((Symbol, Symbol))| {
-            for step in &txn.0 {
-                if let TxnStep::Read(register, value) = *step
-                    && value != ABSENT
-                {
-                    each((register, value));
-                }
-            }
+            txn.reads().filter(|&(_, value)| value != ABSENT).for_each(each);
         };
         find_unexplained(jobs, written, read)
     }
@@ -192,13 +166,7 @@ impl Vocabulary for MultiRegister {
     }
 
     fn tighten(&self, jobs: &mut Vec<Job<Txn>>) {
-        let steps = jobs.iter().flat_map(|job| &job.op.0);
-        let read: HashSet<_> = steps
-            .filter_map(|step| match *step {
-                TxnStep::Read(register, value) => Some((register, value)),
-                TxnStep::Write(..) => None,
-            })
-            .collect();
+        let read: HashSet<_> = jobs.iter().flat_map(|job| job.op.reads()).collect();
         let is_read = |step: &TxnStep| match *step {
             TxnStep::Write(register, value) => read.contains(&(register, value)),
             TxnStep::Read(..) => true,
@@ -233,6 +201,24 @@ fn step(step: &Value) -> Option<MicroOp<'_>> {
     match step.as_array()?.as_slice() {
         [Value::String(kind), register, value] if kind == "r" || kind == "w" => Some((kind, register, value)),
         _ => None,
+    }
+}
+
+impl Txn {
+    /// Each register that it reads, with the value.
+    fn reads(&self) -> impl Iterator<Item = (Symbol, Symbol)> {
+        self.0.iter().filter_map(|&step| match step {
+            TxnStep::Read(register, value) => Some((register, value)),
+            TxnStep::Write(..) => None,
+        })
+    }
+
+    /// Each register that it writes, with the value.
+    fn writes(&self) -> impl Iterator<Item = (Symbol, Symbol)> {
+        self.0.iter().filter_map(|&step| match step {
+            TxnStep::Write(register, value) => Some((register, value)),
+            TxnStep::Read(..) => None,
+        })
     }
 }
 

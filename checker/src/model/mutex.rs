@@ -18,7 +18,7 @@ use crate::anomaly::NONLINEARIZABLE;
 use crate::history::{Event, EventType, History, Moment, Operation, Outcome};
 use crate::linearizability::general::{END, Job};
 use crate::linearizability::modelled::{
-    Fault, Modelled, Names, Said, SingleFault, Unexplained, Vocabulary, VocabularyError, Weak,
+    Modelled, Names, Said, SingleFault, Translated, Unexplained, Vocabulary, Weak,
 };
 use crate::provenance::ObjectKind;
 use crate::specification::mutex::{Attempt, TryLock};
@@ -63,11 +63,7 @@ impl Vocabulary for Mutex {
         DESCRIPTOR.name
     }
 
-    fn say<'h>(
-        &self,
-        operation: &Operation<'h>,
-        names: &mut Names<'h>,
-    ) -> Result<Option<Said<MutexOp>>, VocabularyError> {
+    fn say<'h>(&self, operation: &Operation<'h>, names: &mut Names<'h>) -> Translated<MutexOp> {
         let answer = operation.result().filter(|_| operation.outcome() == Outcome::Ok);
         let mut token = |value: Option<&'h Value>| {
             value.filter(|value| !value.is_null()).map(|value| {
@@ -126,11 +122,7 @@ impl Vocabulary for TryLock {
         Mutex.name()
     }
 
-    fn say<'h>(
-        &self,
-        operation: &Operation<'h>,
-        names: &mut Names<'h>,
-    ) -> Result<Option<Said<Attempt>>, VocabularyError> {
+    fn say<'h>(&self, operation: &Operation<'h>, names: &mut Names<'h>) -> Translated<Attempt> {
         if operation.f() == "acquire" && operation.condition_failed() {
             return Ok(Some(Said::look(Attempt::Rejected)));
         }
@@ -146,11 +138,7 @@ impl Vocabulary for TryLock {
             twice.or(is_late.then_some((lower.job, higher.first_end.1)))
         })?;
         let why = "The lock was granted under a fencing token that was no greater than an earlier one";
-        Some(Unexplained {
-            job,
-            others: vec![other],
-            fault: Some(Fault { kind: NONLINEARIZABLE, why, denied: job }),
-        })
+        Some(Unexplained::blaming(job, vec![other], NONLINEARIZABLE, why))
     }
 
     /// A token releases nothing once a greater one is granted, so an indeterminate release of it ends then.

@@ -48,9 +48,7 @@ use super::descriptor::{
 };
 use crate::history::{Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, END, Job, Limits};
-use crate::linearizability::modelled::{
-    Modelled, Names, Said, Unexplained, Vocabulary, VocabularyError, Weak,
-};
+use crate::linearizability::modelled::{Modelled, Names, Said, Translated, Unexplained, Vocabulary, Weak};
 use crate::provenance::ObjectKind;
 use crate::specification::Model;
 pub use crate::specification::queue::{Queue, QueueOp};
@@ -90,11 +88,7 @@ impl Vocabulary for Queue {
         DESCRIPTOR.name
     }
 
-    fn say<'h>(
-        &self,
-        operation: &Operation<'h>,
-        names: &mut Names<'h>,
-    ) -> Result<Option<Said<QueueOp>>, VocabularyError> {
+    fn say<'h>(&self, operation: &Operation<'h>, names: &mut Names<'h>) -> Translated<QueueOp> {
         Ok(match (operation.f(), operation.outcome(), operation.result()) {
             ("enqueue", outcome, _) => {
                 if operation.argument().is_null() {

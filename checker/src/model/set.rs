@@ -41,7 +41,7 @@ use super::descriptor::{
 use crate::history::{Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, END, Job, Limits};
 use crate::linearizability::modelled::{
-    Modelled, Names, Said, Unexplained, Vocabulary, VocabularyError, find_unexplained,
+    Modelled, Names, Said, Translated, Unexplained, Vocabulary, find_unexplained,
 };
 use crate::provenance::ObjectKind;
 use crate::specification::Model;
@@ -80,11 +80,7 @@ impl Vocabulary for Set {
         DESCRIPTOR.name
     }
 
-    fn say<'h>(
-        &self,
-        operation: &Operation<'h>,
-        names: &mut Names<'h>,
-    ) -> Result<Option<Said<SetOp>>, VocabularyError> {
+    fn say<'h>(&self, operation: &Operation<'h>, names: &mut Names<'h>) -> Translated<SetOp> {
         let happened = operation.outcome() != Outcome::Fail;
         Ok(match (operation.f(), operation.outcome()) {
             ("add", _) => {
@@ -165,10 +161,10 @@ impl Vocabulary for Set {
     }
 
     fn tighten(&self, jobs: &mut Vec<Job<SetOp>>) {
-        let mut known = ElementTable::of(jobs);
+        let mut known = elements(jobs);
         for job in jobs.iter_mut() {
             let SetOp::Add(element) = job.op else { continue };
-            let Some(element) = known.elements.get_mut(element as usize) else { continue };
+            let Some(element) = known.get_mut(element as usize) else { continue };
             if element.removed {
                 continue;
             }
@@ -190,7 +186,7 @@ impl Vocabulary for Set {
         for job in jobs.iter_mut().filter(|job| job.must) {
             match &job.op {
                 SetOp::Read { shown, .. } => {
-                    let earliest = shown.iter().map(|element| known.elements[element as usize].earliest);
+                    let earliest = shown.iter().map(|element| known[element as usize].earliest);
                     job.call = earliest.fold(job.call, Moment::max);
                 }
                 SetOp::Never => job.call = Moment::END,
@@ -198,7 +194,7 @@ impl Vocabulary for Set {
             }
         }
         let once = |element: Symbol| {
-            let known = &known.elements[element as usize];
+            let known = &known[element as usize];
             known.adds == 1 && !known.removed && !known.is_open
         };
         groups::form(jobs, once);
@@ -219,56 +215,50 @@ struct Element {
     earliest: Moment,
 }
 
-struct ElementTable {
-    elements: Vec<Element>,
-}
-
-impl ElementTable {
-    fn of(jobs: &[Job<SetOp>]) -> Self {
-        let nothing = Element {
-            adds: 0,
-            removed: false,
-            is_open: false,
-            first_shown: None,
-            last_hidden: Moment::START,
-            earliest: Moment::END,
-        };
-        let mut elements: Vec<Element> = Vec::new();
-        let grow = |elements: &mut Vec<Element>, at: usize| {
-            elements.resize(elements.len().max(at + 1), nothing.clone());
-        };
-        for job in jobs {
-            match &job.op {
-                SetOp::Add(element) | SetOp::AddLike(element) => {
-                    grow(&mut elements, *element as usize);
-                    elements[*element as usize].adds += 1;
-                }
-                SetOp::Remove(element) => {
-                    grow(&mut elements, *element as usize);
-                    let element = &mut elements[*element as usize];
-                    (element.removed, element.earliest) = (true, Moment::START);
-                }
-                SetOp::Read { shown, open } => {
-                    shown.iter().for_each(|element| grow(&mut elements, element as usize));
-                    open.iter().for_each(|element| {
-                        grow(&mut elements, element as usize);
-                        elements[element as usize].is_open = true;
-                    });
-                }
-                SetOp::Never => {}
+fn elements(jobs: &[Job<SetOp>]) -> Vec<Element> {
+    let nothing = Element {
+        adds: 0,
+        removed: false,
+        is_open: false,
+        first_shown: None,
+        last_hidden: Moment::START,
+        earliest: Moment::END,
+    };
+    let mut elements: Vec<Element> = Vec::new();
+    let grow = |elements: &mut Vec<Element>, at: usize| {
+        elements.resize(elements.len().max(at + 1), nothing.clone());
+    };
+    for job in jobs {
+        match &job.op {
+            SetOp::Add(element) | SetOp::AddLike(element) => {
+                grow(&mut elements, *element as usize);
+                elements[*element as usize].adds += 1;
             }
-        }
-        for job in jobs.iter().filter(|job| job.must) {
-            let SetOp::Read { shown, open } = &job.op else { continue };
-            for (at, element) in (0..).zip(&mut elements) {
-                if shown.has(at) {
-                    let first = element.first_shown.get_or_insert(job.ret);
-                    *first = job.ret.min(*first);
-                } else if !open.has(at) {
-                    element.last_hidden = element.last_hidden.max(job.call);
-                }
+            SetOp::Remove(element) => {
+                grow(&mut elements, *element as usize);
+                let element = &mut elements[*element as usize];
+                (element.removed, element.earliest) = (true, Moment::START);
             }
+            SetOp::Read { shown, open } => {
+                shown.iter().for_each(|element| grow(&mut elements, element as usize));
+                open.iter().for_each(|element| {
+                    grow(&mut elements, element as usize);
+                    elements[element as usize].is_open = true;
+                });
+            }
+            SetOp::Never => {}
         }
-        Self { elements }
     }
+    for job in jobs.iter().filter(|job| job.must) {
+        let SetOp::Read { shown, open } = &job.op else { continue };
+        for (at, element) in (0..).zip(&mut elements) {
+            if shown.has(at) {
+                let first = element.first_shown.get_or_insert(job.ret);
+                *first = job.ret.min(*first);
+            } else if !open.has(at) {
+                element.last_hidden = element.last_hidden.max(job.call);
+            }
+        }
+    }
+    elements
 }

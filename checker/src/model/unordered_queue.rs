@@ -26,9 +26,7 @@ use serde_json::Value;
 use super::descriptor::{Descriptor, Initial, Staleness, for_each_element, one};
 use crate::history::{Operation, Outcome};
 use crate::linearizability::general::Job;
-use crate::linearizability::modelled::{
-    Modelled, Names, Said, Unexplained, Vocabulary, VocabularyError, Weak,
-};
+use crate::linearizability::modelled::{Modelled, Names, Said, Translated, Unexplained, Vocabulary, Weak};
 use crate::provenance::ObjectKind;
 use crate::specification::register::Symbol;
 pub use crate::specification::unordered_queue::{UnorderedQueue, UnorderedQueueOp};
@@ -62,11 +60,7 @@ impl Vocabulary for UnorderedQueue {
         DESCRIPTOR.name
     }
 
-    fn say<'h>(
-        &self,
-        operation: &Operation<'h>,
-        names: &mut Names<'h>,
-    ) -> Result<Option<Said<UnorderedQueueOp>>, VocabularyError> {
+    fn say<'h>(&self, operation: &Operation<'h>, names: &mut Names<'h>) -> Translated<UnorderedQueueOp> {
         // Null is interned first, so that it has the number 0.
         names.part(&Value::Null);
         Ok(match (operation.f(), operation.outcome(), operation.result()) {

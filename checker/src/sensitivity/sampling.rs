@@ -20,7 +20,12 @@ pub(crate) struct Sampled<T> {
 impl<'p, T> Sampled<&'p T> {
     /// Samples as many sites as the plan requests, evenly spread.
     pub(crate) fn of(name: &str, places: &'p [T], plan: &SensitivityPlan<'_>) -> Self {
-        let (mut rng, count) = (Rng::new(plan.seed, 0), places.len() as u64);
+        Self::of_stream(0, name, places, plan)
+    }
+
+    /// Like [`Sampled::of`], with this random stream.
+    pub(crate) fn of_stream(stream: u64, name: &str, places: &'p [T], plan: &SensitivityPlan<'_>) -> Self {
+        let (mut rng, count) = (Rng::new(plan.seed, stream), places.len() as u64);
         let picks = rng.one_of_each_stratum(count, plan.injections);
         let picked = picks.filter_map(|at| places.get(usize::try_from(at).ok()?)).collect();
         Self { name: name.to_owned(), places: count, picked }

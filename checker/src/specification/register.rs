@@ -48,6 +48,18 @@ pub struct RegisterOp {
     pub set: Option<Symbol>,
 }
 
+impl RegisterOp {
+    /// The same operation with other symbols. The precondition is renamed first.
+    pub(crate) fn renamed(self, mut name: impl FnMut(Symbol) -> Symbol) -> Self {
+        let need = match self.need {
+            Need::Is(value) => Need::Is(name(value)),
+            Need::Not(value) => Need::Not(name(value)),
+            need @ (Need::Any | Need::Never) => need,
+        };
+        Self { need, set: self.set.map(name) }
+    }
+}
+
 /// The model of one item, absent at first.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Register;

@@ -66,7 +66,7 @@ impl Analysis {
     /// Analyzes a history without what is already in `exclusions`.
     pub(crate) fn new(
         level: &'static Level,
-        parsed: &ParsedHistory<'_, '_>,
+        parsed: &ParsedHistory<'_>,
         exclusions: Exclusions,
         budget: &Budget,
     ) -> Self {
@@ -91,9 +91,9 @@ impl Analysis {
     }
 }
 
-struct Analyzer<'c, 'a, 'h> {
+struct Analyzer<'c> {
     level: &'static Level,
-    parsed: &'c ParsedHistory<'a, 'h>,
+    parsed: &'c ParsedHistory<'c>,
     versions: &'c Versions,
     exclusions: Exclusions,
     cycles: Vec<Cycles>,
@@ -107,7 +107,7 @@ struct Analyzer<'c, 'a, 'h> {
     undecided: Vec<bool>,
 }
 
-impl Analyzer<'_, '_, '_> {
+impl Analyzer<'_> {
     fn all(&mut self, odd: &[DirectAnomaly], budget: &Budget) {
         let (parsed, versions) = (self.parsed, self.versions);
         self.oddities(odd);
@@ -155,7 +155,7 @@ impl Analyzer<'_, '_, '_> {
     }
 
     /// Collects the cycles of a component that violate the level. Returns the kinds of all.
-    fn component(&mut self, component: &Component<'_, '_, '_>, budget: &Budget) -> Vec<Strength> {
+    fn component(&mut self, component: &Component<'_>, budget: &Budget) -> Vec<Strength> {
         let (wanted, before) = (self.level.strength(), self.cycles.len());
         let Searched { kinds, open, may_hide } =
             component.search(wanted, &mut self.exclusions, budget.steps / 8);
@@ -344,7 +344,7 @@ impl Analyzer<'_, '_, '_> {
 
     /// Two transactions that append to one list must not overlap under snapshot isolation. If no read shows what they
     /// appended, their order is unknown. That matters only if they are in one component.
-    fn has_unordered_appends(&self, component: &Component<'_, '_, '_>) -> bool {
+    fn has_unordered_appends(&self, component: &Component<'_>) -> bool {
         let (Versions::Lists(lists), parsed) = (self.versions, self.parsed) else {
             return false;
         };
@@ -466,12 +466,11 @@ fn entangled(edges: &Edges, data: u32) -> Vec<(Vec<u32>, Vec<Edge>)> {
 }
 
 /// The levels that no response in this history could have violated, and why.
-fn untested(parsed: &ParsedHistory<'_, '_>) -> Vec<&'static str> {
-    let mut reasons = Vec::new();
+fn untested(parsed: &ParsedHistory<'_>) -> Vec<&'static str> {
     if parsed.reads.is_empty() {
-        reasons.push("anything: no transaction read");
-        return reasons;
+        return vec!["anything: no transaction read"];
     }
+    let mut reasons = Vec::new();
     if !parsed.reads.windows(2).any(|pair| pair[0].by == pair[1].by) {
         reasons.push("read-atomic: no transaction read two objects");
     }

@@ -38,8 +38,8 @@ pub(crate) struct Searched {
     pub(crate) may_hide: bool,
 }
 
-pub(crate) struct Component<'c, 'a, 'h> {
-    parsed: &'c ParsedHistory<'a, 'h>,
+pub(crate) struct Component<'c> {
+    parsed: &'c ParsedHistory<'c>,
     versions: &'c Versions,
     /// The transactions.
     members: Vec<u32>,
@@ -47,11 +47,11 @@ pub(crate) struct Component<'c, 'a, 'h> {
     data: Edges,
 }
 
-impl<'c, 'a, 'h> Component<'c, 'a, 'h> {
+impl<'c> Component<'c> {
     /// A component with these nodes, sorted, of which those below the number of operations are transactions, and the edges
     /// between them.
     pub(crate) fn new(
-        parsed: &'c ParsedHistory<'a, 'h>,
+        parsed: &'c ParsedHistory<'c>,
         versions: &'c Versions,
         nodes: &[u32],
         edges: &[Edge],

@@ -33,7 +33,7 @@ use crate::verdict::collector::{Findings, KEPT};
 use crate::verdict::{Budget, Report};
 
 /// Checks a complete history.
-pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_, '_>, budget: &Budget) -> Report {
+pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_>, budget: &Budget) -> Report {
     let mut analysis = Analysis::new(level, &parsed, Exclusions::default(), budget);
     let mut reporter = Reporter::new(&analysis);
     if analysis.oddities.is_empty() && analysis.cycles.is_empty() {
@@ -70,7 +70,7 @@ pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_, '_>, 
 /// in the version order, so no cycle shows that the read missed that write.
 fn overwritten_yet_read(
     level: &Level,
-    parsed: &ParsedHistory<'_, '_>,
+    parsed: &ParsedHistory<'_>,
     oddities: &[DirectAnomaly],
 ) -> Option<u32> {
     if parsed.objects == Objects::Lists || level.within == Within::Nothing {
@@ -102,7 +102,7 @@ fn overwritten_yet_read(
 /// Checks a part of a history that is still running, in which nothing is known to be permanent.
 pub(crate) fn examine_so_far(
     level: &'static Level,
-    parsed: &ParsedHistory<'_, '_>,
+    parsed: &ParsedHistory<'_>,
     budget: &Budget,
 ) -> (Report, Versions) {
     let analysis = Analysis::new(level, parsed, Exclusions::default(), budget);
@@ -130,7 +130,7 @@ impl Reporter {
     }
 
     /// Reports the first direct anomaly of each new cause.
-    fn oddities(&mut self, prover: Prover<'_, '_, '_>, oddities: &[DirectAnomaly]) {
+    fn oddities(&mut self, prover: Prover<'_>, oddities: &[DirectAnomaly]) {
         let parsed = prover.parsed;
         let causes: Vec<Cause> = oddities.iter().map(|oddity| oddity.cause(parsed)).collect();
         let counts = wrong_responses(parsed, oddities);
@@ -156,7 +156,7 @@ impl Reporter {
         }
     }
 
-    fn cycles(&mut self, prover: Prover<'_, '_, '_>, cycles: &[Cycles]) {
+    fn cycles(&mut self, prover: Prover<'_>, cycles: &[Cycles]) {
         let is_merged = |found: &Cycles| !found.others.is_empty() || found.blamed.len() > 1;
         let diagnoser = cycles.iter().find(|found| is_merged(found));
         let diagnoser = diagnoser.and_then(|_| Diagnoser::new(prover.parsed.operations));
@@ -173,7 +173,7 @@ impl Reporter {
     /// allow the others. None if the first keeps the name of the kind, which is true of all.
     fn split(
         &mut self,
-        prover: Prover<'_, '_, '_>,
+        prover: Prover<'_>,
         diagnoser: &Diagnoser<'_, '_>,
         found: &Cycles,
     ) -> Option<Vec<Cycles>> {
@@ -213,7 +213,7 @@ impl Reporter {
     fn prefixes(
         &mut self,
         level: &'static Level,
-        Prefixes { parsed, is_complete }: &Prefixes<'_, '_>,
+        Prefixes { parsed, is_complete }: &Prefixes<'_>,
         mut exclusions: Exclusions,
         reported: &[Cycles],
         budget: &Budget,
@@ -239,7 +239,7 @@ impl Reporter {
     }
 
     /// A key without a version order could hide other anomalies. Repeated values are reported by the analysis.
-    fn unchecked_keys(&mut self, parsed: &ParsedHistory<'_, '_>, versions: &Versions) {
+    fn unchecked_keys(&mut self, parsed: &ParsedHistory<'_>, versions: &Versions) {
         let mut keys = (0..parsed.keys.len() as u32).filter(|&key| !versions.is_clear(key));
         if let Some(key) = keys.next().filter(|_| parsed.repeated.is_empty()) {
             let others = match keys.count() {
@@ -261,7 +261,7 @@ impl Reporter {
 
 /// The cycles that share no culprit with a reported one of their kind. Comparing kinds is not enough, since a diagnosis may
 /// give two cycles of one kind different names.
-fn unreported(parsed: &ParsedHistory<'_, '_>, cycles: Vec<Cycles>, reported: &[Cycles]) -> Vec<Cycles> {
+fn unreported(parsed: &ParsedHistory<'_>, cycles: Vec<Cycles>, reported: &[Cycles]) -> Vec<Cycles> {
     let mut known = FxHashSet::default();
     for found in reported {
         let all = found.cases.iter().map(|case| &case.steps).chain(&found.others);
@@ -290,7 +290,7 @@ fn is_stale_read(steps: &[Step]) -> bool {
         && count(&[Relation::Session, Relation::Item, Relation::RealTime]) > 0
 }
 
-fn cycle_finding(prover: Prover<'_, '_, '_>, traces: &Traces, found: &Cycles) -> Finding {
+fn cycle_finding(prover: Prover<'_>, traces: &Traces, found: &Cycles) -> Finding {
     let (parsed, steps) = (prover.parsed, &found.cases[0].steps);
     let missed = || steps.iter().flat_map(|step| step.missed_writes(parsed));
     let vanished = || missed().filter(|&write| traces.is_missing(parsed, write));
@@ -304,7 +304,7 @@ fn cycle_finding(prover: Prover<'_, '_, '_>, traces: &Traces, found: &Cycles) ->
 }
 
 fn cycle(
-    prover: Prover<'_, '_, '_>,
+    prover: Prover<'_>,
     found: &Cycles,
     cases: &[Case],
     unseen: Option<u32>,
@@ -316,7 +316,7 @@ fn cycle(
 
 /// A level that respects real time forbids the loss itself. For any other, the proof includes a symptom.
 fn lost_write(
-    prover: Prover<'_, '_, '_>,
+    prover: Prover<'_>,
     level: &Level,
     missing: &Missing,
     symptom: Option<&Symptom<'_>>,

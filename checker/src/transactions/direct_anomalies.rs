@@ -63,7 +63,7 @@ impl DirectAnomaly {
     }
 
     /// The transactions involved, as indexes into the operations.
-    pub(crate) fn transactions(self, parsed: &ParsedHistory<'_, '_>) -> Vec<u32> {
+    pub(crate) fn transactions(self, parsed: &ParsedHistory<'_>) -> Vec<u32> {
         let (reader, writer) =
             (|read: u32| parsed.reads[read as usize].by, |write: u32| parsed.writes[write as usize].by);
         match self {
@@ -80,12 +80,12 @@ impl DirectAnomaly {
     }
 
     /// The value or the element at a place of a read.
-    pub(crate) fn value(parsed: &ParsedHistory<'_, '_>, read: u32, place: u32) -> Atom {
+    pub(crate) fn value(parsed: &ParsedHistory<'_>, read: u32, place: u32) -> Atom {
         let read = &parsed.reads[read as usize];
         if parsed.objects == Objects::Lists { parsed.element(read, place) } else { read.seen }
     }
 
-    pub(crate) fn cause(self, parsed: &ParsedHistory<'_, '_>) -> Cause {
+    pub(crate) fn cause(self, parsed: &ParsedHistory<'_>) -> Cause {
         let (read_at, writer) =
             (|at: u32| &parsed.reads[at as usize], |at: u32| parsed.writes[at as usize].by);
         let key = |read: u32| parsed.original(read_at(read).key);
@@ -111,7 +111,7 @@ impl DirectAnomaly {
     }
 
     /// The writes whose loss would explain it.
-    pub(crate) fn victims(self, parsed: &ParsedHistory<'_, '_>) -> Vec<u32> {
+    pub(crate) fn victims(self, parsed: &ParsedHistory<'_>) -> Vec<u32> {
         match self {
             Self::Incompatible { read, longest, place } => {
                 let writer = |read: u32| {
@@ -129,7 +129,7 @@ impl DirectAnomaly {
 
 /// For each cause of these direct anomalies, the number of transactions whose responses show it.
 pub(crate) fn wrong_responses(
-    parsed: &ParsedHistory<'_, '_>,
+    parsed: &ParsedHistory<'_>,
     oddities: &[DirectAnomaly],
 ) -> FxHashMap<Cause, u64> {
     // A wrong element of a list is one direct anomaly, however many reads return it. A duplicate is wrong only at its position.
@@ -171,14 +171,16 @@ pub(crate) fn wrong_responses(
 }
 
 /// The keys where a failed but applied transaction and another one wrote the same value. Reads of that value are ambiguous.
-pub(crate) fn written_again(
-    parsed: &ParsedHistory<'_, '_>,
-    odd: &[DirectAnomaly],
-) -> impl Iterator<Item = u32> {
-    let took_place = odd.iter().filter_map(|oddity| match oddity {
-        DirectAnomaly::Aborted { write, .. } => Some(parsed.writes[*write as usize].by),
-        _ => None,
-    });
+pub(crate) fn written_again(parsed: &ParsedHistory<'_>, odd: &[DirectAnomaly]) -> impl Iterator<Item = u32> {
+    let took_place = aborted(odd).map(|write| parsed.writes[write as usize].by);
     let again = |(write, at): &(&Write, u32)| parsed.writer(write.key, write.value) != Some(*at);
     took_place.flat_map(|by| parsed.writes_of(by)).filter(again).map(|(write, _)| write.key)
+}
+
+/// The writes of failed transactions that these direct anomalies show.
+pub(crate) fn aborted(oddities: &[DirectAnomaly]) -> impl Iterator<Item = u32> {
+    oddities.iter().filter_map(|oddity| match *oddity {
+        DirectAnomaly::Aborted { write, .. } => Some(write),
+        _ => None,
+    })
 }

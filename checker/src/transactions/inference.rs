@@ -56,7 +56,7 @@ pub(crate) struct Inferred {
 
 /// Decides `wanted` for these committed transactions. Levels for which `is_open` is false are already decided.
 pub(crate) fn infer(
-    (parsed, versions, excluded): (&ParsedHistory<'_, '_>, &Versions, Excluded<'_>),
+    (parsed, versions, excluded): (&ParsedHistory<'_>, &Versions, Excluded<'_>),
     members: &[u32],
     wanted: Strength,
     is_open: impl Fn(Strength) -> bool,
@@ -101,11 +101,7 @@ pub(crate) fn infer(
     inferred
 }
 
-fn decide(
-    history: &Subhistory<'_, '_, '_>,
-    Strength(forbids, within): Strength,
-    budget: &Budget,
-) -> Decision {
+fn decide(history: &Subhistory<'_>, Strength(forbids, within): Strength, budget: &Budget) -> Decision {
     if forbids < Phenomenon::Nonadjacent {
         visibility::decide(history, forbids == Phenomenon::MissedCause, budget)
     } else {
@@ -125,7 +121,7 @@ impl Refutation {
     }
 
     /// The transactions involved, sorted.
-    fn members(&self, parsed: &ParsedHistory<'_, '_>) -> Vec<u32> {
+    fn members(&self, parsed: &ParsedHistory<'_>) -> Vec<u32> {
         let mut members = Vec::new();
         for case in &self.cases {
             members.extend(case.steps.iter().map(|step| step.from).chain(case.writers(parsed)));
@@ -138,7 +134,7 @@ impl Refutation {
     /// Removes each transaction without which the level still fails.
     fn minimize(
         &mut self,
-        parsed: &ParsedHistory<'_, '_>,
+        parsed: &ParsedHistory<'_>,
         versions: &Versions,
         excluded: Excluded<'_>,
         budget: &Budget,

@@ -61,7 +61,7 @@ pub(crate) struct Losses {
 
 impl Losses {
     /// Linear in the size of the responses, but for a binary search per write.
-    pub(crate) fn new(parsed: &ParsedHistory<'_, '_>, versions: &Versions) -> Self {
+    pub(crate) fn new(parsed: &ParsedHistory<'_>, versions: &Versions) -> Self {
         let mut search = Search { parsed, sightings: sightings(parsed) };
         let keys = parsed.keys.len();
         let reads = parsed.reads.iter().zip(0..).filter(|(read, _)| parsed.acknowledged(read.by).is_some());
@@ -105,7 +105,7 @@ impl Losses {
     }
 }
 
-fn sightings(parsed: &ParsedHistory<'_, '_>) -> Vec<Sighting> {
+fn sightings(parsed: &ParsedHistory<'_>) -> Vec<Sighting> {
     let mut sightings = vec![Sighting::default(); parsed.writes.len()];
     let ordinary = parsed.reads.iter().zip((0..).map(Some));
     for (read, at) in ordinary.chain(parsed.odd.iter().map(|read| (read, None))) {
@@ -158,7 +158,7 @@ struct Tails {
 }
 
 impl Tails {
-    fn new(parsed: &ParsedHistory<'_, '_>, reads: &[u32]) -> Self {
+    fn new(parsed: &ParsedHistory<'_>, reads: &[u32]) -> Self {
         let (mut elements, mut numbers) = (Vec::new(), FxHashMap::default());
         for read in reads.iter().map(|&read| &parsed.reads[read as usize]) {
             let Some(ended) = parsed.acknowledged(read.by) else { continue };
@@ -186,7 +186,7 @@ impl Tails {
     }
 
     /// The nearest elements that may precede this one in its list. After a loss, a position has several.
-    fn predecessors(&self, parsed: &ParsedHistory<'_, '_>, key: u32, element: &Element) -> Vec<usize> {
+    fn predecessors(&self, parsed: &ParsedHistory<'_>, key: u32, element: &Element) -> Vec<usize> {
         if !element.previous.is_empty() {
             return element.previous.clone();
         }
@@ -216,8 +216,8 @@ impl Tails {
     }
 }
 
-struct Search<'s, 'a, 'h> {
-    parsed: &'s ParsedHistory<'a, 'h>,
+struct Search<'s> {
+    parsed: &'s ParsedHistory<'s>,
     sightings: Vec<Sighting>,
 }
 
@@ -230,7 +230,7 @@ struct Oldest {
     update: Option<u32>,
 }
 
-impl Search<'_, '_, '_> {
+impl Search<'_> {
     fn read(&self, at: u32) -> &Read {
         &self.parsed.reads[at as usize]
     }
@@ -451,7 +451,7 @@ impl Search<'_, '_, '_> {
 }
 
 /// The key of each acknowledged write, when it began, and when the first of it and its successors completed. Sorted.
-pub(crate) fn completions(parsed: &ParsedHistory<'_, '_>) -> Vec<(u32, u32, u32)> {
+pub(crate) fn completions(parsed: &ParsedHistory<'_>) -> Vec<(u32, u32, u32)> {
     let spans =
         parsed.writes.iter().map(|write| (write.key, parsed.began(write.by), parsed.acknowledged(write.by)));
     let mut writes: Vec<_> = spans.filter_map(|(key, began, end)| Some((key, began, end?))).collect();
@@ -465,7 +465,7 @@ pub(crate) fn completions(parsed: &ParsedHistory<'_, '_>) -> Vec<(u32, u32, u32)
 }
 
 /// The reads of registers that returned a value although a later write had completed, as a transaction and a key.
-pub(crate) fn stale_reads(parsed: &ParsedHistory<'_, '_>, registers: &Registers) -> Vec<(u32, u32)> {
+pub(crate) fn stale_reads(parsed: &ParsedHistory<'_>, registers: &Registers) -> Vec<(u32, u32)> {
     let writes = completions(parsed);
     let search = Search { parsed, sightings: Vec::new() };
     let is_stale = |&(read, at): &(&Read, u32)| {

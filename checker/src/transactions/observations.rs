@@ -103,10 +103,10 @@ pub(crate) struct DroppedPrefix {
 
 /// The reads and writes of a history.
 #[derive(Clone)]
-pub(crate) struct ParsedHistory<'a, 'h> {
+pub(crate) struct ParsedHistory<'h> {
     pub(crate) objects: Objects,
     pub(crate) past: DroppedPrefix,
-    pub(crate) operations: &'a [Operation<'h>],
+    pub(crate) operations: &'h [Operation<'h>],
     /// The keys, in order of first use.
     pub(crate) keys: Vec<Atom>,
     /// In the order of the operations.
@@ -133,9 +133,9 @@ pub(crate) struct ParsedHistory<'a, 'h> {
     writers: Writers,
 }
 
-impl<'a, 'h> ParsedHistory<'a, 'h> {
+impl<'h> ParsedHistory<'h> {
     /// Parses all operations, in linear time. Fails at the first that is not a transaction on these objects.
-    pub(crate) fn new(objects: Objects, operations: &'a [Operation<'h>]) -> Result<Self, VocabularyError> {
+    pub(crate) fn new(objects: Objects, operations: &'h [Operation<'h>]) -> Result<Self, VocabularyError> {
         Self::after(DroppedPrefix::default(), objects, operations)
     }
 
@@ -143,7 +143,7 @@ impl<'a, 'h> ParsedHistory<'a, 'h> {
     pub(crate) fn after(
         past: DroppedPrefix,
         objects: Objects,
-        operations: &'a [Operation<'h>],
+        operations: &'h [Operation<'h>],
     ) -> Result<Self, VocabularyError> {
         let mut parsed = Self::with(past, objects, operations, FxHashSet::default())?;
         // The condition of a committed transaction may prove that another one committed.
@@ -191,7 +191,7 @@ impl<'a, 'h> ParsedHistory<'a, 'h> {
     fn with(
         past: DroppedPrefix,
         objects: Objects,
-        operations: &'a [Operation<'h>],
+        operations: &'h [Operation<'h>],
         held: FxHashSet<u32>,
     ) -> Result<Self, VocabularyError> {
         let mut parsed = Self {

@@ -102,7 +102,7 @@ impl Monitor {
     }
 
     /// Selects the events to retain, and returns a summary of the dropped ones.
-    fn sort_out(&self, parsed: &ParsedHistory<'_, '_>, versions: &Versions) -> (Vec<bool>, DroppedPrefix) {
+    fn sort_out(&self, parsed: &ParsedHistory<'_>, versions: &Versions) -> (Vec<bool>, DroppedPrefix) {
         let is_young = |by: u32| parsed.operation(by).ret.is_none_or(|ret| ret >= self.young);
         let mut is_read = vec![false; parsed.keys.len()];
         parsed.keys_read().filter(|&(by, _)| is_young(by)).for_each(|(_, key)| is_read[key as usize] = true);

@@ -44,7 +44,7 @@ impl Case {
     }
 
     /// The transactions whose writes the assumptions order.
-    pub(crate) fn writers(&self, parsed: &ParsedHistory<'_, '_>) -> impl Iterator<Item = u32> {
+    pub(crate) fn writers(&self, parsed: &ParsedHistory<'_>) -> impl Iterator<Item = u32> {
         let writes = self.assumptions.iter().flat_map(|&(earlier, later)| [earlier, later]);
         writes.map(|write| parsed.writes[write as usize].by)
     }
@@ -61,8 +61,8 @@ pub(crate) enum Decision {
 }
 
 /// Writers and readers are numbered by their index in `members`.
-pub(crate) struct Subhistory<'s, 'a, 'h> {
-    pub(crate) parsed: &'s ParsedHistory<'a, 'h>,
+pub(crate) struct Subhistory<'s> {
+    pub(crate) parsed: &'s ParsedHistory<'s>,
     /// Sorted indexes into [`ParsedHistory::operations`].
     pub(crate) members: &'s [u32],
     pub(crate) spans: Vec<Span>,
@@ -72,9 +72,9 @@ pub(crate) struct Subhistory<'s, 'a, 'h> {
     pub(crate) reads: Vec<Observation>,
 }
 
-impl<'s, 'a, 'h> Subhistory<'s, 'a, 'h> {
+impl<'s> Subhistory<'s> {
     pub(crate) fn new(
-        parsed: &'s ParsedHistory<'a, 'h>,
+        parsed: &'s ParsedHistory<'s>,
         known: &Versions,
         members: &'s [u32],
         excluded: Excluded<'_>,

@@ -19,7 +19,7 @@ pub(crate) enum Versions {
 
 impl Versions {
     /// Infers the version order, and adds the anomalies that contradict it to `odd`.
-    pub(crate) fn new(parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) -> Self {
+    pub(crate) fn new(parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) -> Self {
         odd.extend((0..parsed.odd.len() as u32).map(|at| DirectAnomaly::Internal { at }));
         match parsed.objects {
             Objects::Lists => Self::Lists(Lists::new(parsed, odd)),
@@ -28,7 +28,7 @@ impl Versions {
     }
 
     /// Which transactions committed: those that were acknowledged, and those with a write that was read.
-    pub(crate) fn happened(&self, parsed: &ParsedHistory<'_, '_>) -> Vec<bool> {
+    pub(crate) fn happened(&self, parsed: &ParsedHistory<'_>) -> Vec<bool> {
         let mut happened: Vec<bool> =
             parsed.operations.iter().map(|operation| operation.outcome() == Outcome::Ok).collect();
         let mut note = |write: u32| happened[parsed.writes[write as usize].by as usize] = true;
@@ -48,7 +48,7 @@ impl Versions {
     }
 
     /// Adds the dependencies that the reads and writes imply.
-    pub(crate) fn relate(&self, parsed: &ParsedHistory<'_, '_>, happened: &[bool], edges: &mut Edges) {
+    pub(crate) fn relate(&self, parsed: &ParsedHistory<'_>, happened: &[bool], edges: &mut Edges) {
         match self {
             Self::Lists(lists) => lists.relate(parsed, happened, edges),
             Self::Registers(registers) => registers.relate(parsed, happened, edges),
@@ -56,12 +56,7 @@ impl Versions {
     }
 
     /// The transactions that wrote or read the last `count` versions of the wanted keys.
-    pub(crate) fn newest(
-        &self,
-        parsed: &ParsedHistory<'_, '_>,
-        is_wanted: &[bool],
-        count: usize,
-    ) -> Vec<u32> {
+    pub(crate) fn newest(&self, parsed: &ParsedHistory<'_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
         match self {
             Self::Lists(lists) => lists.newest(parsed, is_wanted, count),
             Self::Registers(registers) => registers.newest(parsed, is_wanted, count),
@@ -69,7 +64,7 @@ impl Versions {
     }
 
     /// Whether a read includes a write to its key: false if the write is definitely later, and `None` if that is unknown.
-    pub(crate) fn shows(&self, parsed: &ParsedHistory<'_, '_>, read: &Read, write: u32) -> Option<bool> {
+    pub(crate) fn shows(&self, parsed: &ParsedHistory<'_>, read: &Read, write: u32) -> Option<bool> {
         match self {
             Self::Lists(lists) if !lists.is_clear(read.key) || lists.may_be_unseen(read.key, write) => None,
             Self::Lists(lists) => Some((lists.place(write) as usize) < read.length()),

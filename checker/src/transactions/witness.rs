@@ -13,9 +13,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use super::graph::Graph;
-use super::observations::atom::Atom;
-use super::observations::{NONE, ParsedHistory};
-use crate::history::Outcome;
+use super::observations::{NONE, ParsedHistory, Read};
 
 #[derive(Debug, Clone, Default)]
 struct Register {
@@ -28,8 +26,8 @@ struct Register {
 }
 
 /// A serial execution under construction.
-struct Schedule<'s, 'a, 'h> {
-    parsed: &'s ParsedHistory<'a, 'h>,
+struct Schedule<'s> {
+    parsed: &'s ParsedHistory<'s>,
     members: &'s [u32],
     registers: Vec<Register>,
     /// For each write, the number of transactions that read it.
@@ -41,14 +39,14 @@ struct Schedule<'s, 'a, 'h> {
 }
 
 /// Whether the search finds a serial order that respects the graph, whose first nodes are `members`.
-pub(crate) fn explained(parsed: &ParsedHistory<'_, '_>, graph: &Graph, members: &[u32]) -> bool {
+pub(crate) fn explained(parsed: &ParsedHistory<'_>, graph: &Graph, members: &[u32]) -> bool {
     let mut before = vec![0_u32; graph.nodes()];
     for node in 0..graph.nodes() as u32 {
         graph.from(node).iter().for_each(|&(to, _)| before[to as usize] += 1);
     }
     let mut schedule = Schedule::new(parsed, members, deadlines(parsed, graph, members, &before));
     let mut joints: Vec<u32> = Vec::new();
-    let free = |schedule: &mut Schedule<'_, '_, '_>, joints: &mut Vec<u32>, node: u32| {
+    let free = |schedule: &mut Schedule<'_>, joints: &mut Vec<u32>, node: u32| {
         if (node as usize) < members.len() { schedule.offer(node) } else { joints.push(node) }
     };
     for node in (0..graph.nodes() as u32).filter(|&node| before[node as usize] == 0) {
@@ -77,7 +75,7 @@ pub(crate) fn explained(parsed: &ParsedHistory<'_, '_>, graph: &Graph, members: 
 }
 
 /// See [`Schedule::deadlines`]. `before` counts the edges that lead to each node.
-fn deadlines(parsed: &ParsedHistory<'_, '_>, graph: &Graph, members: &[u32], before: &[u32]) -> Vec<u32> {
+fn deadlines(parsed: &ParsedHistory<'_>, graph: &Graph, members: &[u32], before: &[u32]) -> Vec<u32> {
     let mut left = before.to_vec();
     let mut order: Vec<u32> = (0..graph.nodes() as u32).filter(|&node| before[node as usize] == 0).collect();
     let mut next = 0;
@@ -90,11 +88,8 @@ fn deadlines(parsed: &ParsedHistory<'_, '_>, graph: &Graph, members: &[u32], bef
             }
         }
     }
-    let end = |member: &u32| {
-        let operation = parsed.operation(*member);
-        operation.ret.filter(|_| operation.outcome() == Outcome::Ok).map_or(NONE, |end| end as u32)
-    };
-    let mut deadlines: Vec<u32> = members.iter().map(end).collect();
+    let mut deadlines: Vec<u32> =
+        members.iter().map(|&member| parsed.acknowledged(member).unwrap_or(NONE)).collect();
     deadlines.resize(graph.nodes(), NONE);
     for &node in order.iter().rev() {
         let after = graph.from(node).iter().map(|&(to, _)| deadlines[to as usize]).min();
@@ -103,8 +98,8 @@ fn deadlines(parsed: &ParsedHistory<'_, '_>, graph: &Graph, members: &[u32], bef
     deadlines
 }
 
-impl<'s, 'a, 'h> Schedule<'s, 'a, 'h> {
-    fn new(parsed: &'s ParsedHistory<'a, 'h>, members: &'s [u32], deadlines: Vec<u32>) -> Self {
+impl<'s> Schedule<'s> {
+    fn new(parsed: &'s ParsedHistory<'s>, members: &'s [u32], deadlines: Vec<u32>) -> Self {
         let mut registers = vec![Register::default(); parsed.keys.len()];
         let mut readers = vec![0; parsed.writes.len()];
         for read in &parsed.reads {
@@ -126,15 +121,12 @@ impl<'s, 'a, 'h> Schedule<'s, 'a, 'h> {
         while let Some(Reverse((_, node))) = self.ready.pop() {
             let transaction = self.members[node as usize];
             let parsed = self.parsed;
-            let shows = |key: u32, seen: Atom| {
-                if seen.is_null() { None } else { parsed.writer(key, seen) }
-            };
             let reads = parsed.reads_of(transaction);
-            let is_gone = |read: &super::observations::Read| {
+            let is_gone = |read: &Read| {
                 let current = self.registers[read.key as usize].current;
                 // A write of null reads like the initial state.
                 let current = current.filter(|&write| !parsed.writes[write as usize].value.is_null());
-                current != shows(read.key, read.seen)
+                current != parsed.writer(read.key, read.seen).filter(|_| !read.seen.is_null())
             };
             if reads.iter().any(is_gone) {
                 return Some(None);

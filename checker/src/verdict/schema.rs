@@ -8,57 +8,38 @@ use crate::finding::{Facts, Op};
 use crate::history::Key;
 use crate::verdict::Validity;
 
-impl JsonSchema for Validity {
-    fn schema_name() -> Cow<'static, str> {
-        "Validity".into()
-    }
+macro_rules! schemas {
+    ($($name:ident: $schema:tt)+) => {$(
+        impl JsonSchema for $name {
+            fn schema_name() -> Cow<'static, str> {
+                stringify!($name).into()
+            }
 
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "description": "`true`: the promise held; `false`: it was broken; `\"unknown\"`: that could not be decided.",
-            "enum": [true, false, "unknown"]
-        })
-    }
+            fn json_schema(_: &mut SchemaGenerator) -> Schema {
+                json_schema!($schema)
+            }
+        }
+    )+};
 }
 
-impl JsonSchema for Key {
-    fn schema_name() -> Cow<'static, str> {
-        "Key".into()
+schemas! {
+    Validity: {
+        "description": "`true`: the promise held; `false`: it was broken; `\"unknown\"`: that could not be decided.",
+        "enum": [true, false, "unknown"]
     }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "description": "The key of an object. `1` is not `\"1\"`.",
-            "type": ["string", "integer"]
-        })
+    Key: {
+        "description": "The key of an object. `1` is not `\"1\"`.",
+        "type": ["string", "integer"]
     }
-}
-
-impl JsonSchema for Facts {
-    fn schema_name() -> Cow<'static, str> {
-        "Facts".into()
+    Facts: {
+        "description": "The rule that was broken, with the operations and values concerned. The other fields depend on the rule. An operation is the index of its invocation, or `\"initial\"`.",
+        "type": "object",
+        "properties": {"family": {"type": "string"}, "rule": {"type": "string"}},
+        "required": ["family"],
+        "additionalProperties": true
     }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "description": "The rule that was broken, with the operations and values concerned. The other fields depend on the rule. An operation is the index of its invocation, or `\"initial\"`.",
-            "type": "object",
-            "properties": {"family": {"type": "string"}, "rule": {"type": "string"}},
-            "required": ["family"],
-            "additionalProperties": true
-        })
-    }
-}
-
-impl JsonSchema for Op {
-    fn schema_name() -> Cow<'static, str> {
-        "Op".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "description": "The index of an invocation, or `\"initial\"` for the state that `--initial` gives.",
-            "type": ["integer", "string"]
-        })
+    Op: {
+        "description": "The index of an invocation, or `\"initial\"` for the state that `--initial` gives.",
+        "type": ["integer", "string"]
     }
 }

@@ -32,9 +32,7 @@ impl Name {
     pub fn as_str(&self) -> &str {
         &self.0.0
     }
-}
 
-impl Name {
     /// The address of the text. While both names live, equal addresses imply equal texts, but not the reverse.
     pub(crate) fn address(&self) -> usize {
         Arc::as_ptr(&self.0).addr()

@@ -39,10 +39,7 @@ impl Timestamp {
             Some([ns, node]) => ns.as_i64().zip(node.as_str()).map(|(ns, node)| (ns, name(node))),
             _ => None,
         };
-        Self(parts.map_or_else(
-            || TimestampForm::Other(Box::new(value)),
-            |(ns, node)| TimestampForm::Parts(ns, node),
-        ))
+        parts.map_or_else(|| Self(TimestampForm::Other(Box::new(value))), |(ns, node)| Self::new(ns, node))
     }
 }
 

@@ -28,8 +28,7 @@ pub(super) fn event(line: &str, names: &mut Names) -> Option<Event> {
         if draft.seen & bit == 0 && scanner.field(field, &mut draft, names).is_some() {
             draft.seen |= if matches!(field, Field::Other) { 0 } else { bit };
         } else {
-            scanner.at = start;
-            scanner.delegate(field, &mut draft, names)?;
+            scanner.at = start + one_value(line.get(start..)?, field, &mut draft, names)?;
         }
         if scanner.mark(b',').is_none() {
             break;
@@ -225,16 +224,9 @@ impl<'t> Scanner<'t> {
             }
         }
     }
-
-    /// Lets `serde_json` read the value of one field.
-    #[inline(always)]
-    fn delegate(&mut self, field: Field, draft: &mut Draft, names: &mut Names) -> Option<()> {
-        self.at += one_value(self.line.get(self.at..)?, field, draft, names)?;
-        Some(())
-    }
 }
 
-/// Reads the JSON value at the start of `text` into a field, and returns its length.
+/// Lets `serde_json` read the value at the start of `text` into a field, and returns its length.
 #[inline(never)]
 fn one_value(text: &str, field: Field, draft: &mut Draft, names: &mut Names) -> Option<usize> {
     let mut json = serde_json::Deserializer::from_str(text);

@@ -88,11 +88,6 @@ impl Deletes {
         self.0.is_empty()
     }
 
-    /// Whether one began before `before` and had not ended by `since`.
-    pub(super) fn any(&self, since: Moment, before: Moment) -> bool {
-        self.last_end(before) > since
-    }
-
     /// The latest end of those that began before a moment; the start if there are none.
     pub(super) fn last_end(&self, before: Moment) -> Moment {
         let begun = self.0.partition_point(|&(call, _)| call < before);

@@ -84,18 +84,6 @@ struct Source {
     last_end: Moment,
 }
 
-/// The value that a register operation may have written. None if it failed or does not write.
-fn written<'h>(entry: &Entry<'_>, operation: &Operation<'h>) -> Option<&'h Value> {
-    if entry.outcome == Outcome::Fail {
-        return None;
-    }
-    match operation.f() {
-        "write" => Some(operation.argument()),
-        "cas" => operation.argument().get(1),
-        _ => None,
-    }
-}
-
 /// A moment as a position in the order.
 fn after(moment: Moment) -> u64 {
     if moment == Moment::END { ANYTHING } else { u64::from(u32::from(moment)) }
@@ -105,19 +93,18 @@ fn by_real_time(index: &mut VersionIndex<'_>) {
     let mut sources: FxHashMap<(KeyId, &Value), Source> = HashMap::default();
     let orders = &index.orders;
     let of_key = |entry: &Entry<'_>| orders[entry.key] == Order::RealTime;
-    for (entry, operation) in
-        index.entries.iter_mut().zip(index.operations.iter()).filter(|(entry, _)| of_key(entry))
-    {
-        let Some(value) = written(entry, operation).filter(|value| !value.is_null()) else { continue };
+    for (entry, operation) in index.entries.iter().zip(index.operations.iter()) {
+        if !of_key(entry) || entry.outcome == Outcome::Fail {
+            continue;
+        }
+        let Some(value) = operation.written().filter(|value| !value.is_null()) else { continue };
         let source = sources
             .entry((entry.key, value))
             .or_insert(Source { first_call: entry.call, last_end: entry.end });
         source.last_end = source.last_end.max(entry.end);
     }
-    for (entry, operation) in
-        index.entries.iter_mut().zip(index.operations.iter()).filter(|(entry, _)| of_key(entry))
-    {
-        if !entry.is_ok() {
+    for (entry, operation) in index.entries.iter_mut().zip(index.operations.iter()) {
+        if !of_key(entry) || !entry.is_ok() {
             continue;
         }
         if entry.act.writes() {

@@ -48,10 +48,10 @@ use super::cycle;
 use super::minimise::Core;
 use super::weaken::Weakening;
 use crate::anomaly;
+use crate::collections::groups::Buckets;
 use crate::finding::Finding;
 use crate::history::Outcome;
 use crate::linearizability::general::END;
-use crate::linearizability::register::buckets::Buckets;
 use crate::linearizability::register::object::{Action, Entry, Object};
 use crate::specification::register::{ABSENT, Symbol};
 use crate::verdict::{Dropped, Facet};
@@ -213,9 +213,6 @@ pub(crate) fn finding(
 
 /// The largest certificate whose members are compared pairwise. Larger ones take minutes and are unreadable anyway.
 const COMPARED: usize = 24;
-
-/// The maximum length of a chain of conditional writes to follow.
-const LONGEST_CHAIN: usize = 10_000;
 
 struct Case<'c, 'h> {
     /// The object with all its observations.
@@ -396,7 +393,7 @@ impl Case<'_, '_> {
         let mut passed = HashSet::from([value]);
         while let Some(writer) = chain.last().and_then(|&last| self.only_writer(last)) {
             match self.entry(writer).action {
-                Action::Cas { old, .. } if chain.len() < LONGEST_CHAIN && passed.insert(old) => {
+                Action::Cas { old, .. } if chain.len() < cycle::LONGEST_CHAIN && passed.insert(old) => {
                     chain.push(old);
                 }
                 _ => break,

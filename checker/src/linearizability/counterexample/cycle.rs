@@ -13,7 +13,7 @@ use petgraph::algo::tarjan_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::unionfind::UnionFind;
 
-use crate::linearizability::register::buckets::Buckets;
+use crate::collections::groups::Buckets;
 use crate::linearizability::register::object::{Action, Object};
 use crate::specification::register::{ABSENT, Symbol};
 use crate::verdict::Precedence;
@@ -31,7 +31,7 @@ pub(crate) struct Blocks<'b, 'h> {
 }
 
 /// The maximum length of a chain of conditional writes to follow.
-const LONGEST_CHAIN: usize = 10_000;
+pub(super) const LONGEST_CHAIN: usize = 10_000;
 
 /// The shortest cycle among the members' blocks; empty if there is none.
 pub(crate) fn find(object: &Object<'_>, writers: &Buckets, members: &[usize]) -> Vec<Precedence> {

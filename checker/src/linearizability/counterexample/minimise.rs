@@ -13,6 +13,10 @@ use crate::linearizability::general::{Answer, Limits};
 /// One attempt may use the remaining budget divided by this, since attempts are many and mostly small.
 const ATTEMPT_SHARE: u64 = 8;
 
+/// Checks a set of members with all others weakened, and also returns its cost in steps.
+pub(crate) trait Prove: FnMut(&[usize], Limits) -> (Answer, u64) {}
+impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Prove for P {}
+
 /// A proof function, with its remaining budget and the steps used.
 pub(crate) struct Minimiser<P> {
     prove: P,
@@ -30,7 +34,6 @@ pub(crate) struct Core {
 }
 
 impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
-    /// `prove` checks a set of members, and also returns its cost in steps.
     pub(crate) fn new(limits: Limits, prove: P) -> Self {
         Self { prove, limits, steps: 0 }
     }

@@ -34,9 +34,9 @@ use std::rc::Rc;
 
 use rustc_hash::FxHashMap;
 
+use crate::collections::groups::Buckets;
 use crate::history::Moment;
 use crate::linearizability::general::{END, Job};
-use crate::linearizability::register::buckets::Buckets;
 use crate::linearizability::register::exclusion::without;
 use crate::linearizability::register::object::{Action, Entry, Object};
 use crate::linearizability::register::problem::{Problem, as_recorded, bare};
@@ -79,18 +79,10 @@ struct ValueState {
     followed: bool,
 }
 
-/// What writes a value.
-enum Source {
-    /// One weakened, untimed write with this precondition.
-    Weak(Need),
-    /// Anything else: no write, timed writes, or a member.
-    Other,
-}
-
 impl<'o, 'h> Weakening<'o, 'h> {
     pub(crate) fn new(object: &'o Object<'h>) -> Self {
         let wrote = object.entries.iter().map(|entry| entry.action.wrote());
-        let writers = Buckets::new(object.values.len(), wrote);
+        let writers = Buckets::of_indexes(object.values.len(), wrote);
         Self {
             object,
             timed: Timed::new(object, &writers),
@@ -232,12 +224,14 @@ impl<'o, 'h> Weakening<'o, 'h> {
         self.strong[at] == self.round
     }
 
-    fn source(&self, value: Symbol) -> Source {
+    /// The precondition of a value's only write, if that is weakened and untimed. None if it has no write, has timed ones,
+    /// or a member writes it.
+    fn source(&self, value: Symbol) -> Option<Need> {
         match self.writers.of(value) {
             &[at] if value != ABSENT && !self.is_strong(at) => {
-                bare(&self.object.entries[at]).map_or(Source::Other, |op| Source::Weak(op.need))
+                bare(&self.object.entries[at]).map(|op| op.need)
             }
-            _ => Source::Other,
+            _ => None,
         }
     }
 
@@ -249,7 +243,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
             if self.marks[value as usize].followed {
                 continue;
             }
-            if let Source::Weak(need) = self.source(value) {
+            if let Some(need) = self.source(value) {
                 self.pass(need);
             } else {
                 let needs = self.timed(value).iter().filter_map(|&(_, at)| bare(&self.object.entries[at]));
@@ -269,7 +263,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
     fn pass(&mut self, mut need: Need) {
         while let Need::Is(value) = need {
             self.work += 1;
-            let Source::Weak(below) = self.source(value) else { return self.want(value) };
+            let Some(below) = self.source(value) else { return self.want(value) };
             if self.is_marked(value) {
                 // It has a name already, or two chains meet.
                 return self.want(value);
@@ -306,14 +300,14 @@ impl<'o, 'h> Weakening<'o, 'h> {
     /// Adds the weakened writes of the wanted values.
     fn bring(&self, jobs: &mut Vec<Job<RegisterOp>>) {
         for &value in &self.wanted {
-            let Source::Weak(mut need) = self.source(value) else {
+            let Some(mut need) = self.source(value) else {
                 let timed = self.timed(value).iter();
                 jobs.extend(timed.filter_map(|&(_, at)| in_time(&self.object.entries[at])));
                 continue;
             };
             while let Need::Is(under) = need
                 && !self.is_named(under)
-                && let Source::Weak(below) = self.source(under)
+                && let Some(below) = self.source(under)
             {
                 need = below;
             }
@@ -325,15 +319,9 @@ impl<'o, 'h> Weakening<'o, 'h> {
     /// The operation with the problem's names for its values. All irrelevant values share one name.
     fn renamed(&self, op: RegisterOp) -> RegisterOp {
         let other = symbol(self.named.len());
-        let rename = |value: Symbol| {
+        op.renamed(|value| {
             if self.is_named(value) { self.marks[value as usize].name.unwrap_or(other) } else { other }
-        };
-        let need = match op.need {
-            Need::Is(value) => Need::Is(rename(value)),
-            Need::Not(value) => Need::Not(rename(value)),
-            other => other,
-        };
-        RegisterOp { need, set: op.set.map(rename) }
+        })
     }
 }
 
@@ -401,7 +389,7 @@ impl Timed {
             Some(Need::Is(value)) => Some(value),
             _ => None,
         };
-        let heirs = Buckets::new(self.settled.len(), self.ended.iter().map(of_need));
+        let heirs = Buckets::of_indexes(self.settled.len(), self.ended.iter().map(of_need));
         let mut reached = vec![false; self.settled.len()];
         let mut next = BinaryHeap::from([Reverse((Moment::START, Moment::START, ABSENT))]);
         for at in self.ended.iter().filter(|at| needs(at) == Some(Need::Any)) {

@@ -75,12 +75,9 @@ impl Beam {
 
     /// Widens the beam after all configurations died, and returns where to resume. `None` if nothing was dropped.
     pub(super) fn widen(&mut self) -> Option<Checkpoint> {
-        self.width = if self.checkpoint.is_some() {
-            self.width.saturating_mul(FACTOR).max(SECOND)
-        } else {
-            self.width
-        };
-        self.checkpoint.take()
+        let checkpoint = self.checkpoint.take()?;
+        self.width = self.width.saturating_mul(FACTOR).max(SECOND);
+        Some(checkpoint)
     }
 
     /// Keeps the most promising rows.

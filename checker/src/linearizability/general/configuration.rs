@@ -10,7 +10,7 @@
 pub(super) type Link = u32;
 
 /// How many words the parts of a row have.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Layout {
     /// Words of bits.
     pub(super) mask: usize,

@@ -6,7 +6,7 @@ use super::hash::{Index, mix};
 const NONE: u32 = u32::MAX;
 
 /// A set of rows in which none dominates another, in order of arrival.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct ConfigurationSet {
     layout: Layout,
     rows: Vec<u64>,
@@ -20,10 +20,6 @@ pub(super) struct ConfigurationSet {
 }
 
 impl ConfigurationSet {
-    pub(super) fn new(layout: Layout) -> Self {
-        Self { layout, rows: Vec::new(), entries: Vec::new(), heads: Index::default(), alive: 0, compared: 0 }
-    }
-
     pub(super) fn reset(&mut self, layout: Layout) {
         self.layout = layout;
         self.rows.clear();

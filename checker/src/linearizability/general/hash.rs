@@ -2,8 +2,6 @@
 //!
 //! The tables are not exposed to adversarial input, and the budget ends a search that is slow for any reason.
 
-use std::hash::Hasher;
-
 /// An odd number without a pattern: 2^64 divided by the golden ratio.
 const SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
 
@@ -16,40 +14,6 @@ pub(super) fn mix(hash: u64, word: u64) -> u64 {
 #[expect(clippy::cast_possible_truncation, reason = "a table looks at the low bits only")]
 pub(super) fn finish(hash: u64) -> usize {
     (hash ^ (hash >> 32)) as usize
-}
-
-/// [`mix`] for anything that can be hashed.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Mixer(u64);
-
-impl Hasher for Mixer {
-    fn finish(&self) -> u64 {
-        self.0 ^ (self.0 >> 32)
-    }
-
-    fn write(&mut self, bytes: &[u8]) {
-        for chunk in bytes.chunks(8) {
-            let mut word = [0; 8];
-            word[..chunk.len()].copy_from_slice(chunk);
-            self.0 = mix(self.0, u64::from_le_bytes(word));
-        }
-    }
-
-    fn write_u8(&mut self, word: u8) {
-        self.0 = mix(self.0, u64::from(word));
-    }
-
-    fn write_u32(&mut self, word: u32) {
-        self.0 = mix(self.0, u64::from(word));
-    }
-
-    fn write_u64(&mut self, word: u64) {
-        self.0 = mix(self.0, word);
-    }
-
-    fn write_usize(&mut self, word: usize) {
-        self.0 = mix(self.0, word as u64);
-    }
 }
 
 /// An open-addressing hash table of item numbers. The caller stores the items and supplies the equality test.

@@ -15,7 +15,7 @@ pub(super) struct OpenWrite {
 }
 
 /// The open jobs at one moment of the walk. Small enough to copy into a checkpoint.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct OpenJobs {
     pub(super) layout: Layout,
     pub(super) roles: Roles,
@@ -31,18 +31,6 @@ pub(super) struct OpenJobs {
 }
 
 impl OpenJobs {
-    pub(super) fn new() -> Self {
-        Self {
-            layout: Layout { mask: 0, counts: 0 },
-            roles: Roles::default(),
-            job_of: Vec::new(),
-            vacant: Vec::new(),
-            movers: Vec::new(),
-            lanes: Vec::new(),
-            bounded: 0,
-        }
-    }
-
     /// A slot for a job. The layout may be wider afterwards.
     pub(super) fn take_slot(&mut self, job: JobId) -> u32 {
         if self.vacant.is_empty() {

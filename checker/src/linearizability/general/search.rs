@@ -56,7 +56,6 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         limits: Limits,
         beam: Beam,
     ) -> Self {
-        let index = OpenJobs::new();
         let mut states = States::new(model, jobs.len());
         let frontier = initial.iter().map(|state| head(states.number(state.clone()), START)).collect();
         Self {
@@ -69,9 +68,9 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             trail: PathArena::default(),
             slot_of: vec![0; jobs.len()].into(),
             frontier,
-            seen: ConfigurationSet::new(index.layout),
-            reached: ConfigurationSet::new(index.layout),
-            index,
+            seen: ConfigurationSet::default(),
+            reached: ConfigurationSet::default(),
+            index: OpenJobs::default(),
             base: Vec::new(),
             next: Vec::new(),
             placed: Vec::new(),

@@ -3,10 +3,12 @@
 //! Configurations often share a state, and the same operation is tried in it repeatedly. With the cache, an expensive
 //! transition (appending to a string, copying a set) is computed once for many configurations.
 
-use std::hash::{Hash, Hasher};
+use std::hash::BuildHasher;
+
+use rustc_hash::FxBuildHasher;
 
 use super::configuration;
-use super::hash::{Index, Mixer, finish, mix};
+use super::hash::{Index, finish, mix};
 use crate::specification::Model;
 
 /// Where an operation leads.
@@ -110,8 +112,9 @@ impl<'a, M: Model> States<'a, M> {
     /// Interns a state and returns its number.
     pub(super) fn number(&mut self, state: M::State) -> u32 {
         let states = &self.states;
-        self.index.reserve(|at| hash_of(&states[at as usize]));
-        let (place, found) = self.index.find(hash_of(&state), |at| states[at as usize] == state);
+        self.index.reserve(|at| FxBuildHasher.hash_one(&states[at as usize]));
+        let (place, found) =
+            self.index.find(FxBuildHasher.hash_one(&state), |at| states[at as usize] == state);
         if let Some(number) = found {
             return number;
         }
@@ -147,10 +150,4 @@ impl<'a, M: Model> States<'a, M> {
     pub(super) fn bytes(&self) -> u64 {
         self.bytes + (self.choices.len() * size_of::<u32>()) as u64
     }
-}
-
-fn hash_of(state: &impl Hash) -> u64 {
-    let mut hasher = Mixer::default();
-    state.hash(&mut hasher);
-    hasher.finish()
 }

@@ -1,9 +1,7 @@
 //! The calls and returns of the jobs in real-time order, and the classes of interchangeable jobs.
 
-use std::collections::HashMap;
-use std::hash::BuildHasherDefault;
+use rustc_hash::FxHashMap;
 
-use super::hash::Mixer;
 use super::{END, Job, JobId, Moment};
 use crate::collections::ids::{Id, IdVec, numbered};
 use crate::specification::Model;
@@ -33,7 +31,7 @@ pub(super) struct Timeline {
 
 impl Timeline {
     pub(super) fn of<M: Model>(model: &M, jobs: &[Job<M::Op>]) -> Self {
-        let mut by_op: HashMap<&M::Op, u32, BuildHasherDefault<Mixer>> = HashMap::default();
+        let mut by_op: FxHashMap<&M::Op, u32> = FxHashMap::default();
         let mut op_of = Vec::with_capacity(jobs.len());
         let mut moments = Vec::with_capacity(jobs.len() * 2);
         // Of each operation, how many jobs may be counted, and the first of them.
@@ -58,7 +56,8 @@ impl Timeline {
                 moments.push((job.ret, JobEvent::Return(at)));
             }
         }
-        in_order(&mut moments);
+        // Calls come before returns at ties: intervals are closed.
+        moments.sort_by_key(|&(at, event)| (at, matches!(event, JobEvent::Return(_))));
         let mut classes = Vec::new();
         let class_of = endless.into_iter().map(|(count, first)| {
             // A single job gets no class: a bit is cheaper than a count.
@@ -89,11 +88,6 @@ impl Timeline {
         }
         members
     }
-}
-
-/// Calls come before returns at ties: intervals are closed.
-fn in_order(moments: &mut [(Moment, JobEvent)]) {
-    moments.sort_by_key(|&(at, event)| (at, matches!(event, JobEvent::Return(_))));
 }
 
 /// Whether the job may take effect at any moment after its call, or never.

@@ -134,9 +134,8 @@ pub(super) fn links(facts: &Facts<'_>, first: Symbol, chain: &mut Vec<Link>) {
 
 /// The block of a longer chain.
 fn chained(facts: &Facts<'_>, chain: &[Link], on_absence: bool) -> Result<Block, Conflict> {
-    let first_ret = |link: &Link| link.ret.min(link.first_read);
     // Check L_i ≤ U_i: the upper bounds are suffix minima of returns, the lower bounds prefix maxima of calls.
-    let mut upper: Vec<Moment> = chain.iter().rev().map(first_ret).collect();
+    let mut upper: Vec<Moment> = chain.iter().rev().map(Link::first_ret).collect();
     for at in 1..upper.len() {
         upper[at] = upper[at].min(upper[at - 1]);
     }

@@ -180,12 +180,7 @@ impl<'f> Repair<'f> {
         let last = END.previous();
         for &at in among {
             let Job { op, call, ret, .. } = *self.facts.job(at);
-            let need = match op.need {
-                Need::Is(value) => Need::Is(name(value)),
-                Need::Not(value) => Need::Not(name(value)),
-                other => other,
-            };
-            let op = RegisterOp { need, set: op.set.map(&mut name) };
+            let op = op.renamed(&mut name);
             jobs.push(Job { op, call, ret: ret.min(last.previous()), must: self.used[at] });
         }
         if let Some(after) = after {

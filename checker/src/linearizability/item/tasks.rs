@@ -22,10 +22,11 @@
 //!
 //! An ending with an earlier call and a later return dominates another.
 
+use super::Conflict;
 use super::blocks::{Block, BlockId};
 use super::facts::{Facts, ItemError};
 use super::zones::{Zones, inside};
-use super::{Conflict, Reads};
+use crate::collections::groups::Groups;
 use crate::collections::ids::{Id, IdVec, ids, numbered};
 use crate::history::Moment;
 use crate::linearizability::general::{END, Job, JobId};
@@ -74,6 +75,13 @@ pub(super) struct Task {
     pub(super) must: bool,
     /// The choice that it is part of, if it is part of one.
     pub(super) choice: Option<ChoiceId>,
+}
+
+impl Task {
+    /// A mandatory task that is part of no choice.
+    pub(super) fn new(sort: TaskKind, subject: Subject, (open, close): (Moment, Moment)) -> Self {
+        Self { sort, subject, ending: None, open, close, until: Moment::START, must: true, choice: None }
+    }
 }
 
 /// A range of tasks, of which exactly one takes effect. `end` is exclusive.
@@ -187,17 +195,7 @@ impl Tasks {
         let job = facts.job(at);
         let (open, close) = zones.cut(job.call, job.ret);
         if open <= close {
-            let subject = Subject::Job(at);
-            self.all.push(Task {
-                sort,
-                subject,
-                ending: None,
-                open,
-                close,
-                until: Moment::START,
-                must: job.must,
-                choice: None,
-            });
+            self.all.push(Task { must: job.must, ..Task::new(sort, Subject::Job(at), (open, close)) });
         } else if job.must
             && let Some(zone) = zones.around(job.call, job.ret)
         {
@@ -214,17 +212,8 @@ impl Tasks {
             for Ending { ret, call, delete } in undominated(&ways, END, Moment::START) {
                 let (open, close) = zones.cut(call, ret);
                 if open <= close {
-                    let (sort, subject) = (TaskKind::Delete, Subject::Nothing);
-                    self.all.push(Task {
-                        sort,
-                        subject,
-                        ending: Some(delete),
-                        open,
-                        close,
-                        until: Moment::START,
-                        must: false,
-                        choice: Some(choice),
-                    });
+                    let task = Task::new(TaskKind::Delete, Subject::Nothing, (open, close));
+                    self.all.push(Task { ending: Some(delete), must: false, choice: Some(choice), ..task });
                 }
             }
             if self.all.len() - first.index() == 1 {
@@ -259,7 +248,7 @@ fn task(block: &Block, delete: Option<JobId>, zones: &Zones, until: Moment) -> T
         };
         (sort, zones.cut(block.last_call, block.first_ret))
     };
-    Task { sort, subject: Subject::Nothing, ending: None, open, close, until, must: true, choice: None }
+    Task { until, ..Task::new(sort, Subject::Nothing, (open, close)) }
 }
 
 /// The endings, narrowed by the block's first return and last call, without dominated ones.
@@ -354,7 +343,7 @@ pub(super) fn jobs_of(
     facts: &Facts<'_>,
     blocks: &IdVec<BlockId, Block>,
     task: &Task,
-    reads: &Reads,
+    reads: &Groups<Symbol, JobId>,
     order: &mut Vec<JobId>,
 ) {
     match task.subject {

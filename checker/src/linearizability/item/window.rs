@@ -153,20 +153,10 @@ impl Window {
 
     /// Adds the tasks that are open from before.
     fn start(&self, carry: &WindowStart, zones: &Zones, tasks: &mut Tasks) -> Start {
-        let mut open = Vec::with_capacity(carry.open.len());
-        for &(sort, close) in &carry.open {
-            let (open_from, close) = zones.cut(self.from, close);
-            open.push(tasks.all.push(Task {
-                sort,
-                subject: Subject::Nothing,
-                ending: None,
-                open: open_from,
-                close,
-                until: Moment::START,
-                must: true,
-                choice: None,
-            }));
-        }
+        let task = |&(sort, close): &(TaskKind, Moment)| {
+            Task::new(sort, Subject::Nothing, zones.cut(self.from, close))
+        };
+        let open = carry.open.iter().map(task).map(|task| tasks.all.push(task)).collect();
         Start { absent: carry.absent, open }
     }
 }

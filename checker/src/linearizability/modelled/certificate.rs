@@ -4,9 +4,9 @@
 //! moment where the search got stuck until they suffice, takes the shortest sufficient prefix by end time, and minimises
 //! that.
 
-use super::super::general::{Answer, Limits};
+use super::super::general::Limits;
 use crate::history::Moment;
-use crate::linearizability::counterexample::minimise::{Core, Minimiser};
+use crate::linearizability::counterexample::minimise::{Core, Minimiser, Prove};
 
 /// The earliest violation is sought among this many times as many operations as first sufficed.
 const NEIGHBOURHOOD: usize = 4;
@@ -21,17 +21,16 @@ const ATTEMPTS: u64 = 200;
 const SAMPLE: usize = 4;
 
 /// Finds a certificate among entries with these intervals, and returns it with the steps used. The engine got stuck `at`
-/// this moment. `suspects` are entries known to be a proof, if any. `prove` checks a set of members with all others
-/// weakened, and also returns its cost in steps.
+/// this moment. `suspects` are entries known to be a proof, if any.
 pub(super) fn find(
     spans: &[(Moment, Moment)],
     at: Moment,
     suspects: &[usize],
     limits: Limits,
-    prove: impl FnMut(&[usize], Limits) -> (Answer, u64),
+    prove: impl Prove,
 ) -> (Core, u64) {
     let mut search = Minimiser::new(limits, prove);
-    let core = reduced(suspects, spans.len(), &mut search).unwrap_or_else(|| {
+    let core = among(suspects, spans.len(), &mut search).unwrap_or_else(|| {
         let mut order = around(spans, at, &mut search);
         // The proof depends on those that ended last, so they are removed last.
         order.reverse();
@@ -41,21 +40,7 @@ pub(super) fn find(
 }
 
 /// Finds a certificate among these suspects alone. `entries` is the object's size.
-pub(super) fn among(
-    suspects: &[usize],
-    entries: usize,
-    limits: Limits,
-    prove: impl FnMut(&[usize], Limits) -> (Answer, u64),
-) -> (Option<Core>, u64) {
-    let mut search = Minimiser::new(limits, prove);
-    (reduced(suspects, entries, &mut search), search.steps())
-}
-
-fn reduced<P: FnMut(&[usize], Limits) -> (Answer, u64)>(
-    suspects: &[usize],
-    entries: usize,
-    search: &mut Minimiser<P>,
-) -> Option<Core> {
+pub(super) fn among(suspects: &[usize], entries: usize, search: &mut Minimiser<impl Prove>) -> Option<Core> {
     if suspects.is_empty() || !search.proves(suspects) {
         return None;
     }
@@ -75,18 +60,14 @@ fn reduced<P: FnMut(&[usize], Limits) -> (Answer, u64)>(
 }
 
 /// Entries near `at` that are a proof, sorted by end time.
-fn around<P: FnMut(&[usize], Limits) -> (Answer, u64)>(
-    spans: &[(Moment, Moment)],
-    at: Moment,
-    search: &mut Minimiser<P>,
-) -> Vec<usize> {
+fn around(spans: &[(Moment, Moment)], at: Moment, search: &mut Minimiser<impl Prove>) -> Vec<usize> {
     let mut order = nearest_first(spans, at);
     let mut count = 1;
     while count < order.len() && !search.proves(&order[..count]) {
         count *= 2;
     }
     order.truncate(count.saturating_mul(NEIGHBOURHOOD));
-    first_ended_first(&mut order, spans);
+    order.sort_by_key(|&entry| spans[entry].1);
     search.until_refuted(&mut order);
     order
 }
@@ -99,8 +80,4 @@ fn nearest_first(spans: &[(Moment, Moment)], at: Moment) -> Vec<usize> {
         if ret < at { at.since(ret) } else { call.since(at) }
     });
     order
-}
-
-fn first_ended_first(order: &mut [usize], spans: &[(Moment, Moment)]) {
-    order.sort_by_key(|&entry| spans[entry].1);
 }

@@ -14,7 +14,7 @@ use crate::history::{Operation, Outcome};
 use crate::linearizability::counterexample::minimise::Core;
 use crate::provenance::ObjectKind;
 
-impl<O> Object<'_, O> {
+impl<O: Clone> Object<'_, O> {
     pub(super) fn indexes(&self, certificate: &Core) -> Vec<u64> {
         certificate.members.iter().map(|&at| self.operation(at).index).collect()
     }

@@ -95,8 +95,7 @@ impl<V: Vocabulary> Modelled<V> {
             let untold = (0..parts.len()).filter(|&at| !is_told[at]).map(|at| parts[at]);
             let untold: Vec<Symbol> = untold.collect();
             trial.entries[denied].said.op = self.vocabulary.without(calls[denied], &untold);
-            let (answer, steps) = self.solve(&trial, Some(&certificate.members), limits);
-            (answer, steps + trial.entries.len() as u64)
+            self.prove(&trial, &certificate.members, limits)
         };
         let mut search = Minimiser::new(progress.to_prove(), prove);
         let core = search.core(&(0..parts.len()).collect::<Vec<_>>());
@@ -208,8 +207,9 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
             limits.steps = limits.steps.min(PROOF_LEAST.max(PROOF_EACH * object.entries.len() as u64));
         }
         let prove = |members: &[usize], limits: Limits| self.check.prove(object, members, limits);
-        let (certificate, steps) = certificate::among(&suspects, object.entries.len(), limits, prove);
-        self.progress.certificate_steps += steps;
+        let mut search = Minimiser::new(limits, prove);
+        let certificate = certificate::among(&suspects, object.entries.len(), &mut search);
+        self.progress.certificate_steps += search.steps();
         certificate.map(|certificate| (object.indexes(&certificate), certificate.irreducible))
     }
 
@@ -244,7 +244,8 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         let response =
             unexplained.filter(|found| found.fault.is_none() && certificate.members.contains(&found.job));
         let response = response.map(|found| object.entries[found.job].op);
-        let mut finding = match response.and_then(|place| Some((place, origin_of(origins, place)?))) {
+        let origin = |place| Some((place, origins.iter().find(|cause| cause.responses.contains(&place))?));
+        let mut finding = match response.and_then(origin) {
             Some((place, cause)) if cause.responses[0] == place => {
                 cause.finding(&object.ops, object.indexes(&certificate))
             }
@@ -294,11 +295,6 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         }
         dropped
     }
-}
-
-/// The cause of a response that shows a value without an origin.
-fn origin_of<'c, 'h>(origins: &'c [Cause<'h>], place: usize) -> Option<&'c Cause<'h>> {
-    origins.iter().find(|cause| cause.responses.contains(&place))
 }
 
 impl<O: Clone + Eq> Object<'_, O> {

@@ -18,8 +18,8 @@
 //! *Deletes* all write the same value, so they are not decided here. An optional one is dropped if no job needs absence
 //! after its call, or if it ended before any mandatory job began (the item can then still be in its initial state).
 
-use super::buckets::Buckets;
 use super::problem::Problem;
+use crate::collections::groups::Buckets;
 use crate::collections::ids::{IdVec, numbered};
 use crate::history::Moment;
 use crate::linearizability::general::{END, Job, JobId};
@@ -163,7 +163,7 @@ impl Draft {
 
     fn optional_writers(&self) -> Buckets {
         let writes = |job: &Job<RegisterOp>| if job.must { None } else { job.op.set };
-        Buckets::new(self.facts.len(), self.jobs.iter().map(writes))
+        Buckets::of_indexes(self.facts.len(), self.jobs.iter().map(writes))
     }
 
     /// Gives every decided writer the interval in which its first observer needs it. A writer is final once

@@ -40,17 +40,11 @@ struct Window {
     open: Bounds,
 }
 
-/// The increments of one gap.
-#[derive(Debug, Default)]
-struct Gap {
-    places: Vec<usize>,
-}
-
 /// Merges the increments of each gap into one job. Omitted jobs get `ret < call`.
 pub(super) fn fold(jobs: &mut [Job<CounterOp>]) {
     let mut windows = windows(jobs);
-    let mut gaps: Vec<Gap> = Vec::new();
-    gaps.resize_with(windows.len(), Gap::default);
+    // The increments in the gap before each window.
+    let mut gaps: Vec<Vec<usize>> = vec![Vec::new(); windows.len()];
     let mut opened: Vec<Bounds> = vec![Bounds { low: 0, high: 0 }; windows.len() + 1];
     let mut closed = opened.clone();
     for (at, job) in jobs.iter_mut().enumerate() {
@@ -71,7 +65,7 @@ pub(super) fn fold(jobs: &mut [Job<CounterOp>]) {
                 job.call = job.call.max(windows[first].from);
             }
         } else if let Some(gap) = gaps.get_mut(first) {
-            gap.places.push(at);
+            gap.push(at);
         } else {
             leave_out(job);
         }
@@ -85,7 +79,7 @@ pub(super) fn fold(jobs: &mut [Job<CounterOp>]) {
     let nothing = Bounds { low: 0, high: 0 };
     let (mut entered, mut late) = (nothing, nothing);
     for (gap, window) in gaps.iter().zip(&windows) {
-        gap.fold(jobs, entered, window.before(late));
+        merge(gap, jobs, entered, window.before(late));
         (entered, late) = (window.after(), window.open);
     }
 }
@@ -132,28 +126,26 @@ impl Window {
     }
 }
 
-impl Gap {
-    /// Replaces the gap's jobs by one.
-    fn fold(&self, jobs: &mut [Job<CounterOp>], entered: Bounds, left: Bounds) {
-        let Some((&place, others)) = self.places.split_first() else { return };
-        let mut certain = 0;
-        let mut kinds: BTreeMap<i128, usize> = BTreeMap::new();
-        for &at in &self.places {
-            let CounterOp::Add { delta, .. } = jobs[at].op else { continue };
-            if jobs[at].must {
-                certain += delta;
-            } else if delta != 0 {
-                *kinds.entry(delta).or_default() += 1;
-            }
+/// Replaces the jobs of a gap by one.
+fn merge(gap: &[usize], jobs: &mut [Job<CounterOp>], entered: Bounds, left: Bounds) {
+    let Some((&place, others)) = gap.split_first() else { return };
+    let mut certain = 0;
+    let mut kinds: BTreeMap<i128, usize> = BTreeMap::new();
+    for &at in gap {
+        let CounterOp::Add { delta, .. } = jobs[at].op else { continue };
+        if jobs[at].must {
+            certain += delta;
+        } else if delta != 0 {
+            *kinds.entry(delta).or_default() += 1;
         }
-        let useful = Bounds { low: left.low - entered.high, high: left.high - entered.low };
-        let Some(sums) = sums(certain, &kinds, useful) else { return };
-        let call = self.places.iter().map(|&at| jobs[at].call).min().unwrap_or_default();
-        let ret = self.places.iter().map(|&at| jobs[at].ret).max().unwrap_or_default();
-        others.iter().for_each(|&at| leave_out(&mut jobs[at]));
-        let op = CounterOp::AddOneOf(Arc::new(Sums { sums, low: left.low, high: left.high }));
-        jobs[place] = Job { op, call, ret, must: true };
     }
+    let useful = Bounds { low: left.low - entered.high, high: left.high - entered.low };
+    let Some(sums) = sums(certain, &kinds, useful) else { return };
+    let call = gap.iter().map(|&at| jobs[at].call).min().unwrap_or_default();
+    let ret = gap.iter().map(|&at| jobs[at].ret).max().unwrap_or_default();
+    others.iter().for_each(|&at| leave_out(&mut jobs[at]));
+    let op = CounterOp::AddOneOf(Arc::new(Sums { sums, low: left.low, high: left.high }));
+    jobs[place] = Job { op, call, ret, must: true };
 }
 
 /// The `useful` sums of `certain` and any subset of the increments in `kinds` (delta to count). None if their range is too

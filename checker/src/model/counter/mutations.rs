@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::whole;
 use crate::anomaly::{LOST_WRITE, STALE_READ};
-use crate::history::{Event, Operation, Outcome};
+use crate::history::{Event, Operation, Outcome, Overlaps};
 use crate::linearizability::modelled::SingleFault;
 
 /// All faults that can be injected into a counter's history.
@@ -27,19 +27,15 @@ pub(super) fn places(operations: &[Operation<'_>]) -> Vec<SingleFault> {
     let lost =
         |&(_, at): &(usize, usize)| SingleFault { kind: LOST_WRITE, at, other: at, amid_writes: false };
     let mut places: Vec<SingleFault> = additions.iter().map(lost).collect();
-    // Operations are in the order of their calls.
-    let calls: Vec<usize> = operations.iter().filter(|one| is_addition(one)).map(|one| one.call).collect();
-    let mut ends: Vec<usize> =
-        operations.iter().filter(|one| is_addition(one)).filter_map(|one| one.ret).collect();
-    ends.sort_unstable();
+    let interval = |one: &Operation<'_>| (one.call, one.ret.unwrap_or(usize::MAX));
+    let writes = Overlaps::new(operations.iter().filter(|one| is_addition(one)).map(interval));
     for (at, read) in operations.iter().enumerate() {
         if read.f() != "read" || read.outcome() != Outcome::Ok || read.is_eventual() {
             continue;
         }
         let before = additions.partition_point(|&(ret, _)| ret < read.call);
         let Some(&(_, other)) = before.checked_sub(1).and_then(|last| additions.get(last)) else { continue };
-        let begun = calls.partition_point(|&call| call < read.ret.unwrap_or(usize::MAX));
-        let amid_writes = begun > ends.partition_point(|&end| end < read.call);
+        let amid_writes = writes.meeting(read.call, read.ret.unwrap_or(usize::MAX)) > 0;
         places.push(SingleFault { kind: STALE_READ, at, other, amid_writes });
     }
     places

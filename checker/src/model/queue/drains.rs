@@ -21,7 +21,7 @@ use super::{DESCRIPTOR, Narrowed, are_unique};
 use crate::anomaly::OUT_OF_ORDER_DEQUEUE;
 use crate::history::{Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, END, Job, Limits};
-use crate::linearizability::modelled::{Fault, Names, Said, Unexplained, Vocabulary, VocabularyError, Weak};
+use crate::linearizability::modelled::{Fault, Names, Said, Translated, Unexplained, Vocabulary, Weak};
 use crate::provenance::ObjectKind;
 use crate::specification::Model;
 use crate::specification::queue::{Queue, QueueOp};
@@ -110,11 +110,7 @@ impl Vocabulary for DrainedQueue {
         Queue.name()
     }
 
-    fn say<'h>(
-        &self,
-        operation: &Operation<'h>,
-        names: &mut Names<'h>,
-    ) -> Result<Option<Said<Call>>, VocabularyError> {
+    fn say<'h>(&self, operation: &Operation<'h>, names: &mut Names<'h>) -> Translated<Call> {
         // An element has the same number as a value and as a part.
         let mut number = |element: &'h Value| {
             names.part(&Value::Null);
@@ -295,11 +291,7 @@ impl SplitJobs {
             let (own, latest) =
                 own.zip(latest).filter(|&(own, latest)| self.jobs[own].ret < self.jobs[latest].call)?;
             let why = "An element was dequeued before one that had been enqueued earlier";
-            Some(Unexplained {
-                job,
-                others: vec![own, latest],
-                fault: Some(Fault { kind: OUT_OF_ORDER_DEQUEUE, why, denied: job }),
-            })
+            Some(Unexplained::blaming(job, vec![own, latest], OUT_OF_ORDER_DEQUEUE, why))
         })
     }
 

@@ -11,6 +11,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use crate::anomaly::NONLINEARIZABLE;
+use crate::collections::ids::IdVec;
 use crate::history::Moment;
 use crate::linearizability::general::{END, Job};
 use crate::linearizability::modelled::{Fault, Unexplained};
@@ -52,18 +53,19 @@ struct Read<'j> {
 
 pub(super) struct Precedence<'j> {
     jobs: &'j [Job<SetOp>],
-    elements: Vec<Element>,
+    elements: IdVec<Symbol, Element>,
     reads: Vec<Read<'j>>,
     ready: BinaryHeap<Reverse<(Moment, usize)>>,
 }
 
 impl<'j> Precedence<'j> {
     pub(super) fn of(jobs: &'j [Job<SetOp>]) -> Self {
-        let (mut elements, mut reads) = (Vec::new(), Vec::new());
+        let mut elements = IdVec::<Symbol, Element>::default();
+        let mut reads = Vec::new();
         for (at, job) in jobs.iter().enumerate() {
             match &job.op {
                 SetOp::Add(element) | SetOp::AddLike(element) => {
-                    let element = entry(&mut elements, *element);
+                    let element = elements.reach(*element);
                     if element.first.is_none_or(|first| job.call < jobs[first].call) {
                         element.first = Some(at);
                     }
@@ -71,13 +73,13 @@ impl<'j> Precedence<'j> {
                         element.acknowledged = Some(at);
                     }
                 }
-                SetOp::Remove(element) => entry(&mut elements, *element).is_removed = true,
+                SetOp::Remove(element) => elements.reach(*element).is_removed = true,
                 SetOp::Read { shown, open } if job.must => {
                     let awaited: Vec<Symbol> = shown.iter().collect();
                     for &element in &awaited {
-                        entry(&mut elements, element).spared += 1;
+                        elements.reach(element).spared += 1;
                     }
-                    open.iter().for_each(|element| entry(&mut elements, element).spared += 1);
+                    open.iter().for_each(|element| elements.reach(element).spared += 1);
                     let earliest = job.call;
                     reads.push(Read {
                         job: at,
@@ -99,7 +101,7 @@ impl<'j> Precedence<'j> {
     pub(super) fn has_phantom(&self) -> bool {
         self.reads.iter().any(|read| {
             let is_late = |add: usize| self.jobs[add].call > self.jobs[read.job].ret;
-            read.awaited.iter().any(|&element| self.elements[element as usize].first.is_none_or(is_late))
+            read.awaited.iter().any(|&element| self.elements[element].first.is_none_or(is_late))
         })
     }
 
@@ -107,7 +109,7 @@ impl<'j> Precedence<'j> {
     pub(super) fn violation(mut self) -> Option<Unexplained> {
         // Elements by the number of reads that are left when they can appear.
         let mut due: Vec<Vec<Symbol>> = vec![Vec::new(); self.reads.len() + 1];
-        for (symbol, element) in (0..).zip(&mut self.elements) {
+        for (symbol, element) in (0..).zip(self.elements.iter_mut()) {
             if element.is_removed {
                 element.appears = Some(Moment::START);
             } else {
@@ -118,7 +120,7 @@ impl<'j> Precedence<'j> {
         let mut last = None;
         for left in (0..=self.reads.len()).rev() {
             for symbol in std::mem::take(&mut due[left]) {
-                let element = &self.elements[symbol as usize];
+                let element = &self.elements[symbol];
                 if element.appears.is_none() && element.spared == left && !self.appear(symbol, last) {
                     return Some(self.missed(symbol, self.path(Some(symbol))));
                 }
@@ -129,7 +131,7 @@ impl<'j> Precedence<'j> {
             }
             (last, self.reads[read].is_placed) = (Some(read), true);
             for symbol in self.reads[read].open.iter() {
-                let element = &mut self.elements[symbol as usize];
+                let element = &mut self.elements[symbol];
                 element.spared -= 1;
                 due[element.spared].push(symbol);
             }
@@ -139,7 +141,7 @@ impl<'j> Precedence<'j> {
 
     /// Places an element's appearance after the last read that lacks it. Returns false if that is too late.
     fn appear(&mut self, symbol: Symbol, after: Option<usize>) -> bool {
-        let element = &mut self.elements[symbol as usize];
+        let element = &mut self.elements[symbol];
         let call = element.first.map_or(END, |add| self.jobs[add].call);
         element.cause = after.filter(|&read| self.reads[read].earliest > call);
         let moment = element.cause.map_or(call, |read| self.reads[read].earliest);
@@ -153,7 +155,7 @@ impl<'j> Precedence<'j> {
     fn advance(&mut self, at: usize) {
         let read = &mut self.reads[at];
         while let Some(&symbol) = read.awaited.last() {
-            let element = &mut self.elements[symbol as usize];
+            let element = &mut self.elements[symbol];
             let Some(moment) = element.appears else {
                 element.waiting.push(at);
                 return;
@@ -169,7 +171,7 @@ impl<'j> Precedence<'j> {
     /// The reads that hold an element back, the nearest first, and the add at which the path begins, if any.
     fn path(&self, mut symbol: Option<Symbol>) -> Vec<usize> {
         let mut jobs = Vec::new();
-        while let Some(element) = symbol.map(|symbol| &self.elements[symbol as usize]) {
+        while let Some(element) = symbol.map(|symbol| &self.elements[symbol]) {
             let read = element.cause.map(|read| &self.reads[read]);
             jobs.extend(read.map(|read| read.job).or(element.first));
             symbol = read.and_then(|read| read.cause);
@@ -180,12 +182,11 @@ impl<'j> Precedence<'j> {
     /// An acknowledged add cannot have taken effect before it returned.
     /// The `others` begin with a read that lacks its element.
     fn missed(&self, symbol: Symbol, mut others: Vec<usize>) -> Unexplained {
-        let element = &self.elements[symbol as usize];
+        let element = &self.elements[symbol];
         let add = element.acknowledged.expect("only an acknowledged add can be late");
         let job = others.remove(0);
-        let fault = Fault { kind: NONLINEARIZABLE, why: NO_ORDER, denied: job };
         others.insert(0, add);
-        Unexplained { job, others, fault: Some(fault) }
+        Unexplained::blaming(job, others, NONLINEARIZABLE, NO_ORDER)
     }
 
     /// A read shows an element that cannot have appeared before it returned.
@@ -205,25 +206,13 @@ impl<'j> Precedence<'j> {
             jobs.push(read.job);
             let &symbol = read.awaited.last()?;
             read = left().find(|other| !other.shown.has(symbol) && !other.open.has(symbol))?;
-            let add = self.elements[symbol as usize].acknowledged;
+            let add = self.elements[symbol].acknowledged;
             if add.is_some_and(|add| self.jobs[add].ret < self.jobs[read.job].call) {
                 return Some(self.missed(symbol, vec![read.job]));
             }
         }
         let others = jobs.into_iter().skip_while(|&job| job != read.job).skip(1).collect();
         let why = "Reads disagree on the order of the adds: each shows an element that another lacks";
-        Some(Unexplained {
-            job: read.job,
-            others,
-            fault: Some(Fault { kind: NONLINEARIZABLE, why, denied: read.job }),
-        })
+        Some(Unexplained::blaming(read.job, others, NONLINEARIZABLE, why))
     }
-}
-
-fn entry(elements: &mut Vec<Element>, symbol: Symbol) -> &mut Element {
-    let at = symbol as usize;
-    if elements.len() <= at {
-        elements.resize_with(at + 1, Element::default);
-    }
-    &mut elements[at]
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::anomaly::NONLINEARIZABLE;
 use crate::history::Moment;
 use crate::linearizability::general::Job;
-use crate::linearizability::modelled::{Fault, Unexplained};
+use crate::linearizability::modelled::Unexplained;
 use crate::specification::register::Symbol;
 use crate::specification::set::SetOp;
 
@@ -65,7 +65,7 @@ pub(super) fn stale_read(jobs: &[Job<SetOp>]) -> Option<Unexplained> {
                 "A read lacks an element whose add had been acknowledged"
             };
             let others = std::iter::once(missed).chain(undone).collect();
-            Some(Unexplained { job, others, fault: Some(Fault { kind: NONLINEARIZABLE, why, denied: job }) })
+            Some(Unexplained::blaming(job, others, NONLINEARIZABLE, why))
         })
     })
 }

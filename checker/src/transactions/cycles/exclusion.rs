@@ -66,16 +66,14 @@ impl Exclusions {
 
 impl Excluded<'_> {
     pub(crate) fn has_read(self, transaction: u32, key: u32) -> bool {
-        self.all
-            .reads
-            .get(&self.all.slot(transaction, key))
-            .is_some_and(|strengths| strengths & self.strengths != 0)
+        self.has(&self.all.reads, transaction, key)
     }
 
     pub(crate) fn has_write(self, transaction: u32, key: u32) -> bool {
-        self.all
-            .writes
-            .get(&self.all.slot(transaction, key))
-            .is_some_and(|strengths| strengths & self.strengths != 0)
+        self.has(&self.all.writes, transaction, key)
+    }
+
+    fn has(self, among: &FxHashMap<(u32, u32), u32>, transaction: u32, key: u32) -> bool {
+        among.get(&self.all.slot(transaction, key)).is_some_and(|strengths| strengths & self.strengths != 0)
     }
 }

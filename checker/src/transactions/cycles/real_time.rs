@@ -63,7 +63,7 @@ pub(crate) fn in_time(edges: &mut Edges, spans: &[Span], relation: Relation, key
 }
 
 /// Adds an order among these transactions, which are the first nodes.
-pub(crate) fn order(parsed: &ParsedHistory<'_, '_>, members: &[u32], within: Within, edges: &mut Edges) {
+pub(crate) fn order(parsed: &ParsedHistory<'_>, members: &[u32], within: Within, edges: &mut Edges) {
     let Some(relation) = within.relation() else { return };
     let mut groups: BTreeMap<Option<u64>, Vec<Span>> = BTreeMap::new();
     for (&member, node) in members.iter().zip(0..) {

@@ -32,7 +32,7 @@ pub(crate) struct Step {
 
 impl Step {
     /// The writes that this step places after its source: those of its target, if it is an anti- or write dependency.
-    pub(crate) fn missed_writes(&self, parsed: &ParsedHistory<'_, '_>) -> impl Iterator<Item = u32> {
+    pub(crate) fn missed_writes(&self, parsed: &ParsedHistory<'_>) -> impl Iterator<Item = u32> {
         let is_miss = matches!(self.label.relation(), Relation::Anti | Relation::Update | Relation::Write);
         let key = self.label.key();
         parsed.writes_of(self.to).filter(move |(write, _)| is_miss && write.key == key).map(|(_, at)| at)

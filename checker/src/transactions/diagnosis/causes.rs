@@ -9,12 +9,12 @@ use crate::history::Outcome;
 use crate::transactions::analysis::{Analysis, Cycles};
 use crate::transactions::cycles::exclusion::Exclusions;
 use crate::transactions::cycles::search::Step;
-use crate::transactions::direct_anomalies::DirectAnomaly;
+use crate::transactions::direct_anomalies::{DirectAnomaly, aborted};
 use crate::transactions::graph::Relation;
 use crate::transactions::losses::{Losses, Missing};
-use crate::transactions::observations::ParsedHistory;
 use crate::transactions::observations::atom::Atom;
 use crate::transactions::observations::step::Objects;
+use crate::transactions::observations::{ParsedHistory, Write};
 use crate::transactions::phenomena::{Level, Phenomenon, Strength, Within};
 use crate::transactions::subhistory::Case;
 
@@ -39,33 +39,33 @@ pub(crate) struct Traces {
     missing: FxHashSet<(u32, Atom)>,
 }
 
-pub(crate) struct Causes<'c, 'a, 'h> {
+pub(crate) struct Causes<'c, 'h> {
     /// The lost writes that violate the level.
     pub(crate) lost: Vec<(Missing, Option<Symptom<'c>>)>,
     /// The direct anomalies that follow from no other cause.
     pub(crate) unexplained: Vec<DirectAnomaly>,
     pub(crate) removal: Option<Removal>,
-    pub(crate) prefixes: Option<Prefixes<'a, 'h>>,
+    pub(crate) prefixes: Option<Prefixes<'h>>,
     pub(crate) traces: Traces,
 }
 
-fn identity(parsed: &ParsedHistory<'_, '_>, write: u32) -> (u32, Atom) {
+fn identity(parsed: &ParsedHistory<'_>, write: u32) -> (u32, Atom) {
     let write = parsed.writes[write as usize];
     (parsed.original(write.key), write.value)
 }
 
 impl Traces {
-    pub(crate) fn is_unseen(&self, parsed: &ParsedHistory<'_, '_>, write: u32) -> bool {
+    pub(crate) fn is_unseen(&self, parsed: &ParsedHistory<'_>, write: u32) -> bool {
         self.unseen.contains(&identity(parsed, write))
     }
 
-    pub(crate) fn is_missing(&self, parsed: &ParsedHistory<'_, '_>, write: u32) -> bool {
+    pub(crate) fn is_missing(&self, parsed: &ParsedHistory<'_>, write: u32) -> bool {
         self.missing.contains(&identity(parsed, write))
     }
 }
 
-impl<'c, 'a, 'h> Causes<'c, 'a, 'h> {
-    pub(crate) fn new(level: &Level, parsed: &ParsedHistory<'a, 'h>, analysis: &'c Analysis) -> Self {
+impl<'c, 'h> Causes<'c, 'h> {
+    pub(crate) fn new(level: &Level, parsed: &ParsedHistory<'h>, analysis: &'c Analysis) -> Self {
         let losses = Losses::new(parsed, &analysis.versions);
         let outcome = |write: u32| parsed.operation(parsed.writes[write as usize].by).outcome();
         let mut symptoms = symptoms(parsed, analysis, &losses);
@@ -121,17 +121,9 @@ impl<'c, 'a, 'h> Causes<'c, 'a, 'h> {
     }
 }
 
-/// The writes of failed transactions that these direct anomalies show.
-fn aborted(oddities: &[DirectAnomaly]) -> impl Iterator<Item = u32> {
-    oddities.iter().filter_map(|oddity| match *oddity {
-        DirectAnomaly::Aborted { write, .. } => Some(write),
-        _ => None,
-    })
-}
-
 /// The first violation that follows from each lost write.
 fn symptoms<'a>(
-    parsed: &ParsedHistory<'_, '_>,
+    parsed: &ParsedHistory<'_>,
     analysis: &'a Analysis,
     losses: &Losses,
 ) -> FxHashMap<u32, Symptom<'a>> {
@@ -173,7 +165,7 @@ fn symptoms<'a>(
 ///
 /// A crash loses whole transactions and whole ends of lists, so a single miss suffices for the other writes of those.
 fn explained_writes(
-    parsed: &ParsedHistory<'_, '_>,
+    parsed: &ParsedHistory<'_>,
     losses: &Losses,
     is_loss_reported: bool,
     oddities: &[DirectAnomaly],
@@ -186,7 +178,7 @@ fn explained_writes(
     let transactions: FxHashSet<u32> = lost().map(|write| write.by).collect();
     let lists: FxHashSet<u32> =
         lost().filter(|_| parsed.objects == Objects::Lists).map(|write| write.key).collect();
-    let is_explained = |(write, at): (&crate::transactions::observations::Write, u32)| {
+    let is_explained = |(write, at): (&Write, u32)| {
         let (is_failed, is_truncated) = (failed.contains(&write.by), lists.contains(&write.key));
         let may_be_absent = is_failed || (is_truncated && parsed.partial.contains(&write.key));
         match losses.of(at) {
@@ -200,7 +192,7 @@ fn explained_writes(
 
 impl Removal {
     /// Removes the appends that only removed reads returned, where reads of a list's tail may conceal them.
-    fn forget_positions(&mut self, parsed: &ParsedHistory<'_, '_>, losses: &Losses) {
+    fn forget_positions(&mut self, parsed: &ParsedHistory<'_>, losses: &Losses) {
         let mut is_shown = vec![false; parsed.writes.len()];
         let kept = parsed.reads.iter().zip(&self.reads).filter(|(_, is_removed)| !**is_removed);
         for (read, _) in kept.filter(|(read, _)| parsed.partial.contains(&read.key)) {
@@ -217,7 +209,7 @@ impl Removal {
     }
 
     /// Where whole reads of a list disagree, removes the smaller side, so that the list has an order again.
-    fn settle_conflicts(&mut self, parsed: &ParsedHistory<'_, '_>, oddities: &[DirectAnomaly]) {
+    fn settle_conflicts(&mut self, parsed: &ParsedHistory<'_>, oddities: &[DirectAnomaly]) {
         // For each key, the first disputed position, and the dissenting reads less those that agree with the longest.
         let mut disputes: FxHashMap<u32, (u32, i64)> = FxHashMap::default();
         let mut dissents = vec![false; parsed.reads.len()];

@@ -34,18 +34,18 @@ pub(crate) struct Marks<'m> {
 }
 
 /// The rest of a history, with the prefixes of its keys.
-pub(crate) struct Prefixes<'a, 'h> {
-    pub(crate) parsed: ParsedHistory<'a, 'h>,
+pub(crate) struct Prefixes<'h> {
+    pub(crate) parsed: ParsedHistory<'h>,
     /// Whether every read of a write that disappeared is in a prefix.
     pub(crate) is_complete: bool,
 }
 
-impl<'a, 'h> Prefixes<'a, 'h> {
+impl<'h> Prefixes<'h> {
     /// `lost` marks the writes that disappeared and the reads that returned them, and `removed` all that the rest lacks.
     /// `None` if there are no such reads, or if repeated values leave the history undecided anyway.
     pub(crate) fn new(
         level: &Level,
-        whole: &ParsedHistory<'a, 'h>,
+        whole: &ParsedHistory<'h>,
         losses: &Losses,
         lost: Marks<'_>,
         removed: Marks<'_>,
@@ -86,7 +86,7 @@ impl<'a, 'h> Prefixes<'a, 'h> {
 }
 
 /// Those of the lost writes that were read, sorted by key and `since`.
-fn vanished(whole: &ParsedHistory<'_, '_>, losses: &Losses, lost: &[bool]) -> Vec<Vanished> {
+fn vanished(whole: &ParsedHistory<'_>, losses: &Losses, lost: &[bool]) -> Vec<Vanished> {
     let seen = losses.missing.iter().filter(|one| lost[one.write as usize]).filter_map(|one| {
         let read = whole.reads[one.last_seen? as usize];
         Some(Vanished { write: one.write, key: read.key, last_seen: one.intact, since: one.since })
@@ -107,8 +107,8 @@ fn vanished(whole: &ParsedHistory<'_, '_>, losses: &Losses, lost: &[bool]) -> Ve
     vanished
 }
 
-struct Builder<'b, 'a, 'h> {
-    whole: &'b ParsedHistory<'a, 'h>,
+struct Builder<'b> {
+    whole: &'b ParsedHistory<'b>,
     /// The reads and writes of each key.
     reads: Groups<u32, u32>,
     writes: Groups<u32, u32>,
@@ -122,7 +122,7 @@ struct Builder<'b, 'a, 'h> {
     selection: Selection,
 }
 
-impl Builder<'_, '_, '_> {
+impl Builder<'_> {
     /// Adds the prefixes for the writes that disappeared from one key.
     fn key(&mut self, mut vanished: &[Vanished]) {
         let whole = self.whole;

@@ -24,12 +24,12 @@ const TAIL: usize = 4;
 
 /// Looks up the evidence for findings.
 #[derive(Clone, Copy)]
-pub(crate) struct Prover<'c, 'a, 'h> {
-    pub(crate) parsed: &'c ParsedHistory<'a, 'h>,
+pub(crate) struct Prover<'c> {
+    pub(crate) parsed: &'c ParsedHistory<'c>,
     pub(crate) versions: &'c Versions,
 }
 
-impl Prover<'_, '_, '_> {
+impl Prover<'_> {
     /// The indexes of these transactions in the history.
     pub(crate) fn indexes(&self, transactions: Vec<u32>) -> Vec<u64> {
         transactions.into_iter().map(|transaction| self.parsed.operation(transaction).index).collect()

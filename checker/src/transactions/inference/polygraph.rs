@@ -14,16 +14,16 @@ use crate::transactions::phenomena::Within;
 use crate::transactions::subhistory::{Observation, Subhistory, Version};
 
 /// The commit of member `n` is node `n`.
-pub(crate) struct Polygraph<'p, 's, 'a, 'h> {
-    pub(crate) history: &'p Subhistory<'s, 'a, 'h>,
+pub(crate) struct Polygraph<'p> {
+    pub(crate) history: &'p Subhistory<'p>,
     /// The snapshot of member `n` is node `n + offset`.
     offset: u32,
     /// The members that read each version.
     readers: Groups<u32, u32>,
 }
 
-impl<'p, 's, 'a, 'h> Polygraph<'p, 's, 'a, 'h> {
-    pub(crate) fn new(history: &'p Subhistory<'s, 'a, 'h>, has_snapshots: bool) -> Self {
+impl<'p> Polygraph<'p> {
+    pub(crate) fn new(history: &'p Subhistory<'p>, has_snapshots: bool) -> Self {
         let reads = history.reads.iter().filter(|read| read.version != NONE);
         let pairs: Vec<(u32, u32)> = reads.map(|read| (read.version, read.reader)).collect();
         let offset = if has_snapshots { history.members.len() as u32 } else { 0 };

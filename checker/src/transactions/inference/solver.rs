@@ -27,7 +27,7 @@ use crate::verdict::Budget;
 
 /// Decides snapshot isolation or serializability.
 pub(crate) fn decide(
-    history: &Subhistory<'_, '_, '_>,
+    history: &Subhistory<'_>,
     has_snapshots: bool,
     within: Within,
     budget: &Budget,
@@ -53,8 +53,8 @@ pub(crate) fn decide(
     solver.run(budget)
 }
 
-struct Solver<'p, 's, 'a, 'h> {
-    graph: &'p Polygraph<'p, 's, 'a, 'h>,
+struct Solver<'p> {
+    graph: &'p Polygraph<'p>,
     dag: Dag,
     candidate: Candidate,
     clauses: Clauses,
@@ -72,7 +72,7 @@ struct Solver<'p, 's, 'a, 'h> {
     moved: Vec<u32>,
 }
 
-impl Solver<'_, '_, '_, '_> {
+impl Solver<'_> {
     fn run(mut self, budget: &Budget) -> Decision {
         // How much of the trail is in the graph, and the number of edges before each decision.
         let (mut applied, mut marks) = (0, Vec::new());
@@ -170,7 +170,7 @@ struct Candidate {
 }
 
 impl Candidate {
-    fn new(history: &Subhistory<'_, '_, '_>, dag: &Dag) -> Self {
+    fn new(history: &Subhistory<'_>, dag: &Dag) -> Self {
         let is_open = |&(_, at): &(u32, u32)| {
             history.versions.get(at as usize).is_some_and(|version| version.place == NONE)
         };
@@ -194,7 +194,7 @@ impl Candidate {
     }
 
     /// Follows the nodes that moved, and marks every version whose dependencies on its successor may be affected.
-    fn update(&mut self, graph: &Polygraph<'_, '_, '_, '_>, dag: &Dag, moved: &mut Vec<u32>) {
+    fn update(&mut self, graph: &Polygraph<'_>, dag: &Dag, moved: &mut Vec<u32>) {
         moved.sort_unstable();
         moved.dedup();
         let mut mark = |(_, position, version): (u32, u32, u32)| {
@@ -219,7 +219,7 @@ impl Candidate {
     }
 
     /// The earliest two consecutive versions whose dependencies contradict the topological order.
-    fn violation(&mut self, graph: &Polygraph<'_, '_, '_, '_>, dag: &Dag) -> Option<(u32, u32)> {
+    fn violation(&mut self, graph: &Polygraph<'_>, dag: &Dag) -> Option<(u32, u32)> {
         while let Some(&Reverse((_, version))) = self.unchecked.peek() {
             let entry = self.entries[version as usize];
             if let Some(&(_, _, next)) = self.order.range(entry..).nth(1).filter(|next| next.0 == entry.0) {

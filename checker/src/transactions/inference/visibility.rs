@@ -27,11 +27,7 @@ use crate::verdict::Budget;
 type Inference = (Observation, u32);
 
 /// The graph of what each transaction sees, and what follows from it. None if the graph has a cycle or memory runs out.
-fn infer(
-    history: &Subhistory<'_, '_, '_>,
-    is_causal: bool,
-    budget: &Budget,
-) -> Option<(Dag, Vec<Inference>)> {
+fn infer(history: &Subhistory<'_>, is_causal: bool, budget: &Budget) -> Option<(Dag, Vec<Inference>)> {
     let mut edges = Edges::new(history.members.len() as u32);
     if is_causal {
         real_time::order(history.parsed, history.members, Within::Sessions, &mut edges);
@@ -67,7 +63,7 @@ fn infer(
 }
 
 /// Whether an inference adds to what the read itself shows. A list shows the order of all versions up to its last.
-fn is_new(history: &Subhistory<'_, '_, '_>, (read, visible): Inference) -> bool {
+fn is_new(history: &Subhistory<'_>, (read, visible): Inference) -> bool {
     let is_list = history.versions.get(read.version as usize).is_some_and(|version| version.place != NONE);
     if is_list { visible > read.version } else { visible != read.version }
 }
@@ -75,7 +71,7 @@ fn is_new(history: &Subhistory<'_, '_, '_>, (read, visible): Inference) -> bool 
 /// A cycle for each read of a list that lacks the append of a visible transaction, a short one first; and whether the steps
 /// sufficed to find them all. Fails if it cannot decide whether there is one.
 pub(crate) fn missed_appends(
-    history: &Subhistory<'_, '_, '_>,
+    history: &Subhistory<'_>,
     is_causal: bool,
     steps: u64,
 ) -> Result<(Vec<Vec<Step>>, bool), Exhausted> {
@@ -100,7 +96,7 @@ pub(crate) fn missed_appends(
 }
 
 /// Decides causal consistency of registers, or else read atomic.
-pub(crate) fn decide(history: &Subhistory<'_, '_, '_>, is_causal: bool, budget: &Budget) -> Decision {
+pub(crate) fn decide(history: &Subhistory<'_>, is_causal: bool, budget: &Budget) -> Decision {
     let Some((mut dag, inferences)) = infer(history, is_causal, budget) else { return Decision::Unknown };
     if let Some(&inference) = inferences.iter().find(|(read, _)| read.version == NONE) {
         return Decision::Refuted(vec![missed(history, &mut dag, inference)]);
@@ -120,7 +116,7 @@ pub(crate) fn decide(history: &Subhistory<'_, '_, '_>, is_causal: bool, budget: 
 }
 
 /// The cycle that exists if an inference is false: the read missed a visible write.
-fn missed(history: &Subhistory<'_, '_, '_>, dag: &mut Dag, (read, visible): Inference) -> Case {
+fn missed(history: &Subhistory<'_>, dag: &mut Dag, (read, visible): Inference) -> Case {
     let writer = history.writer(visible);
     let path = dag.path(writer, read.reader, |_| 1);
     let mut cycle: Vec<Edge> = path.iter().map(|&id| dag.edges[id as usize]).collect();
@@ -128,7 +124,7 @@ fn missed(history: &Subhistory<'_, '_, '_>, dag: &mut Dag, (read, visible): Infe
     history.case(&cycle, (read.version != NONE).then_some((read.version, visible)))
 }
 
-fn atomic(history: &Subhistory<'_, '_, '_>, written: &Groups<u32, u32>) -> Vec<Inference> {
+fn atomic(history: &Subhistory<'_>, written: &Groups<u32, u32>) -> Vec<Inference> {
     let key = |version: u32| history.versions[version as usize].key;
     let mut inferences = Vec::new();
     for reads in
@@ -154,7 +150,7 @@ fn atomic(history: &Subhistory<'_, '_, '_>, written: &Groups<u32, u32>) -> Vec<I
 }
 
 /// For each member, a position after which no transaction both sees it and reads one of its keys.
-fn horizons(history: &Subhistory<'_, '_, '_>, dag: &Dag, order: &[u32]) -> Vec<u32> {
+fn horizons(history: &Subhistory<'_>, dag: &Dag, order: &[u32]) -> Vec<u32> {
     let (mut visible, mut last_reads) = (vec![0; order.len()], FxHashMap::<u32, u32>::default());
     for read in &history.reads {
         let position = dag.position[read.reader as usize];
@@ -176,7 +172,7 @@ fn horizons(history: &Subhistory<'_, '_, '_>, dag: &Dag, order: &[u32]) -> Vec<u
 
 /// None if the clocks and inferences do not fit in the memory budget.
 fn causal(
-    history: &Subhistory<'_, '_, '_>,
+    history: &Subhistory<'_>,
     written: &Groups<u32, u32>,
     dag: &Dag,
     order: &[u32],

@@ -15,7 +15,7 @@ pub(crate) struct Selection {
 
 impl Selection {
     /// All but the marked reads and writes.
-    pub(crate) fn without(parsed: &ParsedHistory<'_, '_>, reads: &[bool], writes: &[bool]) -> Self {
+    pub(crate) fn without(parsed: &ParsedHistory<'_>, reads: &[bool], writes: &[bool]) -> Self {
         let all_reads = (0_u32..).zip(parsed.reads.iter().map(|read| read.key));
         let all_writes = (0_u32..).zip(parsed.writes.iter().map(|write| write.key));
         Self {
@@ -32,7 +32,7 @@ impl Selection {
     }
 }
 
-impl ParsedHistory<'_, '_> {
+impl ParsedHistory<'_> {
     /// The writes of other transactions that a read returned, each with its position in the list.
     pub(crate) fn returned<'r>(&'r self, read: &'r Read) -> impl Iterator<Item = (u32, u32)> {
         let values = match self.objects {

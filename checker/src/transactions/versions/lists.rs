@@ -17,7 +17,7 @@ use super::group_edges::everybody_else;
 use crate::history::Outcome;
 use crate::transactions::direct_anomalies::{DirectAnomaly, written_again};
 use crate::transactions::graph::{Edges, Relation};
-use crate::transactions::observations::{NONE, ParsedHistory};
+use crate::transactions::observations::{NONE, ParsedHistory, Write};
 
 /// The most consecutive duplicate or phantom elements that are skipped to find a version.
 const SKIPPED: usize = 64;
@@ -42,7 +42,7 @@ pub(crate) struct Lists {
 
 impl Lists {
     /// Infers the version order, and adds its contradictions to `odd`. Linear in the size of the reads.
-    pub(crate) fn new(parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) -> Self {
+    pub(crate) fn new(parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) -> Self {
         let keys = parsed.keys.len();
         let mut lists = Self {
             starts: Vec::with_capacity(keys + 1),
@@ -82,7 +82,7 @@ impl Lists {
     }
 
     /// Finds a read for each position of the lists with abbreviated reads. Linear in the size of those.
-    fn piece_together(&mut self, parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) {
+    fn piece_together(&mut self, parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) {
         for (read, at) in parsed.reads.iter().zip(0..) {
             if !parsed.partial.contains(&read.key) {
                 continue;
@@ -113,7 +113,7 @@ impl Lists {
     }
 
     /// Takes the versions of a key from its longest read, or from its abbreviated reads.
-    fn enlist(&mut self, parsed: &ParsedHistory<'_, '_>, key: u32, odd: &mut Vec<DirectAnomaly>) {
+    fn enlist(&mut self, parsed: &ParsedHistory<'_>, key: u32, odd: &mut Vec<DirectAnomaly>) {
         let longest = self.longest[key as usize];
         if longest == NONE {
             return;
@@ -132,14 +132,7 @@ impl Lists {
                 None => odd.push(DirectAnomaly::Phantom { read, place }),
                 Some(write) if self.repeated.contains(&key) => self.places[write as usize] = place,
                 Some(write) if self.places[write as usize] != NONE => {
-                    let first = self.places[write as usize];
-                    odd.push(DirectAnomaly::Duplicate {
-                        write,
-                        read,
-                        place,
-                        earlier: self.shown_by(key, first),
-                        first,
-                    });
+                    odd.push(self.duplicate(key, write, read, place));
                     self.order.push(NONE);
                     continue;
                 }
@@ -156,8 +149,14 @@ impl Lists {
         }
     }
 
+    /// The anomaly of a read that shows a write at `place` although it already has a position.
+    fn duplicate(&self, key: u32, write: u32, read: u32, place: u32) -> DirectAnomaly {
+        let first = self.places[write as usize];
+        DirectAnomaly::Duplicate { write, read, place, earlier: self.shown_by(key, first), first }
+    }
+
     /// Compares every read with the longest one of its key.
-    fn compare(&mut self, parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) {
+    fn compare(&mut self, parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) {
         for (read, at) in parsed.reads.iter().zip(0..) {
             let longest = self.longest[read.key as usize];
             let seen = parsed.others(read);
@@ -189,7 +188,7 @@ impl Lists {
     }
 
     /// A reader's own appends must follow the other elements that it read, in every read.
-    fn after_the_others(&mut self, parsed: &ParsedHistory<'_, '_>, at: u32, odd: &mut Vec<DirectAnomaly>) {
+    fn after_the_others(&mut self, parsed: &ParsedHistory<'_>, at: u32, odd: &mut Vec<DirectAnomaly>) {
         let read = &parsed.reads[at as usize];
         let own =
             parsed.writes_of(read.by).filter(|(write, _)| write.key == read.key).take(read.own as usize);
@@ -199,14 +198,7 @@ impl Lists {
             own.filter(|&((write, _), place)| parsed.element(read, place) == write.value)
         {
             if self.places[write as usize] < read.length() as u32 && !self.repeated.contains(&read.key) {
-                let first = self.places[write as usize];
-                odd.push(DirectAnomaly::Duplicate {
-                    write,
-                    read: at,
-                    place,
-                    earlier: self.shown_by(read.key, first),
-                    first,
-                });
+                odd.push(self.duplicate(read.key, write, at, place));
                 self.unclear[read.key as usize] = true;
                 return;
             }
@@ -214,7 +206,7 @@ impl Lists {
     }
 
     /// A transaction's appends must appear in the order of its steps.
-    fn own_orders(&mut self, parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) {
+    fn own_orders(&mut self, parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) {
         for (write, at) in parsed.writes.iter().zip(0_u32..) {
             let place = self.places[at as usize];
             if place == NONE || self.unclear[write.key as usize] {
@@ -278,7 +270,7 @@ impl Lists {
     /// The first write among some versions of a key. `Some(NONE)` if there is none, and `None` if that is unknown.
     fn first_write<'v>(
         &self,
-        parsed: &ParsedHistory<'_, '_>,
+        parsed: &ParsedHistory<'_>,
         key: u32,
         versions: impl Iterator<Item = &'v u32>,
     ) -> Option<u32> {
@@ -295,12 +287,7 @@ impl Lists {
 
     /// The transactions that determine the latest state of the wanted keys: the longest reader, the writers of the last
     /// `count` versions, and those whose appends were never read.
-    pub(crate) fn newest(
-        &self,
-        parsed: &ParsedHistory<'_, '_>,
-        is_wanted: &[bool],
-        count: usize,
-    ) -> Vec<u32> {
+    pub(crate) fn newest(&self, parsed: &ParsedHistory<'_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
         let mut newest = Vec::new();
         for key in (0..is_wanted.len() as u32).filter(|&key| is_wanted[key as usize]) {
             let shown = self.versions(key).iter().rev().take(count).filter(|&&write| write != NONE);
@@ -308,7 +295,7 @@ impl Lists {
             let longest = Some(self.longest[key as usize]).filter(|&read| read != NONE);
             newest.extend(longest.map(|read| parsed.reads[read as usize].by));
         }
-        let is_unread = |(write, at): &(&crate::transactions::observations::Write, usize)| {
+        let is_unread = |(write, at): &(&Write, usize)| {
             is_wanted[write.key as usize]
                 && self.places[*at] == NONE
                 && parsed.operation(write.by).outcome() != Outcome::Fail
@@ -318,7 +305,7 @@ impl Lists {
     }
 
     /// Adds the dependencies. Each version needs an edge only to the next one, since the others follow transitively.
-    pub(crate) fn relate(&self, parsed: &ParsedHistory<'_, '_>, happened: &[bool], edges: &mut Edges) {
+    pub(crate) fn relate(&self, parsed: &ParsedHistory<'_>, happened: &[bool], edges: &mut Edges) {
         let by = |write: u32| parsed.writes[write as usize].by;
         for key in (0..parsed.keys.len() as u32).filter(|&key| self.is_clear(key)) {
             let mut known = self.versions(key).iter().filter(|&&write| write != NONE);
@@ -329,7 +316,14 @@ impl Lists {
             }
         }
         let unread = self.unread(parsed, happened);
-        let everybody = self.come_last(parsed, &unread, edges);
+        // The unread appends follow the last one that was read.
+        for &(key, writer) in &unread {
+            let last = self.first_write(parsed, key, self.versions(key).iter().rev());
+            if let Some(last) = last.filter(|&last| last != NONE) {
+                edges.add(by(last), writer, Relation::Write, key);
+            }
+        }
+        let everybody = everybody_else(parsed.keys.len(), &unread, edges);
         for read in parsed.reads.iter().filter(|read| self.is_clear(read.key)) {
             let (versions, seen) = (self.versions(read.key), read.length());
             let last = self.first_write(parsed, read.key, versions[..seen].iter().rev());
@@ -346,8 +340,8 @@ impl Lists {
     }
 
     /// The key and transaction of each committed append that was never read, sorted.
-    fn unread(&self, parsed: &ParsedHistory<'_, '_>, happened: &[bool]) -> Vec<(u32, u32)> {
-        let is_unread = |(write, at): &(&crate::transactions::observations::Write, usize)| {
+    fn unread(&self, parsed: &ParsedHistory<'_>, happened: &[bool]) -> Vec<(u32, u32)> {
+        let is_unread = |(write, at): &(&Write, usize)| {
             self.places[*at] == NONE
                 && happened[write.by as usize]
                 && self.is_clear(write.key)
@@ -358,21 +352,5 @@ impl Lists {
         unread.sort_unstable();
         unread.dedup();
         unread
-    }
-
-    /// Orders the unread appends after the last one that was read.
-    fn come_last(
-        &self,
-        parsed: &ParsedHistory<'_, '_>,
-        unread: &[(u32, u32)],
-        edges: &mut Edges,
-    ) -> super::group_edges::Groups {
-        for &(key, by) in unread {
-            let last = self.first_write(parsed, key, self.versions(key).iter().rev());
-            if let Some(last) = last.filter(|&last| last != NONE) {
-                edges.add(parsed.writes[last as usize].by, by, Relation::Write, key);
-            }
-        }
-        everybody_else(parsed.keys.len(), unread, edges)
     }
 }

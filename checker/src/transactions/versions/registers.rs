@@ -29,7 +29,7 @@ pub(crate) struct Registers {
 
 impl Registers {
     /// Infers the successor of each version, and adds the contradictions to `odd`. Linear time.
-    pub(crate) fn new(parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) -> Self {
+    pub(crate) fn new(parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) -> Self {
         let (keys, writes) = (parsed.keys.len(), parsed.writes.len());
         let mut registers = Self {
             next: vec![NONE; writes],
@@ -53,13 +53,7 @@ impl Registers {
         registers
     }
 
-    fn look_up(
-        &self,
-        parsed: &ParsedHistory<'_, '_>,
-        read: &Read,
-        at: u32,
-        odd: &mut Vec<DirectAnomaly>,
-    ) -> u32 {
+    fn look_up(&self, parsed: &ParsedHistory<'_>, read: &Read, at: u32, odd: &mut Vec<DirectAnomaly>) -> u32 {
         if read.seen.is_null() {
             return NONE;
         }
@@ -84,7 +78,7 @@ impl Registers {
     }
 
     /// A transaction that replaces a value that it read writes the next version. Two that do so are a lost update.
-    fn follow(&mut self, parsed: &ParsedHistory<'_, '_>, odd: &mut Vec<DirectAnomaly>) {
+    fn follow(&mut self, parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) {
         let mut first = vec![NONE; parsed.keys.len()];
         for (write, at) in parsed.writes.iter().zip(0..) {
             if !write.is_last
@@ -135,12 +129,7 @@ impl Registers {
     }
 
     /// The writers of the last `count` known versions of each wanted key.
-    pub(crate) fn newest(
-        &self,
-        parsed: &ParsedHistory<'_, '_>,
-        is_wanted: &[bool],
-        count: usize,
-    ) -> Vec<u32> {
+    pub(crate) fn newest(&self, parsed: &ParsedHistory<'_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
         let mut last = vec![NONE; is_wanted.len()];
         for (write, at) in parsed.writes.iter().zip(0..) {
             let is_last = write.is_last && self.next[at as usize] == NONE && parsed.is_committed(write.by);
@@ -159,7 +148,7 @@ impl Registers {
     }
 
     /// Adds the dependencies that hold in every version order.
-    pub(crate) fn relate(&self, parsed: &ParsedHistory<'_, '_>, happened: &[bool], edges: &mut Edges) {
+    pub(crate) fn relate(&self, parsed: &ParsedHistory<'_>, happened: &[bool], edges: &mut Edges) {
         let by = |write: u32| parsed.writes[write as usize].by;
         for (write, &next) in (0_u32..).zip(&self.next) {
             if next != NONE {
@@ -186,7 +175,7 @@ impl Registers {
 
     /// The key and transaction of each committed write, all of which follow the initial state. Of several that replaced
     /// null, only the first is included, since they are reported as a lost update.
-    fn first_writers(&self, parsed: &ParsedHistory<'_, '_>, happened: &[bool]) -> Vec<(u32, u32)> {
+    fn first_writers(&self, parsed: &ParsedHistory<'_>, happened: &[bool]) -> Vec<(u32, u32)> {
         let mut replaced = vec![false; parsed.keys.len()];
         let mut writers = Vec::new();
         for write in parsed.writes.iter().filter(|write| write.is_last && happened[write.by as usize]) {
@@ -206,7 +195,7 @@ impl Registers {
     }
 
     /// The number of blind writes to keys with other writes, whose positions are unknown.
-    pub(crate) fn unplaced(&self, parsed: &ParsedHistory<'_, '_>, happened: &[bool]) -> usize {
+    pub(crate) fn unplaced(&self, parsed: &ParsedHistory<'_>, happened: &[bool]) -> usize {
         let writes = || parsed.writes.iter().filter(|write| write.is_last && happened[write.by as usize]);
         let mut count = vec![0_u32; parsed.keys.len()];
         writes().for_each(|write| count[write.key as usize] += 1);
