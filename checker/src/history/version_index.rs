@@ -188,8 +188,8 @@ impl<'h> VersionIndex<'h> {
         index.sessions = sessions.all;
         index.orders = index.choose(rules);
         index.build_lookups();
-        incarnations::tell_apart(&mut index);
-        total_order::up(&mut index);
+        incarnations::assign(&mut index);
+        total_order::rank_versions(&mut index);
         index
     }
 

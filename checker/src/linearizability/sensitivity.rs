@@ -121,7 +121,7 @@ impl<'o, 'h> Subject<'o, 'h> {
 
     fn outcome(&self, pick: SelectedFault, images: &Images<'_>, seed: u64) -> Outcome {
         let mut rng = Rng::new(seed, (pick.number << 8) | (pick.kind.number() as u64 + 1));
-        let slip = mutations::slip(
+        let mutation = mutations::inject(
             self.object,
             &self.witness,
             images,
@@ -129,6 +129,6 @@ impl<'o, 'h> Subject<'o, 'h> {
             pick.place.index(),
             &mut rng,
         );
-        verdict::of(self, &slip)
+        verdict::of(self, &mutation)
     }
 }

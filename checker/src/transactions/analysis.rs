@@ -56,7 +56,7 @@ pub(crate) fn blame(steps: &[Step]) -> impl Iterator<Item = (u32, u32)> {
 /// The violations of one level.
 pub(crate) struct Analysis {
     pub(crate) versions: Versions,
-    pub(crate) oddities: Vec<DirectAnomaly>,
+    pub(crate) anomalies: Vec<DirectAnomaly>,
     pub(crate) cycles: Vec<Cycles>,
     pub(crate) unknown: Vec<String>,
     pub(crate) stats: Vec<(&'static str, Value)>,
@@ -70,9 +70,9 @@ impl Analysis {
         exclusions: Exclusions,
         budget: &Budget,
     ) -> Self {
-        let mut oddities = Vec::new();
-        let versions = Versions::new(parsed, &mut oddities);
-        let mut judgement = Analyzer {
+        let mut anomalies = Vec::new();
+        let versions = Versions::new(parsed, &mut anomalies);
+        let mut analyzer = Analyzer {
             level,
             parsed,
             versions: &versions,
@@ -84,10 +84,10 @@ impl Analysis {
             refuted: vec![false; LEVELS.len()],
             undecided: vec![false; LEVELS.len()],
         };
-        judgement.all(&oddities, budget);
-        oddities.retain(|oddity| level.is_refuted_by(oddity.phenomenon(), Within::Nothing));
-        let Analyzer { cycles, unknown, stats, .. } = judgement;
-        Self { versions, oddities, cycles, unknown, stats }
+        analyzer.all(&anomalies, budget);
+        anomalies.retain(|direct| level.is_refuted_by(direct.phenomenon(), Within::Nothing));
+        let Analyzer { cycles, unknown, stats, .. } = analyzer;
+        Self { versions, anomalies, cycles, unknown, stats }
     }
 }
 
@@ -110,7 +110,7 @@ struct Analyzer<'c> {
 impl Analyzer<'_> {
     fn all(&mut self, odd: &[DirectAnomaly], budget: &Budget) {
         let (parsed, versions) = (self.parsed, self.versions);
-        self.oddities(odd);
+        self.anomalies(odd);
         let happened = versions.happened(parsed);
         let room = 2 * (parsed.reads.len() + parsed.writes.len()) + 3 * parsed.operations.len();
         let mut edges = Edges::with_room(parsed.operations.len() as u32, room);
@@ -119,8 +119,8 @@ impl Analyzer<'_> {
         let took_place = (0..parsed.operations.len() as u32).filter(|&at| happened[at as usize]);
         let spans = took_place.map(|at| Span::of(parsed.operation(at), at));
         in_time(&mut edges, &spans.collect::<Vec<Span>>(), Relation::RealTime, 0);
-        let components = entangled(&edges, data);
-        let is_lost_update = |oddity: &DirectAnomaly| matches!(oddity, DirectAnomaly::LostUpdate { .. });
+        let components = cyclic_components(&edges, data);
+        let is_lost_update = |direct: &DirectAnomaly| matches!(direct, DirectAnomaly::LostUpdate { .. });
         let mut cycles = Vec::from_iter(odd.iter().any(is_lost_update).then_some(Strength::LOST_UPDATE));
         for (nodes, edges) in &components {
             cycles.extend(self.component(&Component::new(parsed, versions, nodes, edges), budget));
@@ -141,10 +141,10 @@ impl Analyzer<'_> {
     }
 
     /// Collects the anomalies that need no cycle.
-    fn oddities(&mut self, odd: &[DirectAnomaly]) {
-        for oddity in odd {
-            self.refute(oddity.phenomenon(), Within::Nothing);
-            if let DirectAnomaly::LostUpdate { one, other } = *oddity
+    fn anomalies(&mut self, odd: &[DirectAnomaly]) {
+        for direct in odd {
+            self.refute(direct.phenomenon(), Within::Nothing);
+            if let DirectAnomaly::LostUpdate { one, other } = *direct
                 && self.level.strength().includes(Strength::LOST_UPDATE)
             {
                 for write in [one, other].map(|write| self.parsed.writes[write as usize]) {
@@ -434,7 +434,7 @@ impl Analyzer<'_> {
 
 /// The components with more than one node: their nodes below `data`, and the edges between these. In the order of their
 /// first nodes.
-fn entangled(edges: &Edges, data: u32) -> Vec<(Vec<u32>, Vec<Edge>)> {
+fn cyclic_components(edges: &Edges, data: u32) -> Vec<(Vec<u32>, Vec<Edge>)> {
     let graph = Graph::new(edges);
     let number = components(graph.nodes(), |node, next| {
         let to = graph.from(node).get(*next as usize)?.0;

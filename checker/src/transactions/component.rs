@@ -132,7 +132,10 @@ impl<'c> Component<'c> {
             (Phenomenon::FracturedRead, Within::Nothing) | (Phenomenon::MissedCause, Within::Sessions) => {
                 if matches!(self.versions, Versions::Registers(_)) {
                     // This finds only the plain cases. Inference decides the rest, so giving up is harmless.
-                    return Ok(self.sight(within).and_then(|graph| search(graph, members)).unwrap_or(None));
+                    return Ok(self
+                        .visibility_graph(within)
+                        .and_then(|graph| search(graph, members))
+                        .unwrap_or(None));
                 }
                 let history = Subhistory::new(self.parsed, self.versions, &self.members, excluded);
                 let (cycles, is_complete) =
@@ -173,7 +176,7 @@ impl<'c> Component<'c> {
     }
 
     /// The visibility graph: which transactions saw each write, and which definitely missed it.
-    fn sight(&self, within: Within) -> Result<Graph, Exhausted> {
+    fn visibility_graph(&self, within: Within) -> Result<Graph, Exhausted> {
         let mut edges = Edges::new(self.members.len() as u32);
         let mut writes: BTreeMap<u32, Vec<(u32, u32)>> = BTreeMap::new();
         for (&member, place) in self.members.iter().zip(0..) {

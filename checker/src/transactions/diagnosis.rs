@@ -36,7 +36,7 @@ use crate::verdict::{Budget, Report};
 pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_>, budget: &Budget) -> Report {
     let mut analysis = Analysis::new(level, &parsed, Exclusions::default(), budget);
     let mut reporter = Reporter::new(&analysis);
-    if analysis.oddities.is_empty() && analysis.cycles.is_empty() {
+    if analysis.anomalies.is_empty() && analysis.cycles.is_empty() {
         return reporter.report(&analysis);
     }
     let Causes { lost, unexplained, removal, prefixes, traces } = Causes::new(level, &parsed, &analysis);
@@ -45,8 +45,8 @@ pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_>, budg
     for (missing, symptom) in &lost {
         reporter.findings.add(lost_write(prover, level, missing, symptom.as_ref()));
     }
-    reporter.oddities(prover, &unexplained);
-    if let Some(key) = overwritten_yet_read(level, &parsed, &analysis.oddities) {
+    reporter.anomalies(prover, &unexplained);
+    if let Some(key) = overwritten_yet_read(level, &parsed, &analysis.anomalies) {
         reporter.findings.undecided(format!(
             "key {} could not be checked for lost writes and stale reads, because a value that no committed transaction \
              wrote was read after a later write had completed",
@@ -56,7 +56,7 @@ pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_>, budg
     if let Some(removal) = &removal {
         parsed.select(Selection::without(&parsed, &removal.reads, &removal.writes));
         analysis = Analysis::new(level, &parsed, removal.exclusions.clone(), budget);
-        reporter.oddities(Prover { parsed: &parsed, versions: &analysis.versions }, &analysis.oddities);
+        reporter.anomalies(Prover { parsed: &parsed, versions: &analysis.versions }, &analysis.anomalies);
     }
     reporter.cycles(Prover { parsed: &parsed, versions: &analysis.versions }, &analysis.cycles);
     reporter.unchecked_keys(&parsed, &analysis.versions);
@@ -71,15 +71,15 @@ pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_>, budg
 fn overwritten_yet_read(
     level: &Level,
     parsed: &ParsedHistory<'_>,
-    oddities: &[DirectAnomaly],
+    anomalies: &[DirectAnomaly],
 ) -> Option<u32> {
     if parsed.objects == Objects::Lists || level.within == Within::Nothing {
         return None;
     }
     // For each such value, the event by which it was written, and the start of its last read.
     let mut spans: FxHashMap<_, (u32, u32)> = FxHashMap::default();
-    for &oddity in oddities {
-        let (read, failed) = match oddity {
+    for &direct in anomalies {
+        let (read, failed) = match direct {
             DirectAnomaly::Aborted { read, write } => {
                 (read, parsed.operation(parsed.writes[write as usize].by).ret)
             }
@@ -107,7 +107,7 @@ pub(crate) fn examine_so_far(
 ) -> (Report, Versions) {
     let analysis = Analysis::new(level, parsed, Exclusions::default(), budget);
     let (mut reporter, prover) = (Reporter::new(&analysis), Prover { parsed, versions: &analysis.versions });
-    reporter.oddities(prover, &analysis.oddities);
+    reporter.anomalies(prover, &analysis.anomalies);
     reporter.cycles(prover, &analysis.cycles);
     (reporter.report(&analysis), analysis.versions)
 }
@@ -130,15 +130,15 @@ impl Reporter {
     }
 
     /// Reports the first direct anomaly of each new cause.
-    fn oddities(&mut self, prover: Prover<'_>, oddities: &[DirectAnomaly]) {
+    fn anomalies(&mut self, prover: Prover<'_>, anomalies: &[DirectAnomaly]) {
         let parsed = prover.parsed;
-        let causes: Vec<Cause> = oddities.iter().map(|oddity| oddity.cause(parsed)).collect();
-        let counts = wrong_responses(parsed, oddities);
-        for (&oddity, cause) in oddities.iter().zip(causes).filter(|&(_, cause)| self.reported.insert(cause))
+        let causes: Vec<Cause> = anomalies.iter().map(|direct| direct.cause(parsed)).collect();
+        let counts = wrong_responses(parsed, anomalies);
+        for (&direct, cause) in anomalies.iter().zip(causes).filter(|&(_, cause)| self.reported.insert(cause))
         {
-            let facts = prover.oddity(oddity);
+            let facts = prover.facts(direct);
             let mut finding =
-                Finding::new(oddity.kind(), None, prover.indexes(oddity.transactions(parsed)), facts.clone());
+                Finding::new(direct.kind(), None, prover.indexes(direct.transactions(parsed)), facts.clone());
             match facts {
                 IsolationFacts::RepeatedElement { write, persists, .. } => {
                     finding = finding.with_context(write.op.index());
@@ -146,8 +146,8 @@ impl Reporter {
                         finding.specialise(anomaly::DOUBLE_APPLY);
                     }
                 }
-                _ if oddity.victims(parsed).iter().any(|&write| self.traces.is_missing(parsed, write)) => {
-                    finding = finding.named_after_mildest(&[oddity.kind(), anomaly::LOST_WRITE]);
+                _ if direct.victims(parsed).iter().any(|&write| self.traces.is_missing(parsed, write)) => {
+                    finding = finding.named_after_mildest(&[direct.kind(), anomaly::LOST_WRITE]);
                 }
                 _ => {}
             }
@@ -219,16 +219,16 @@ impl Reporter {
         budget: &Budget,
     ) {
         exclusions.originals.clone_from(&parsed.originals);
-        let Analysis { versions, mut oddities, cycles, unknown, .. } =
+        let Analysis { versions, mut anomalies, cycles, unknown, .. } =
             Analysis::new(level, parsed, exclusions, budget);
         // A prefix has a transaction's later write only while it existed, so no loss explains an intermediate read there.
-        oddities.retain(|oddity| {
-            matches!(oddity, DirectAnomaly::Intermediate { .. })
-                || !oddity.victims(parsed).iter().any(|&write| self.traces.is_missing(parsed, write))
+        anomalies.retain(|direct| {
+            matches!(direct, DirectAnomaly::Intermediate { .. })
+                || !direct.victims(parsed).iter().any(|&write| self.traces.is_missing(parsed, write))
         });
         let cycles = unreported(parsed, cycles, reported);
         let prover = Prover { parsed, versions: &versions };
-        self.oddities(prover, &oddities);
+        self.anomalies(prover, &anomalies);
         self.cycles(prover, &cycles);
         let is_unclear = (0..parsed.keys.len() as u32).any(|key| !versions.is_clear(key));
         if !is_complete || !unknown.is_empty() || is_unclear {
@@ -331,9 +331,9 @@ fn lost_write(
     };
     let (mut proof, contradiction) = match symptom.filter(|_| !level.forbids_stale_reads()) {
         None => (Anomaly::claim(anomaly::LOST_WRITE, &[]), None),
-        Some(Symptom::DirectAnomaly(oddity)) => {
-            let ops = prover.indexes(oddity.transactions(prover.parsed));
-            (Anomaly::claim(oddity.kind(), &ops), Some(prover.oddity(*oddity)))
+        Some(Symptom::DirectAnomaly(direct)) => {
+            let ops = prover.indexes(direct.transactions(prover.parsed));
+            (Anomaly::claim(direct.kind(), &ops), Some(prover.facts(*direct)))
         }
         Some(Symptom::Cycle(found, cases)) => {
             let (proof, facts) = cycle(prover, found, cases, None);
@@ -350,7 +350,7 @@ fn lost_write(
     // The names of cycles must not match, since they also stand for stale reads. Under real time, a lost update has one too.
     let general = symptom.and_then(|symptom| match symptom {
         Symptom::DirectAnomaly(DirectAnomaly::LostUpdate { .. }) if level.forbids_stale_reads() => None,
-        Symptom::DirectAnomaly(oddity) => Some(oddity.kind()),
+        Symptom::DirectAnomaly(direct) => Some(direct.kind()),
         Symptom::Cycle(..) => None,
     });
     let general_names = general.into_iter().chain([anomaly::NONSERIALIZABLE]).map(str::to_owned).collect();

@@ -130,16 +130,16 @@ impl DirectAnomaly {
 /// For each cause of these direct anomalies, the number of transactions whose responses show it.
 pub(crate) fn wrong_responses(
     parsed: &ParsedHistory<'_>,
-    oddities: &[DirectAnomaly],
+    anomalies: &[DirectAnomaly],
 ) -> FxHashMap<Cause, u64> {
     // A wrong element of a list is one direct anomaly, however many reads return it. A duplicate is wrong only at its position.
     let mut elements: FxHashMap<(u32, Atom, Option<u32>), Cause> = FxHashMap::default();
     let mut responses: FxHashSet<(Cause, u32)> = FxHashSet::default();
-    for &oddity in oddities {
-        let (cause, transactions) = (oddity.cause(parsed), oddity.transactions(parsed));
+    for &direct in anomalies {
+        let (cause, transactions) = (direct.cause(parsed), direct.transactions(parsed));
         responses
-            .insert((cause, transactions[usize::from(matches!(oddity, DirectAnomaly::LostUpdate { .. }))]));
-        let (read, value, place) = match oddity {
+            .insert((cause, transactions[usize::from(matches!(direct, DirectAnomaly::LostUpdate { .. }))]));
+        let (read, value, place) = match direct {
             _ if parsed.objects == Objects::Registers => continue,
             DirectAnomaly::Aborted { read, write } => (read, parsed.writes[write as usize].value, None),
             DirectAnomaly::Phantom { read, place } => (read, DirectAnomaly::value(parsed, read, place), None),
@@ -178,8 +178,8 @@ pub(crate) fn written_again(parsed: &ParsedHistory<'_>, odd: &[DirectAnomaly]) -
 }
 
 /// The writes of failed transactions that these direct anomalies show.
-pub(crate) fn aborted(oddities: &[DirectAnomaly]) -> impl Iterator<Item = u32> {
-    oddities.iter().filter_map(|oddity| match *oddity {
+pub(crate) fn aborted(anomalies: &[DirectAnomaly]) -> impl Iterator<Item = u32> {
+    anomalies.iter().filter_map(|direct| match *direct {
         DirectAnomaly::Aborted { write, .. } => Some(write),
         _ => None,
     })

@@ -81,7 +81,7 @@ impl Monitor {
             let parsed = ParsedHistory::after(self.past, self.check.objects, history.operations());
             let parsed = parsed.map_err(|error| error.to_string())?;
             let (report, versions) = examine_so_far(self.check.level, &parsed, &BUDGET);
-            Ok((report.into_result(&history), forgets.then(|| self.sort_out(&parsed, &versions))))
+            Ok((report.into_result(&history), forgets.then(|| self.retained(&parsed, &versions))))
         });
         let (answer, sorted) = match judged {
             Ok(judged) => judged,
@@ -102,7 +102,7 @@ impl Monitor {
     }
 
     /// Selects the events to retain, and returns a summary of the dropped ones.
-    fn sort_out(&self, parsed: &ParsedHistory<'_>, versions: &Versions) -> (Vec<bool>, DroppedPrefix) {
+    fn retained(&self, parsed: &ParsedHistory<'_>, versions: &Versions) -> (Vec<bool>, DroppedPrefix) {
         let is_young = |by: u32| parsed.operation(by).ret.is_none_or(|ret| ret >= self.young);
         let mut is_read = vec![false; parsed.keys.len()];
         parsed.keys_read().filter(|&(by, _)| is_young(by)).for_each(|(_, key)| is_read[key as usize] = true);

@@ -12,7 +12,7 @@ ids! {
 
 /// Finds each actor's incarnation and each incarnation's last write. After those comes one more incarnation per key, for
 /// keys that are not ordered by clocks.
-pub(super) fn tell_apart(index: &mut VersionIndex<'_>) {
+pub(super) fn assign(index: &mut VersionIndex<'_>) {
     let mut leaders: IdVec<ActorId, ActorId> = index.actors.names.ids().collect();
     for place in index.entries.ids() {
         let dots = [index.clock(place), index.dots(place)].into_iter().flatten().flatten();

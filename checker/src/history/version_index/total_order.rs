@@ -23,7 +23,7 @@ use crate::collections::groups::Groups;
 use crate::history::{Operation, Outcome};
 
 /// Computes `has` and `needs` for the responses of all totally ordered keys.
-pub(super) fn up(index: &mut VersionIndex<'_>) {
+pub(super) fn rank_versions(index: &mut VersionIndex<'_>) {
     for (order, arrange) in [
         (Order::Timestamp, by_timestamp as fn(&mut VersionIndex<'_>)),
         (Order::Integer, by_number),

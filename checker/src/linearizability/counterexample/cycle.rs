@@ -45,8 +45,8 @@ pub(crate) fn find(object: &Object<'_>, writers: &Buckets, members: &[usize]) ->
             if !object.entries[one].precedes(&object.entries[other]) {
                 continue;
             }
-            for before in blocks.spoken_of_by(one) {
-                for after in blocks.spoken_of_by(other) {
+            for before in blocks.values_of(one) {
+                for after in blocks.values_of(other) {
                     let (before, after) = (blocks.block(before), blocks.block(after));
                     if before != after {
                         graph.update_edge(NodeIndex::new(before), NodeIndex::new(after), (one, other));
@@ -55,12 +55,12 @@ pub(crate) fn find(object: &Object<'_>, writers: &Buckets, members: &[usize]) ->
             }
         }
     }
-    let circle = circle(&graph);
-    circle.into_iter().map(|(ended, began)| blocks.precedence(ended, began)).collect()
+    let two_cycle = two_cycle(&graph);
+    two_cycle.into_iter().map(|(ended, began)| blocks.precedence(ended, began)).collect()
 }
 
 /// The pairs of members along a cycle of two blocks, if there is one.
-fn circle(graph: &DiGraph<(), (usize, usize)>) -> Vec<(usize, usize)> {
+fn two_cycle(graph: &DiGraph<(), (usize, usize)>) -> Vec<(usize, usize)> {
     let component = tarjan_scc(graph).into_iter().find(|component| component.len() > 1);
     let component = component.unwrap_or_default();
     let pairs = component.iter().flat_map(|&one| component.iter().map(move |&other| (one, other)));
@@ -85,18 +85,18 @@ impl<'b, 'h> Blocks<'b, 'h> {
 
     /// Of the members that wrote or saw a value of this block, the one that ended first.
     pub(crate) fn first_ended(&self, block: usize) -> Option<usize> {
-        let ended = self.speaking_of(block).filter(|&at| self.object.entries[at].ret.is_some());
+        let ended = self.members_of(block).filter(|&at| self.object.entries[at].ret.is_some());
         ended.min_by_key(|&at| self.object.entries[at].ret)
     }
 
     /// Of the members that wrote or saw a value of this block, the one that began last.
     pub(crate) fn last_begun(&self, block: usize) -> Option<usize> {
-        self.speaking_of(block).max_by_key(|&at| self.object.entries[at].call)
+        self.members_of(block).max_by_key(|&at| self.object.entries[at].call)
     }
 
-    fn speaking_of(&self, block: usize) -> impl Iterator<Item = usize> {
+    fn members_of(&self, block: usize) -> impl Iterator<Item = usize> {
         let speaks =
-            move |&at: &usize| self.spoken_of_by(at).into_iter().any(|place| self.block(place) == block);
+            move |&at: &usize| self.values_of(at).into_iter().any(|place| self.block(place) == block);
         self.members.iter().copied().filter(speaks)
     }
 
@@ -159,7 +159,7 @@ impl<'b, 'h> Blocks<'b, 'h> {
     }
 
     /// The indexes in `named` of the values that an entry wrote or definitely saw.
-    fn spoken_of_by(&self, entry: usize) -> Vec<usize> {
+    fn values_of(&self, entry: usize) -> Vec<usize> {
         let action = self.object.entries[entry].action;
         let values = [self.object.entries[entry].saw(), action.wrote()].into_iter().flatten();
         values.filter(|&value| self.is_once(value)).filter_map(|value| self.place(value)).collect()

@@ -70,13 +70,13 @@ pub(super) fn state(row: &[u64]) -> u32 {
 }
 
 /// The last link of the path.
-pub(super) fn way(row: &[u64]) -> Link {
+pub(super) fn path(row: &[u64]) -> Link {
     halves(row[0])[1]
 }
 
 /// A row's first word.
-pub(super) fn head(state: u32, way: Link) -> u64 {
-    u64::from(state) | u64::from(way) << 32
+pub(super) fn head(state: u32, path: Link) -> u64 {
+    u64::from(state) | u64::from(path) << 32
 }
 
 /// Whether the job with this slot has taken effect.

@@ -23,7 +23,7 @@ pub(super) struct OpenJobs {
     pub(super) job_of: Vec<Option<JobId>>,
     vacant: Vec<u32>,
     /// Open jobs other than reads, in the order of their ends; those that must take effect first at ties.
-    pub(super) movers: Vec<OpenWrite>,
+    pub(super) writes: Vec<OpenWrite>,
     /// The classes seen so far: their number, and how many members have been invoked. A class's index here is its *lane*.
     pub(super) lanes: Vec<(usize, u32)>,
     /// The number of open jobs that will return, including reads. The history can be cut where it is zero.
@@ -49,14 +49,14 @@ impl OpenJobs {
     /// Frees the slot of a job that has returned.
     pub(super) fn leave_slot(&mut self, slot: u32) {
         self.roles.remove(slot);
-        self.movers.retain(|mover| mover.slot != slot);
+        self.writes.retain(|write| write.slot != slot);
         self.vacant.push(slot);
     }
 
-    pub(super) fn add_mover(&mut self, mover: OpenWrite) {
-        let order = |mover: &OpenWrite| (mover.ret, !mover.must);
-        let at = self.movers.partition_point(|other| order(other) <= order(&mover));
-        self.movers.insert(at, mover);
+    pub(super) fn add_write(&mut self, write: OpenWrite) {
+        let order = |write: &OpenWrite| (write.ret, !write.must);
+        let at = self.writes.partition_point(|other| order(other) <= order(&write));
+        self.writes.insert(at, write);
     }
 
     /// Counts one more invoked member of a class, and returns its lane. May widen the layout.

@@ -22,18 +22,18 @@ pub(super) struct PathArena {
 }
 
 impl PathArena {
-    pub(super) fn extend(&mut self, way: Link, job: JobId) -> Link {
+    pub(super) fn extend(&mut self, path: Link, job: JobId) -> Link {
         let link = Link::try_from(self.links.len()).unwrap_or(START);
-        self.links.push((job, way));
+        self.links.push((job, path));
         link
     }
 
     /// The jobs of a path, in order.
-    pub(super) fn order(&self, mut way: Link) -> Vec<JobId> {
+    pub(super) fn order(&self, mut path: Link) -> Vec<JobId> {
         let mut order = Vec::new();
-        while let Some(&(job, before)) = self.links.get(way as usize) {
+        while let Some(&(job, before)) = self.links.get(path as usize) {
             order.push(job);
-            way = before;
+            path = before;
         }
         order.reverse();
         order
@@ -48,7 +48,7 @@ impl PathArena {
         let heads: Vec<&mut u64> = heads.collect();
         let mut moved = vec![START; self.links.len()];
         for head in &heads {
-            let mut at = configuration::way(&[**head]);
+            let mut at = configuration::path(&[**head]);
             while at != START && moved[at as usize] == START {
                 // Marked; the number comes below.
                 moved[at as usize] = 0;
@@ -70,9 +70,9 @@ impl PathArena {
         self.links.truncate(kept);
         self.kept = kept;
         for head in heads {
-            let way = configuration::way(&[*head]);
-            if way != START {
-                *head = configuration::head(configuration::state(&[*head]), moved[way as usize]);
+            let path = configuration::path(&[*head]);
+            if path != START {
+                *head = configuration::head(configuration::state(&[*head]), moved[path as usize]);
             }
         }
     }
@@ -90,24 +90,24 @@ mod tests {
 
     #[test]
     fn a_collection_keeps_the_live_ways_and_nothing_else() {
-        let mut trail = PathArena::default();
+        let mut paths = PathArena::default();
         let mut common = START;
         for job in 0..10 {
-            common = trail.extend(common, JobId::new(job));
+            common = paths.extend(common, JobId::new(job));
         }
-        let left = trail.extend(common, JobId::new(11));
+        let left = paths.extend(common, JobId::new(11));
         for dead in 0..131_072 {
-            trail.extend(common, JobId::new(dead));
+            paths.extend(common, JobId::new(dead));
         }
-        let mut right = trail.extend(common, JobId::new(12));
-        right = trail.extend(right, JobId::new(13));
+        let mut right = paths.extend(common, JobId::new(12));
+        right = paths.extend(right, JobId::new(13));
         let mut heads =
             [configuration::head(5, left), configuration::head(6, right), configuration::head(7, START)];
-        trail.collect(heads.iter_mut());
+        paths.collect(heads.iter_mut());
         let with = |rest: &[usize]| (0..10).chain(rest.iter().copied()).map(JobId::new).collect::<Vec<_>>();
-        assert_eq!(trail.order(configuration::way(&heads[..1])), with(&[11]));
-        assert_eq!(trail.order(configuration::way(&heads[1..])), with(&[12, 13]));
-        assert!(trail.order(configuration::way(&heads[2..])).is_empty());
-        assert_eq!(trail.links.len(), 13);
+        assert_eq!(paths.order(configuration::path(&heads[..1])), with(&[11]));
+        assert_eq!(paths.order(configuration::path(&heads[1..])), with(&[12, 13]));
+        assert!(paths.order(configuration::path(&heads[2..])).is_empty());
+        assert_eq!(paths.links.len(), 13);
     }
 }

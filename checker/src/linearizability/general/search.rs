@@ -24,7 +24,7 @@ pub(super) struct Search<'a, M: Model, G> {
     timeline: &'a Timeline,
     limits: Limits,
     states: States<'a, M>,
-    trail: PathArena,
+    paths: PathArena,
     index: OpenJobs,
     slot_of: IdVec<JobId, u32>,
     /// The configurations, one row after another.
@@ -65,7 +65,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             timeline,
             limits,
             states,
-            trail: PathArena::default(),
+            paths: PathArena::default(),
             slot_of: vec![0; jobs.len()].into(),
             frontier,
             seen: ConfigurationSet::default(),
@@ -106,7 +106,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
                 self.cut = now;
             }
         }
-        let order = self.order(configuration::way(&self.frontier));
+        let order = self.order(configuration::path(&self.frontier));
         Outcome { answer: Answer::Linearizable, steps: self.steps, stuck: None, order: Some(order) }
     }
 
@@ -123,10 +123,10 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
     ///
     /// A path may use more members of a class with plenty than exist. Removing the loops that return to the same state
     /// leaves few enough.
-    fn order(&self, way: u32) -> Vec<JobId> {
+    fn order(&self, path: u32) -> Vec<JobId> {
         let class_of = |job: JobId| self.timeline.class_of(job, self.jobs);
         let mut order: Vec<JobId> = Vec::new();
-        for job in self.trail.order(way) {
+        for job in self.paths.order(path) {
             let class = class_of(job);
             if class.is_some_and(|class| self.guide.is_constant(self.timeline.classes[class])) {
                 let since =
@@ -168,7 +168,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         self.index.bounded += usize::from(!is_endless(&self.jobs[job.index()]));
         let is_read = self.model.is_read(op);
         if !is_read {
-            self.index.add_mover(OpenWrite { job, op: name, slot, ret: *ret, must: *must });
+            self.index.add_write(OpenWrite { job, op: name, slot, ret: *ret, must: *must });
         }
         let roles = &mut self.index.roles;
         let free = *must && (is_read || self.guide.is_free(job));
@@ -184,7 +184,8 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             for row in self.frontier.chunks_exact_mut(self.index.layout.stride()) {
                 if self.states.stays(configuration::state(row), op, name) {
                     configuration::insert(row, slot);
-                    row[0] = head(configuration::state(row), self.trail.extend(configuration::way(row), job));
+                    row[0] =
+                        head(configuration::state(row), self.paths.extend(configuration::path(row), job));
                 }
             }
         }
@@ -283,7 +284,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         let rows = self.frontier.chunks_exact_mut(stride).map(|row| &mut row[0]);
         self.states.collect(rows.chain(self.beam.heads()));
         let rows = self.frontier.chunks_exact_mut(stride).map(|row| &mut row[0]);
-        self.trail.collect(rows.chain(self.beam.heads()));
+        self.paths.collect(rows.chain(self.beam.heads()));
     }
 
     fn within_limits(&self) -> Result<(), Exhausted> {
@@ -291,7 +292,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             return Err(Exhausted::Steps);
         }
         let sets = self.seen.bytes() + self.reached.bytes() + self.beam.bytes();
-        if sets + self.trail.bytes() + self.states.bytes() > self.limits.bytes {
+        if sets + self.paths.bytes() + self.states.bytes() > self.limits.bytes {
             return Err(Exhausted::Bytes);
         }
         Ok(())
@@ -304,8 +305,8 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
     fn expand(&mut self, target: u32, now: Moment) -> bool {
         self.rows += 1;
         let this = self.rows;
-        for at in 0..self.index.movers.len() {
-            let OpenWrite { job, op, slot, must, .. } = self.index.movers[at];
+        for at in 0..self.index.writes.len() {
+            let OpenWrite { job, op, slot, must, .. } = self.index.writes[at];
             if configuration::has(&self.base, slot) {
                 continue;
             }
@@ -346,7 +347,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
     fn place(&mut self, job: JobId, op: u32, now: Moment, target: u32) {
         self.steps += 1;
         let from = configuration::state(&self.base);
-        let way = configuration::way(&self.base);
+        let path = configuration::path(&self.base);
         let next = self.states.next(from, &self.jobs[job.index()].op, op);
         let several = matches!(next, Next::Choice(..));
         let marked = several.then(|| self.next.clone());
@@ -365,20 +366,20 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             }
             self.placed.push(job);
             self.settle(to);
-            self.next[0] = head(to, way);
+            self.next[0] = head(to, path);
             let store =
                 if configuration::has(&self.next, target) { &mut self.reached } else { &mut self.seen };
             if let Some(new) = store.insert(&self.next, &self.index.roles) {
-                let way = self.placed.iter().fold(way, |way, &job| self.trail.extend(way, job));
-                store.set_head(new, head(to, way));
+                let path = self.placed.iter().fold(path, |path, &job| self.paths.extend(path, job));
+                store.set_head(new, head(to, path));
             }
         }
     }
 
     /// Applies every closed job and its reads, which costs nothing just before a blind job.
     fn absorb(&mut self, before: u32, now: Moment) {
-        for at in 0..self.index.movers.len() {
-            let OpenWrite { job, op, slot, .. } = self.index.movers[at];
+        for at in 0..self.index.writes.len() {
+            let OpenWrite { job, op, slot, .. } = self.index.writes[at];
             if configuration::has(&self.next, slot) || !self.guide.is_closed(job, now) {
                 continue;
             }

@@ -141,7 +141,7 @@ impl<'a, M: Model> States<'a, M> {
             if let Some(state) = old[number].take() {
                 moved[number] = self.number(state);
             }
-            *head = configuration::head(moved[number], configuration::way(&[*head]));
+            *head = configuration::head(moved[number], configuration::path(&[*head]));
         }
         self.kept = self.states.len();
     }

@@ -110,7 +110,7 @@ impl PackedEvent {
 struct Sweep<'t> {
     tasks: &'t Tasks,
     steps: Vec<PackedEvent>,
-    ways: Vec<SweepState>,
+    states: Vec<SweepState>,
     /// Deletes that are open and never due.
     lasting: Vec<TaskId>,
     /// The placed tasks, each with a link to the previous entry of the same state.
@@ -134,7 +134,7 @@ impl Start {
 pub(super) fn sweep(tasks: &Tasks, limits: Limits) -> SweepResult {
     let mut sweep = Sweep::new(tasks, &[Start::EMPTY]);
     match sweep.run(None, limits) {
-        Ok(()) => SweepResult::Order(sweep.placed(sweep.ways[0].last)),
+        Ok(()) => SweepResult::Order(sweep.placed(sweep.states[0].last)),
         Err(ended) => ended,
     }
 }
@@ -154,13 +154,14 @@ pub(super) fn until(
 ) -> Result<Vec<Start>, SweepResult> {
     let mut sweep = Sweep::new(tasks, from);
     sweep.run(Some(moment), limits)?;
-    let start = |way: &SweepState| {
-        let lasting = sweep.lasting[way.spent..].iter().copied();
-        let due_first = way.inserts.iter().chain(&way.deletes).map(|&(_, task)| task);
-        let open = way.writes.iter().chain(&way.absents).copied().chain(due_first).chain(lasting).collect();
-        Start { absent: way.absent, open }
+    let start = |state: &SweepState| {
+        let lasting = sweep.lasting[state.spent..].iter().copied();
+        let due_first = state.inserts.iter().chain(&state.deletes).map(|&(_, task)| task);
+        let open =
+            state.writes.iter().chain(&state.absents).copied().chain(due_first).chain(lasting).collect();
+        Start { absent: state.absent, open }
     };
-    Ok(sweep.ways.iter().map(start).collect())
+    Ok(sweep.states.iter().map(start).collect())
 }
 
 /// All events, in order. Tasks that are open from the start get only a `Due` event.
@@ -194,19 +195,19 @@ fn is_lasting(task: &Task) -> bool {
 }
 
 /// Forks every state once for each task of the choice.
-fn branches(ways: &[SweepState], tasks: &Tasks, choice: ChoiceId) -> Vec<SweepState> {
+fn branches(states: &[SweepState], tasks: &Tasks, choice: ChoiceId) -> Vec<SweepState> {
     let among = tasks.choices[choice];
-    let choose = |way: &SweepState, task: TaskId| {
-        let mut way = way.clone();
-        way.chosen.push((choice, task));
-        way
+    let choose = |state: &SweepState, task: TaskId| {
+        let mut state = state.clone();
+        state.chosen.push((choice, task));
+        state
     };
-    ways.iter().flat_map(|way| among.tasks().map(move |task| choose(way, task))).collect()
+    states.iter().flat_map(|state| among.tasks().map(move |task| choose(state, task))).collect()
 }
 
 impl<'t> Sweep<'t> {
     fn new(tasks: &'t Tasks, from: &[Start]) -> Self {
-        let way = |start: &Start| {
+        let state = |start: &Start| {
             let of_sort = |sort: TaskKind| {
                 let open = start.open.iter().copied();
                 open.filter(move |&task| tasks.all[task].sort == sort)
@@ -228,7 +229,7 @@ impl<'t> Sweep<'t> {
             tasks,
             lasting: Vec::new(),
             steps: steps(tasks, from),
-            ways: from.iter().map(way).collect(),
+            states: from.iter().map(state).collect(),
             log: Vec::with_capacity(tasks.all.len()).into(),
         }
     }
@@ -236,117 +237,117 @@ impl<'t> Sweep<'t> {
     /// Processes all events, or those before `until`.
     fn run(&mut self, until: Option<Moment>, limits: Limits) -> Result<(), SweepResult> {
         let mut spent = 0;
-        let mut ways = std::mem::take(&mut self.ways);
+        let mut states = std::mem::take(&mut self.states);
         for at in 0..self.steps.len() {
             let (now, event) = self.steps[at].parts();
             if until.is_some_and(|until| until <= now) {
                 break;
             }
-            spent += ways.len() as u64;
+            spent += states.len() as u64;
             if spent > limits.steps {
                 return Err(SweepResult::Undecided { at: now, why: Exhausted::Steps });
             }
-            for way in &mut ways {
-                self.leave_zone(way, now);
+            for state in &mut states {
+                self.leave_zone(state, now);
             }
             match event {
                 SweepEvent::Open(task) if is_lasting(&self.tasks.all[task]) => {
                     self.lasting.push(task);
                     continue;
                 }
-                SweepEvent::Choose(choice) => ways = branches(&ways, self.tasks, choice),
-                _ => ways.retain_mut(|way| self.happen(way, event, at)),
+                SweepEvent::Choose(choice) => states = branches(&states, self.tasks, choice),
+                _ => states.retain_mut(|state| self.happen(state, event, at)),
             }
-            if ways.is_empty() {
+            if states.is_empty() {
                 return Err(SweepResult::Dead { at: now });
             }
-            if ways.len() > 1 {
-                prune(&mut ways);
+            if states.len() > 1 {
+                prune(&mut states);
             }
         }
-        for way in &mut ways {
-            self.leave_zone(way, until.unwrap_or(END));
+        for state in &mut states {
+            self.leave_zone(state, until.unwrap_or(END));
         }
-        self.ways = ways;
+        self.states = states;
         Ok(())
     }
 
     /// Leaves the state's zone, if it has ended by now.
-    fn leave_zone(&mut self, way: &mut SweepState, now: Moment) {
-        if way.is_busy() && way.busy_until <= now {
-            way.busy_until = Moment::START;
-            self.begin_absence(way);
+    fn leave_zone(&mut self, state: &mut SweepState, now: Moment) {
+        if state.is_busy() && state.busy_until <= now {
+            state.busy_until = Moment::START;
+            self.begin_absence(state);
         }
     }
 
     /// Applies an event to a state. Returns false if the state dies.
-    fn happen(&mut self, way: &mut SweepState, event: SweepEvent, step: usize) -> bool {
+    fn happen(&mut self, state: &mut SweepState, event: SweepEvent, step: usize) -> bool {
         let tasks = self.tasks;
         match event {
             SweepEvent::Choose(_) => {}
-            SweepEvent::Forget(over) => way.chosen.retain(|&(choice, _)| choice != over),
+            SweepEvent::Forget(over) => state.chosen.retain(|&(choice, _)| choice != over),
             SweepEvent::Open(at) | SweepEvent::Due(at) | SweepEvent::Begin(at)
-                if !way.concerns(at, &tasks.all[at]) => {}
-            SweepEvent::Open(at) => self.open(way, at, &tasks.all[at]),
-            SweepEvent::Due(at) => return self.due(way, at, &tasks.all[at]),
-            SweepEvent::Begin(at) => return self.begin(way, at, &tasks.all[at], step),
+                if !state.concerns(at, &tasks.all[at]) => {}
+            SweepEvent::Open(at) => self.open(state, at, &tasks.all[at]),
+            SweepEvent::Due(at) => return self.due(state, at, &tasks.all[at]),
+            SweepEvent::Begin(at) => return self.begin(state, at, &tasks.all[at], step),
         }
         true
     }
 
-    fn place(&mut self, way: &mut SweepState, task: TaskId) {
-        way.last = Some(self.log.push((task, way.last)));
+    fn place(&mut self, state: &mut SweepState, task: TaskId) {
+        state.last = Some(self.log.push((task, state.last)));
     }
 
-    fn open(&mut self, way: &mut SweepState, at: TaskId, task: &Task) {
-        let free = !way.is_busy();
+    fn open(&mut self, state: &mut SweepState, at: TaskId, task: &Task) {
+        let free = !state.is_busy();
         match task.sort {
-            TaskKind::Write if free && !way.absent => self.place(way, at),
-            TaskKind::Absent if free && way.absent => self.place(way, at),
-            TaskKind::Write => way.writes.push(at),
-            TaskKind::Absent => way.absents.push(at),
+            TaskKind::Write if free && !state.absent => self.place(state, at),
+            TaskKind::Absent if free && state.absent => self.place(state, at),
+            TaskKind::Write => state.writes.push(at),
+            TaskKind::Absent => state.absents.push(at),
             TaskKind::Insert => {
-                way.inserts.insert((task.close, at));
+                state.inserts.insert((task.close, at));
             }
             TaskKind::Delete => {
-                way.deletes.insert((task.close, at));
+                state.deletes.insert((task.close, at));
             }
             TaskKind::Zone { .. } => {}
         }
     }
 
     /// Handles a task's deadline. Returns false if a task that is needed cannot be placed.
-    fn due(&mut self, way: &mut SweepState, at: TaskId, task: &Task) -> bool {
+    fn due(&mut self, state: &mut SweepState, at: TaskId, task: &Task) -> bool {
         let entry = (task.close, at);
         let is_open = match task.sort {
-            TaskKind::Write => way.writes.contains(&at),
-            TaskKind::Absent => way.absents.contains(&at),
-            TaskKind::Insert => way.inserts.contains(&entry),
-            TaskKind::Delete => way.deletes.remove(&entry),
+            TaskKind::Write => state.writes.contains(&at),
+            TaskKind::Absent => state.absents.contains(&at),
+            TaskKind::Insert => state.inserts.contains(&entry),
+            TaskKind::Delete => state.deletes.remove(&entry),
             TaskKind::Zone { .. } => false,
         };
         if !is_open {
             return true;
         }
-        if way.is_busy() {
+        if state.is_busy() {
             // Its whole interval lies inside the zone.
             return !task.must;
         }
         match task.sort {
-            TaskKind::Write => self.end_absence(way),
-            TaskKind::Absent => return self.need_absence(way),
+            TaskKind::Write => self.end_absence(state),
+            TaskKind::Absent => return self.need_absence(state),
             TaskKind::Insert => {
-                if !self.need_absence(way) {
+                if !self.need_absence(state) {
                     return false;
                 }
-                way.inserts.remove(&entry);
-                self.place(way, at);
-                self.begin_value(way);
+                state.inserts.remove(&entry);
+                self.place(state, at);
+                self.begin_value(state);
             }
             TaskKind::Delete => {
-                self.end_absence(way);
-                self.place(way, at);
-                self.begin_absence(way);
+                self.end_absence(state);
+                self.place(state, at);
+                self.begin_absence(state);
             }
             TaskKind::Zone { .. } => {}
         }
@@ -354,42 +355,42 @@ impl<'t> Sweep<'t> {
     }
 
     /// Begins a zone. Returns false if that is impossible.
-    fn begin(&mut self, way: &mut SweepState, at: TaskId, task: &Task, step: usize) -> bool {
+    fn begin(&mut self, state: &mut SweepState, at: TaskId, task: &Task, step: usize) -> bool {
         let TaskKind::Zone { on_absence, leaves_absence } = task.sort else { return true };
         let is_longer = task.until != Moment::START;
-        if way.is_busy() {
+        if state.is_busy() {
             return false;
         }
-        if is_longer && !self.bring_forward(way, step, task.until) {
+        if is_longer && !self.bring_forward(state, step, task.until) {
             return false;
         }
         if !on_absence {
-            self.end_absence(way);
-        } else if !self.need_absence(way) {
+            self.end_absence(state);
+        } else if !self.need_absence(state) {
             return false;
         }
-        self.place(way, at);
+        self.place(state, at);
         if is_longer {
-            way.absent = false;
-            way.busy_until = task.until;
+            state.absent = false;
+            state.busy_until = task.until;
         } else if leaves_absence {
-            self.begin_absence(way);
+            self.begin_absence(state);
         } else {
-            self.begin_value(way);
+            self.begin_value(state);
         }
         true
     }
 
     /// Places now the tasks that are due after `step` and before `until`. Returns false if that is impossible.
-    fn bring_forward(&mut self, way: &mut SweepState, step: usize, until: Moment) -> bool {
+    fn bring_forward(&mut self, state: &mut SweepState, step: usize, until: Moment) -> bool {
         let tasks = self.tasks;
         let mut next = step + 1;
         while let Some((moment, event)) = self.steps.get(next).map(|step| step.parts())
             && moment < until
         {
             if let SweepEvent::Due(at) = event
-                && way.concerns(at, &tasks.all[at])
-                && !self.due(way, at, &tasks.all[at])
+                && state.concerns(at, &tasks.all[at])
+                && !self.due(state, at, &tasks.all[at])
             {
                 return false;
             }
@@ -399,51 +400,51 @@ impl<'t> Sweep<'t> {
     }
 
     /// Marks the item absent, and places the open reads of absence.
-    fn begin_absence(&mut self, way: &mut SweepState) {
-        way.absent = true;
-        for task in std::mem::take(&mut way.absents) {
-            self.place(way, task);
+    fn begin_absence(&mut self, state: &mut SweepState) {
+        state.absent = true;
+        for task in std::mem::take(&mut state.absents) {
+            self.place(state, task);
         }
     }
 
     /// Marks the item present, and places the open writes.
-    fn begin_value(&mut self, way: &mut SweepState) {
-        way.absent = false;
-        for task in std::mem::take(&mut way.writes) {
-            self.place(way, task);
+    fn begin_value(&mut self, state: &mut SweepState) {
+        state.absent = false;
+        for task in std::mem::take(&mut state.writes) {
+            self.place(state, task);
         }
     }
 
     /// Places the most urgent insert, if the item is absent, and all open writes. Call it before a task that overwrites
     /// any state.
-    fn end_absence(&mut self, way: &mut SweepState) {
-        if way.absent
-            && let Some((_, insert)) = way.inserts.pop_first()
+    fn end_absence(&mut self, state: &mut SweepState) {
+        if state.absent
+            && let Some((_, insert)) = state.inserts.pop_first()
         {
-            self.place(way, insert);
-            way.absent = false;
+            self.place(state, insert);
+            state.absent = false;
         }
-        if !way.writes.is_empty() {
-            self.begin_value(way);
+        if !state.writes.is_empty() {
+            self.begin_value(state);
         }
     }
 
     /// Makes the item absent, using a delete if necessary. Returns false if none is open.
-    fn need_absence(&mut self, way: &mut SweepState) -> bool {
-        if way.absent {
+    fn need_absence(&mut self, state: &mut SweepState) -> bool {
+        if state.absent {
             return true;
         }
-        let delete = match way.deletes.pop_first() {
+        let delete = match state.deletes.pop_first() {
             Some((_, delete)) => delete,
             None => {
-                let Some(&delete) = self.lasting.get(way.spent) else { return false };
-                way.spent += 1;
+                let Some(&delete) = self.lasting.get(state.spent) else { return false };
+                state.spent += 1;
                 delete
             }
         };
-        self.end_absence(way);
-        self.place(way, delete);
-        self.begin_absence(way);
+        self.end_absence(state);
+        self.place(state, delete);
+        self.begin_absence(state);
         true
     }
 

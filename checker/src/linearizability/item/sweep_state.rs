@@ -1,7 +1,7 @@
 //! The states of the sweep, and dominance between them.
 //!
 //! A [`SweepState`] records whether the item exists, which tasks are open, and which choices were made. Of two states
-//! that agree on the choices that still matter, a dominated one is dropped: see [`SweepState::serves_for`].
+//! that agree on the choices that still matter, a dominated one is dropped: see [`SweepState::dominates`].
 //! Incomparable states are both kept.
 //!
 //! Most long-open deletes are indeterminate and have no deadline. They are interchangeable, so a state only counts how
@@ -38,20 +38,20 @@ pub(super) struct SweepState {
     pub(super) last: Option<LogId>,
 }
 
-pub(super) fn prune(ways: &mut Vec<SweepState>) {
-    let mut kept: Vec<SweepState> = Vec::with_capacity(ways.len());
-    for way in ways.drain(..) {
-        if !kept.iter().any(|other| other.serves_for(&way)) {
-            kept.retain(|other| !way.serves_for(other));
-            kept.push(way);
+pub(super) fn prune(states: &mut Vec<SweepState>) {
+    let mut kept: Vec<SweepState> = Vec::with_capacity(states.len());
+    for state in states.drain(..) {
+        if !kept.iter().any(|other| other.dominates(&state)) {
+            kept.retain(|other| !state.dominates(other));
+            kept.push(state);
         }
     }
-    *ways = kept;
+    *states = kept;
 }
 
 impl SweepState {
     /// Whether this state dominates `other`: every continuation of `other` is also possible from it.
-    fn serves_for(&self, other: &Self) -> bool {
+    fn dominates(&self, other: &Self) -> bool {
         let better = self.absent && !other.absent && !other.is_busy();
         (self.absent == other.absent || better)
             && self.busy_until == other.busy_until
@@ -66,8 +66,8 @@ impl SweepState {
     fn has_as_many_deletes(&self, other: &Self) -> bool {
         // Deletes without a deadline cancel out, except for the difference in how many were used.
         let (more, fewer) = (other.spent.saturating_sub(self.spent), self.spent.saturating_sub(other.spent));
-        let last_first = |way: &Self, extra: usize| {
-            let due: Vec<Moment> = way.deletes.iter().rev().map(|&(due, _)| due).collect();
+        let last_first = |state: &Self, extra: usize| {
+            let due: Vec<Moment> = state.deletes.iter().rev().map(|&(due, _)| due).collect();
             repeat_n(END, extra).chain(due)
         };
         let mut mine = last_first(self, more);

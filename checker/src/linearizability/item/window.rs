@@ -100,11 +100,12 @@ impl Window {
     /// Returns the conflict, if the jobs so far cannot be ordered. Fails if a value has two writers, since the window
     /// can then decide nothing, now or later.
     pub(crate) fn conflict(&self, values: usize, limits: Limits) -> Result<Option<Conflict>, RepeatedValues> {
-        let found =
-            self.scene(values).and_then(|scene| match absence::go_on(&scene.tasks, &scene.starts, limits) {
+        let found = self.analysis(values).and_then(|analysis| {
+            match absence::go_on(&analysis.tasks, &analysis.starts, limits) {
                 Err(SweepResult::Dead { at }) => Err(Conflict { suspects: Vec::new(), at }.into()),
                 Ok(()) | Err(SweepResult::Order(_) | SweepResult::Undecided { .. }) => Ok(()),
-            });
+            }
+        });
         match found {
             Ok(()) => Ok(None),
             Err(ItemError::Conflict(conflict)) => Ok(Some(conflict)),
@@ -114,17 +115,17 @@ impl Window {
 
     /// Discards what is final. `open` is the first call among open operations, or the next moment.
     pub(crate) fn forget(&mut self, values: usize, open: Moment, limits: Limits) {
-        let Ok(scene) = self.scene(values) else { return };
-        let moment = scene.certain_until(open).max(self.from);
-        let Ok(starts) = absence::until(&scene.tasks, &scene.starts, moment, limits) else { return };
+        let Ok(analysis) = self.analysis(values) else { return };
+        let moment = analysis.certain_until(open).max(self.from);
+        let Ok(starts) = absence::until(&analysis.tasks, &analysis.starts, moment, limits) else { return };
         let mut carry: Vec<WindowStart> = Vec::new();
         for start in starts {
-            let one = scene.carry(&start);
+            let one = analysis.carry(&start);
             if !carry.contains(&one) {
                 carry.push(one);
             }
         }
-        let Retained { kept, excluded, mut heads, .. } = scene.still_needed(moment, open);
+        let Retained { kept, excluded, mut heads, .. } = analysis.still_needed(moment, open);
         let cut = heads.len() + kept.iter().take(self.heads).filter(|&&kept| kept).count();
         for at in excluded {
             self.jobs[at.index()].op.need = Need::Never;
@@ -134,7 +135,7 @@ impl Window {
         *self = Self { jobs: heads, heads: cut, carry, from: moment };
     }
 
-    fn scene(&self, values: usize) -> Result<Analysis<'_>, ItemError> {
+    fn analysis(&self, values: usize) -> Result<Analysis<'_>, ItemError> {
         let facts = Facts::new(&self.jobs, values)?;
         let blocks = blocks::find(&facts)?;
         let zones = zones::order(&facts, &blocks)?;

@@ -51,18 +51,18 @@ struct ObjectCheck<'a, V> {
 impl<V: Vocabulary> Modelled<V> {
     pub(super) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> (ObjectReport, Tally) {
         let progress = CheckProgress::new(limits, object.entries.len());
-        let mut inquiry = ObjectCheck {
+        let mut check = ObjectCheck {
             check: self,
             progress,
             listing: Listing::default(),
             attempts_left: FAILED_ATTEMPTS,
             last_proof: Vec::new(),
         };
-        let mut rest = inquiry.solve(object);
+        let mut rest = check.solve(object);
         if matches!(rest, Answer::Not { .. }) {
-            rest = inquiry.explain(object, rest, limits);
+            rest = check.explain(object, rest, limits);
         }
-        let ObjectCheck { progress, listing: Listing { findings, tally, .. }, .. } = inquiry;
+        let ObjectCheck { progress, listing: Listing { findings, tally, .. }, .. } = check;
         let CheckProgress { same_until, steps, certificate_steps, .. } = progress;
         (ObjectReport { rest, findings, same_until, apart: None, steps, certificate_steps }, tally)
     }

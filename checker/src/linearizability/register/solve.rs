@@ -27,7 +27,7 @@ pub enum Engine {
 }
 
 /// The aggressive search may use the step limit divided by this.
-const BOLD_SHARE: u64 = 4;
+const AGGRESSIVE_SHARE: u64 = 4;
 
 impl Problem {
     pub(crate) fn solve(&self, engine: Engine, limits: Limits) -> Solution {
@@ -74,13 +74,14 @@ impl Problem {
         if !self.jobs.iter().any(|job| matches!(job.op.need, Need::Not(_))) {
             return self.search(Reduction::Exact, limits);
         }
-        let bold = self.search(Reduction::Aggressive, Limits { steps: limits.steps / BOLD_SHARE, ..limits });
-        if bold.answer == Answer::Linearizable {
-            return bold;
+        let aggressive =
+            self.search(Reduction::Aggressive, Limits { steps: limits.steps / AGGRESSIVE_SHARE, ..limits });
+        if aggressive.answer == Answer::Linearizable {
+            return aggressive;
         }
-        let rest = Limits { steps: limits.steps.saturating_sub(bold.steps), ..limits };
-        let careful = self.search(Reduction::Exact, rest);
-        Solution { steps: bold.steps + careful.steps, ..careful }
+        let rest = Limits { steps: limits.steps.saturating_sub(aggressive.steps), ..limits };
+        let exact = self.search(Reduction::Exact, rest);
+        Solution { steps: aggressive.steps + exact.steps, ..exact }
     }
 
     fn search(&self, reduction: Reduction, limits: Limits) -> Solution {

@@ -166,7 +166,7 @@ pub(super) fn places(
 }
 
 /// Injects a fault at one of [`places`].
-pub(super) fn slip(
+pub(super) fn inject(
     object: &Object<'_>,
     witness: &Witness,
     images: &Images<'_>,
@@ -177,23 +177,23 @@ pub(super) fn slip(
     let at = witness.order[place];
     let entry = &object.entries[at.index()];
     let store = Store { object, witness, images };
-    let mut slip = Mutation::default();
+    let mut mutation = Mutation::default();
     match fault {
         Fault::StaleRead => {
             // A replica is usually one version behind, and sometimes up to four.
             let behind = if rng.below(4) > 0 { 1 } else { 2 + rng.place(3) };
             let answer = stale(entry, witness, behind).or_else(|| stale(entry, witness, 1));
-            slip.changes.extend(answer.map(|answer| (at, answer)));
-            slip.until = Some(place);
-            slip.looked = true;
+            mutation.changes.extend(answer.map(|answer| (at, answer)));
+            mutation.until = Some(place);
+            mutation.looked = true;
         }
-        Fault::LostWrite => store.run(place + 1, witness.before[place], &mut slip),
+        Fault::LostWrite => store.run(place + 1, witness.before[place], &mut mutation),
         Fault::LostUpdate => {
             if let Some(older) = on_older(entry, witness, place) {
                 let (answer, after) = store.answer(entry, older);
-                slip.changes.push((at, answer));
-                slip.looked = true;
-                store.run(place + 1, after, &mut slip);
+                mutation.changes.push((at, answer));
+                mutation.looked = true;
+                store.run(place + 1, after, &mut mutation);
             }
         }
         Fault::DeleteUndone => {
@@ -203,10 +203,10 @@ pub(super) fn slip(
             };
             let next_write = (place + 1..=witness.order.len()).find(writes).unwrap_or(witness.order.len());
             let back = place + 1 + rng.place(next_write - place);
-            store.run(back, witness.before[place], &mut slip);
+            store.run(back, witness.before[place], &mut mutation);
         }
     }
-    slip
+    mutation
 }
 
 /// The response of a replica that is `behind` versions behind. None if it is unchanged, if there is no such version, or if
@@ -242,11 +242,11 @@ struct Store<'s, 'h> {
 
 impl Store<'_, '_> {
     /// Replays from position `from` in `state`, until the state equals the recorded one.
-    fn run(&self, from: usize, mut state: Symbol, slip: &mut Mutation) {
+    fn run(&self, from: usize, mut state: Symbol, mutation: &mut Mutation) {
         let Witness { order, before, .. } = self.witness;
         for place in from..order.len() {
             if state == before[place] {
-                slip.until = Some(place - 1);
+                mutation.until = Some(place - 1);
                 return;
             }
             let at = order[place];
@@ -255,16 +255,16 @@ impl Store<'_, '_> {
             state = after;
             if entry.ret.is_none() {
                 if answer.wrote().is_none() {
-                    slip.unapplied.push(at);
+                    mutation.unapplied.push(at);
                 }
                 continue;
             }
-            slip.looked |= !matches!(entry.action, Action::Write { replaced: None, .. });
+            mutation.looked |= !matches!(entry.action, Action::Write { replaced: None, .. });
             if answer != entry.action {
-                slip.changes.push((at, answer));
+                mutation.changes.push((at, answer));
             }
         }
-        slip.until = (state == before[order.len()]).then(|| order.len() - 1);
+        mutation.until = (state == before[order.len()]).then(|| order.len() - 1);
     }
 
     /// The response to an operation in a state, and the next state.

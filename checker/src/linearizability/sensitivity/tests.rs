@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::mutations::{Fault, FaultKind, Images, Mutation, slip};
+use super::mutations::{Fault, FaultKind, Images, Mutation, inject};
 use super::{Subject, verdict};
 use crate::collections::ids::Id;
 use crate::history::{Event, History, HistoryBuilder};
@@ -262,7 +262,7 @@ fn in_copies(events: &[Event], mut look: impl FnMut(&Subject<'_, '_>, Fault, &Mu
                 look(
                     &subject,
                     kind.fault,
-                    &slip(object, &subject.witness, &images, kind.fault, place.index(), &mut rng),
+                    &inject(object, &subject.witness, &images, kind.fault, place.index(), &mut rng),
                 );
             }
         }
@@ -325,14 +325,14 @@ fn is_explained(jobs: &[Job<RegisterOp>], order: &[JobId], slips: Option<Fault>)
 fn copies_are_what_a_store_with_that_one_fault_would_have_led_to() {
     let mut copies = [0; Fault::ALL.len()];
     for seed in 0..60 {
-        in_copies(&random(seed, 40, seed % 2 == 0), |subject, kind, slip| {
-            let jobs = verdict::changed(subject, slip);
+        in_copies(&random(seed, 40, seed % 2 == 0), |subject, kind, mutation| {
+            let jobs = verdict::changed(subject, mutation);
             let mut order = subject.witness.order.clone();
             assert!(is_explained(&subject.whole.jobs, &order, None), "the witness explains the history");
-            order.retain(|at| !slip.unapplied.contains(at));
-            assert!(is_explained(&jobs, &order, Some(kind)), "seed {seed}: {kind:?} {slip:?}");
+            order.retain(|at| !mutation.unapplied.contains(at));
+            assert!(is_explained(&jobs, &order, Some(kind)), "seed {seed}: {kind:?} {mutation:?}");
             assert!(
-                slip.changes.is_empty() || !is_explained(&jobs, &order, None),
+                mutation.changes.is_empty() || !is_explained(&jobs, &order, None),
                 "a copy is wrong in order"
             );
             copies[kind as usize] += 1;
@@ -345,10 +345,10 @@ fn copies_are_what_a_store_with_that_one_fault_would_have_led_to() {
 fn what_is_not_refuted_could_have_been_recorded_from_a_store_that_works() {
     let (mut refuted, mut hidden) = (0, 0);
     for seed in 0..60 {
-        in_copies(&random(seed, 40, seed % 2 == 0), |subject, _, slip| {
-            let jobs = verdict::changed(subject, slip);
+        in_copies(&random(seed, 40, seed % 2 == 0), |subject, _, mutation| {
+            let jobs = verdict::changed(subject, mutation);
             let solution = Problem::new(jobs.clone(), subject.whole.values).solve(subject.engine, LIMITS);
-            let outcome = verdict::of(subject, slip);
+            let outcome = verdict::of(subject, mutation);
             match solution.order {
                 Some(order) => {
                     assert!(outcome.is_err());

@@ -25,11 +25,11 @@ use crate::specification::register::RegisterOp;
 const LIMITS: Limits = Limits { steps: 200_000, bytes: 64 << 20 };
 
 /// Checks the mutated history.
-pub(super) fn of(subject: &Subject<'_, '_>, slip: &Mutation) -> Outcome {
-    if slip.changes.is_empty() {
-        return Err(unseen(subject, slip));
+pub(super) fn of(subject: &Subject<'_, '_>, mutation: &Mutation) -> Outcome {
+    if mutation.changes.is_empty() {
+        return Err(unseen(subject, mutation));
     }
-    let copy = changed(subject, slip);
+    let copy = changed(subject, mutation);
     match solve(subject, copy.clone()) {
         Answer::Not { .. } => return Ok(()),
         Answer::Unknown { .. } => return Err(&UNDECIDED),
@@ -38,7 +38,7 @@ pub(super) fn of(subject: &Subject<'_, '_>, slip: &Mutation) -> Outcome {
     if copy.iter().all(|job| job.must) {
         return Err(&CONCURRENT);
     }
-    match solve(subject, settled(subject, slip, &copy)) {
+    match solve(subject, settled(subject, mutation, &copy)) {
         Answer::Not { .. } => Err(&INDETERMINATE),
         Answer::Unknown { .. } => Err(&UNDECIDED),
         Answer::Linearizable => Err(&CONCURRENT),
@@ -46,9 +46,9 @@ pub(super) fn of(subject: &Subject<'_, '_>, slip: &Mutation) -> Outcome {
 }
 
 /// Why no response differs.
-fn unseen(subject: &Subject<'_, '_>, slip: &Mutation) -> &'static Reason {
-    match slip.until.map(|place| &subject.object.entries[subject.witness.order[place].index()]) {
-        None if slip.looked => &INDISTINGUISHABLE,
+fn unseen(subject: &Subject<'_, '_>, mutation: &Mutation) -> &'static Reason {
+    match mutation.until.map(|place| &subject.object.entries[subject.witness.order[place].index()]) {
+        None if mutation.looked => &INDISTINGUISHABLE,
         None => &NO_LATER_READ,
         Some(Entry { ret: None, .. }) => &INDETERMINATE,
         Some(Entry { action: Action::Write { .. }, .. }) => &NEXT_WRITE_IS_BLIND,
@@ -57,9 +57,9 @@ fn unseen(subject: &Subject<'_, '_>, slip: &Mutation) -> &'static Reason {
 }
 
 /// The jobs of the mutated history.
-pub(super) fn changed(subject: &Subject<'_, '_>, slip: &Mutation) -> Vec<Job<RegisterOp>> {
+pub(super) fn changed(subject: &Subject<'_, '_>, mutation: &Mutation) -> Vec<Job<RegisterOp>> {
     let mut jobs = subject.whole.jobs.clone();
-    for &(at, action) in &slip.changes {
+    for &(at, action) in &mutation.changes {
         jobs[at.index()] = as_recorded(&Entry { action, ..subject.object.entries[at.index()] });
     }
     jobs
@@ -71,13 +71,13 @@ fn solve(subject: &Subject<'_, '_>, jobs: Vec<Job<RegisterOp>>) -> Answer {
 
 /// The mutated history with each indeterminate operation fixed: it takes effect at its moment in the witness, or never.
 /// Moments are doubled, so that these fall between the others.
-fn settled(subject: &Subject<'_, '_>, slip: &Mutation, copy: &[Job<RegisterOp>]) -> Vec<Job<RegisterOp>> {
+fn settled(subject: &Subject<'_, '_>, mutation: &Mutation, copy: &[Job<RegisterOp>]) -> Vec<Job<RegisterOp>> {
     let doubled = |moment: Moment| u32::from(moment) * 2;
     let mut at_moment = IdVec::from(vec![None; copy.len()]);
     for (&at, &moment) in subject.witness.order.iter().zip(&subject.witness.moments) {
         at_moment[at] = Some(Moment::from(doubled(moment) + 1));
     }
-    for &at in &slip.unapplied {
+    for &at in &mutation.unapplied {
         at_moment[at] = None;
     }
     let settle = |(job, &moment): (&Job<RegisterOp>, &Option<Moment>)| {

@@ -75,7 +75,7 @@ impl<'c, 'h> Causes<'c, 'h> {
             lost.filter(|(_, symptom)| symptom.is_some() || level.forbids_stale_reads()).collect();
 
         // The analysis finds an aborted append only in a key's longest read, and a rollback takes it out of that.
-        let mut unexplained = analysis.oddities.clone();
+        let mut unexplained = analysis.anomalies.clone();
         if parsed.objects == Objects::Lists
             && level.is_refuted_by(Phenomenon::CircularInformation, Within::Nothing)
         {
@@ -95,11 +95,11 @@ impl<'c, 'h> Causes<'c, 'h> {
         let is_any = writes.contains(&true);
         let reads: Vec<bool> =
             parsed.reads.iter().map(|read| is_any && parsed.depends_on(read, &writes)).collect();
-        unexplained.retain(|oddity| match *oddity {
+        unexplained.retain(|direct| match *direct {
             DirectAnomaly::Incompatible { read, longest, .. } => {
                 !reads[read as usize] && !reads[longest as usize]
             }
-            _ => !oddity.victims(parsed).iter().any(|&write| writes[write as usize]),
+            _ => !direct.victims(parsed).iter().any(|&write| writes[write as usize]),
         });
         let mut removal =
             Removal { reads: reads.clone(), writes: writes.clone(), exclusions: Exclusions::default() };
@@ -129,9 +129,9 @@ fn symptoms<'a>(
 ) -> FxHashMap<u32, Symptom<'a>> {
     let lost = |write: u32| losses.of(write).filter(|missing| missing.is_lost);
     let mut symptoms = FxHashMap::default();
-    for &oddity in &analysis.oddities {
-        for write in oddity.victims(parsed).into_iter().filter(|&write| lost(write).is_some()) {
-            symptoms.entry(write).or_insert(Symptom::DirectAnomaly(oddity));
+    for &direct in &analysis.anomalies {
+        for write in direct.victims(parsed).into_iter().filter(|&write| lost(write).is_some()) {
+            symptoms.entry(write).or_insert(Symptom::DirectAnomaly(direct));
         }
     }
     // While a write was still being read, an edge into it did not follow from its loss.
@@ -168,9 +168,9 @@ fn explained_writes(
     parsed: &ParsedHistory<'_>,
     losses: &Losses,
     is_loss_reported: bool,
-    oddities: &[DirectAnomaly],
+    anomalies: &[DirectAnomaly],
 ) -> Vec<bool> {
-    let failed: FxHashSet<u32> = aborted(oddities).map(|write| parsed.writes[write as usize].by).collect();
+    let failed: FxHashSet<u32> = aborted(anomalies).map(|write| parsed.writes[write as usize].by).collect();
     let lost = || {
         let lost = losses.missing.iter().filter(|one| one.is_lost && is_loss_reported);
         lost.map(|one| parsed.writes[one.write as usize])
@@ -209,19 +209,19 @@ impl Removal {
     }
 
     /// Where whole reads of a list disagree, removes the smaller side, so that the list has an order again.
-    fn settle_conflicts(&mut self, parsed: &ParsedHistory<'_>, oddities: &[DirectAnomaly]) {
+    fn settle_conflicts(&mut self, parsed: &ParsedHistory<'_>, anomalies: &[DirectAnomaly]) {
         // For each key, the first disputed position, and the dissenting reads less those that agree with the longest.
         let mut disputes: FxHashMap<u32, (u32, i64)> = FxHashMap::default();
         let mut dissents = vec![false; parsed.reads.len()];
-        for &oddity in oddities {
-            let DirectAnomaly::Incompatible { read, place, .. } = oddity else { continue };
+        for &direct in anomalies {
+            let DirectAnomaly::Incompatible { read, place, .. } = direct else { continue };
             let key = parsed.reads[read as usize].key;
             if parsed.partial.contains(&key) {
                 continue;
             }
             let (first, majority) = disputes.entry(key).or_insert((place, 0));
             (*first, *majority, dissents[read as usize]) = (place.min(*first), *majority + 1, true);
-            for write in oddity.victims(parsed) {
+            for write in direct.victims(parsed) {
                 let weakest = Strength(Phenomenon::DirtyWrite, Within::Nothing);
                 self.exclusions.add_write(weakest, parsed.writes[write as usize].by, key);
             }

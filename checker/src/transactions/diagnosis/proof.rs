@@ -71,7 +71,7 @@ impl Prover<'_> {
         self.read(&self.parsed.reads[at as usize])
     }
 
-    pub(crate) fn oddity(&self, oddity: DirectAnomaly) -> IsolationFacts {
+    pub(crate) fn facts(&self, direct: DirectAnomaly) -> IsolationFacts {
         let parsed = self.parsed;
         let value = |read: u32, place: u32| parsed.value(DirectAnomaly::value(parsed, read, place));
         let sighting = |read: u32, place: u32| Sighting {
@@ -83,7 +83,7 @@ impl Prover<'_> {
             read: self.read_at(parsed.writes[write as usize].after),
             write: self.write(write),
         };
-        match oddity {
+        match direct {
             DirectAnomaly::Internal { at } => self.internal(&parsed.odd[at as usize]),
             DirectAnomaly::Phantom { read, place } => {
                 IsolationFacts::PhantomValue { read: self.read_at(read), value: value(read, place) }

@@ -27,7 +27,7 @@ static NOTHING: Value = Value::Null;
 struct Fault<'h> {
     at: usize,
     /// Registers, and the wrong values returned for them.
-    lies: Vec<(&'h Value, &'h Value)>,
+    wrong_values: Vec<(&'h Value, &'h Value)>,
     /// The registers in whose history it may show.
     concerned: Vec<&'h Value>,
 }
@@ -102,14 +102,14 @@ impl<'h> Registers<'h> {
                 all => (CHECK_IGNORED, all.iter().copied().chain([key]).collect()),
             };
             let amid_writes = is_amid(&operations[by], operation);
-            places.add(kind, amid_writes, Fault { at, lies: vec![(key, before)], concerned });
+            places.add(kind, amid_writes, Fault { at, wrong_values: vec![(key, before)], concerned });
         }
         let [(key, seen, before, by), ..] = told.as_slice() else { return };
         if !written.is_empty() {
             return;
         }
         if let Some((other, ..)) = told[1..].iter().find(|(other, .., writer)| other != key && writer == by) {
-            let fault = Fault { at, lies: vec![(key, before)], concerned: vec![key, other] };
+            let fault = Fault { at, wrong_values: vec![(key, before)], concerned: vec![key, other] };
             places.add(FRACTURED_READ, false, fault);
         }
         let missed = |(other, seen): &(&'h Value, &'h Value)| {
@@ -118,8 +118,11 @@ impl<'h> Registers<'h> {
         };
         let is_only = self.only.get(key).copied().flatten() == Some(*seen);
         if let Some((other, value)) = reads.iter().find_map(missed).filter(|_| is_only) {
-            let fault =
-                Fault { at, lies: vec![(key, &NOTHING), (other, value)], concerned: vec![key, other] };
+            let fault = Fault {
+                at,
+                wrong_values: vec![(key, &NOTHING), (other, value)],
+                concerned: vec![key, other],
+            };
             // One write was concurrent with the read. Otherwise only one order could be observed.
             places.add(LONG_FORK, true, fault);
         }
@@ -137,8 +140,8 @@ impl<'h> Registers<'h> {
             let steps = completion.value.as_array_mut().into_iter().flatten();
             for step in steps.filter(|step| operation.index == wrong && step[0].as_str().is_some_and(is_read))
             {
-                if let Some((_, lie)) = fault.lies.iter().find(|(key, _)| step[1] == **key) {
-                    step[2] = (*lie).clone();
+                if let Some((_, wrong_value)) = fault.wrong_values.iter().find(|(key, _)| step[1] == **key) {
+                    step[2] = (*wrong_value).clone();
                 }
             }
         });

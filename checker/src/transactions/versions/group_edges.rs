@@ -7,7 +7,7 @@
 use crate::transactions::graph::{Edges, Relation};
 
 /// The groups of all keys.
-pub(crate) struct Groups {
+pub(crate) struct GroupEdges {
     /// The offset of each key's members, followed by the total number of members.
     starts: Vec<u32>,
     members: Vec<u32>,
@@ -18,7 +18,7 @@ pub(crate) struct Groups {
 }
 
 /// Makes the joints for groups of transactions: pairs of a key and a member, sorted, each once.
-pub(crate) fn everybody_else(keys: usize, pairs: &[(u32, u32)], edges: &mut Edges) -> Groups {
+pub(crate) fn join_groups(keys: usize, pairs: &[(u32, u32)], edges: &mut Edges) -> GroupEdges {
     let mut starts = vec![0_u32; keys + 1];
     for &(key, _) in pairs {
         starts[key as usize + 1] += 1;
@@ -42,10 +42,10 @@ pub(crate) fn everybody_else(keys: usize, pairs: &[(u32, u32)], edges: &mut Edge
     let up_to = row(&mut pairs.iter());
     let mut from = row(&mut pairs.iter().rev());
     from.reverse();
-    Groups { starts, members: pairs.iter().map(|&(_, member)| member).collect(), up_to, from }
+    GroupEdges { starts, members: pairs.iter().map(|&(_, member)| member).collect(), up_to, from }
 }
 
-impl Groups {
+impl GroupEdges {
     /// Adds that a transaction missed the writes of all other members of a key's group.
     pub(crate) fn after(&self, edges: &mut Edges, who: u32, key: u32, missed: Relation) {
         let (start, end) = (self.starts[key as usize] as usize, self.starts[key as usize + 1] as usize);
@@ -74,7 +74,7 @@ mod tests {
         let pairs: Vec<(u32, u32)> = vec![(0, 1), (0, 3), (0, 4), (0, 6), (2, 5)];
         for who in 0..8 {
             let mut edges = Edges::new(8);
-            let rest = everybody_else(3, &pairs, &mut edges);
+            let rest = join_groups(3, &pairs, &mut edges);
             rest.after(&mut edges, who, 0, Relation::Anti);
             rest.after(&mut edges, who, 1, Relation::Anti);
             let graph = Graph::new(&edges);

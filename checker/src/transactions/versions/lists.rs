@@ -13,7 +13,7 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::group_edges::everybody_else;
+use super::group_edges::join_groups;
 use crate::history::Outcome;
 use crate::transactions::direct_anomalies::{DirectAnomaly, written_again};
 use crate::transactions::graph::{Edges, Relation};
@@ -323,7 +323,7 @@ impl Lists {
                 edges.add(by(last), writer, Relation::Write, key);
             }
         }
-        let everybody = everybody_else(parsed.keys.len(), &unread, edges);
+        let unordered = join_groups(parsed.keys.len(), &unread, edges);
         for read in parsed.reads.iter().filter(|read| self.is_clear(read.key)) {
             let (versions, seen) = (self.versions(read.key), read.length());
             let last = self.first_write(parsed, read.key, versions[..seen].iter().rev());
@@ -332,7 +332,7 @@ impl Lists {
             }
             let missed = read.missed();
             match self.first_write(parsed, read.key, versions[seen..].iter()) {
-                Some(NONE) => everybody.after(edges, read.by, read.key, missed),
+                Some(NONE) => unordered.after(edges, read.by, read.key, missed),
                 Some(next) => edges.add(read.by, by(next), missed, read.key),
                 None => {}
             }

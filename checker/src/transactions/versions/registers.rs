@@ -8,7 +8,7 @@
 //!
 //! A register is null before its first write. If a transaction writes null, reads of null are ambiguous, and are ignored.
 
-use super::group_edges::everybody_else;
+use super::group_edges::join_groups;
 use crate::history::Outcome;
 use crate::transactions::direct_anomalies::{DirectAnomaly, written_again};
 use crate::transactions::graph::{Edges, Relation};
@@ -156,7 +156,7 @@ impl Registers {
             }
         }
         let first = self.first_writers(parsed, happened);
-        let everybody = everybody_else(parsed.keys.len(), &first, edges);
+        let unordered = join_groups(parsed.keys.len(), &first, edges);
         for (read, &shown) in parsed.reads.iter().zip(&self.shown) {
             if self.unclear[read.key as usize] {
                 continue;
@@ -168,7 +168,7 @@ impl Registers {
                     edges.add(read.by, by(next), read.missed(), read.key);
                 }
             } else if read.seen.is_null() && self.begins_empty(read.key) {
-                everybody.after(edges, read.by, read.key, read.missed());
+                unordered.after(edges, read.by, read.key, read.missed());
             }
         }
     }
