@@ -35,6 +35,10 @@ impl<'a, 'h> Narrator<'a, 'h> {
         Some(&self.operations[at])
     }
 
+    pub(crate) fn outcome(&self, op: Op) -> Option<Outcome> {
+        self.find(op).map(Operation::outcome)
+    }
+
     fn or_initial(&self, op: Op, phrase: impl FnOnce(&Operation<'h>) -> String) -> String {
         self.find(op).map_or_else(|| INITIAL.to_owned(), phrase)
     }
@@ -157,8 +161,9 @@ fn predicate(operation: &Operation<'_>) -> String {
         (_, Outcome::Ok) if is_read(operation) && is_empty => return "found nothing".to_owned(),
         (_, Outcome::Ok) if is_read(operation) => return format!("read {}", shown(result)),
         ("dequeue", Outcome::Ok) if !is_empty => return format!("dequeued {}", shown(result)),
-        ("dequeue", Outcome::Ok) => return "found the queue empty".to_owned(),
-        ("dequeue", Outcome::Fail) if operation.condition_failed() => {
+        ("dequeue", _)
+            if outcome == Outcome::Ok || (outcome == Outcome::Fail && operation.condition_failed()) =>
+        {
             return "found the queue empty".to_owned();
         }
         ("dequeue", Outcome::Info) => return "tried to dequeue, with an unknown outcome".to_owned(),

@@ -1,7 +1,5 @@
 //! How facts cite operations, and the macro that defines facts.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -58,12 +56,6 @@ impl<T: Cites> Cites for Option<T> {
 impl<T: Cites> Cites for Vec<T> {
     fn each_op(&mut self, visit: &mut dyn FnMut(&mut Op)) {
         self.iter_mut().for_each(|one| one.each_op(visit));
-    }
-}
-
-impl<T: Cites> Cites for BTreeMap<String, T> {
-    fn each_op(&mut self, visit: &mut dyn FnMut(&mut Op)) {
-        self.values_mut().for_each(|one| one.each_op(visit));
     }
 }
 

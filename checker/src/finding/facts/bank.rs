@@ -116,7 +116,7 @@ impl Reading {
     /// The same after a transfer that it lacks. Unless that was acknowledged, only an earlier read makes that wrong.
     fn lacking(&self, transfer: Option<Op>, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         let sentence = self.after(transfer, text);
-        if transfer.and_then(|op| text.find(op)).is_some_and(|found| found.outcome() == Outcome::Ok) {
+        if transfer.and_then(|op| text.outcome(op)) == Some(Outcome::Ok) {
             return sentence;
         }
         let began = text.find(self.read).map(|read| read.call);

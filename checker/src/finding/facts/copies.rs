@@ -6,7 +6,7 @@ use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
 use crate::finding::wording::{capitalised, clipped, listed, seconds, shown};
-use crate::history::{Operation, Outcome};
+use crate::history::Outcome;
 
 facts! {
     enum CopyFacts {
@@ -58,7 +58,7 @@ impl Written {
             Value::Null => ("delete", "deleted", "the item".to_owned()),
             value => ("write", "wrote", shown(Some(value))),
         };
-        let predicate = match text.find(self.op).map(Operation::outcome) {
+        let predicate = match text.outcome(self.op) {
             Some(Outcome::Fail) => format!("failed to {verb} {object}"),
             Some(Outcome::Info) => format!("tried to {verb} {object}, with an unknown outcome"),
             _ => format!("{past} {object}"),

@@ -70,10 +70,7 @@ impl Cites for DynamodbFacts {
                     rule.each_op(visit);
                 }
             }
-            Self::Index(facts) => {
-                visit(&mut facts.read);
-                facts.rule.each_op(visit);
-            }
+            Self::Index(facts) => facts.each_op(visit),
             Self::Stream(facts) => facts.each_op(visit),
         }
     }

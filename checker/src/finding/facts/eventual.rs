@@ -1,9 +1,7 @@
 //! The facts of eventual consistency, sessions, staleness and availability.
 
-mod elements;
-mod items;
 mod phrases;
-mod sessions;
+mod sentences;
 
 use serde_json::Value;
 
@@ -148,58 +146,32 @@ impl EventualFacts {
     }
 
     pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
-        let text = &phrases::Phrases::new(text, anomaly, self.element());
-        let sentence = match self {
-            Self::Diverged { first, second, .. } => items::diverged(text, first, second),
-            Self::SetsDiverged { first, second, .. } => elements::sets_diverged(text, first, second),
-            Self::LostWrite { write, observed, .. } => items::lost_write(text, write, observed),
-            Self::Resurrected { write, delete, observed, basis, .. } => {
-                items::resurrected(text, *write, *delete, observed, *basis)
-            }
-            Self::LowerTimestampWon { write, expected_timestamp, observed, observed_timestamp, basis } => {
-                let observed = (observed, observed_timestamp.as_ref());
-                items::lower_timestamp_won(text, (write, expected_timestamp), observed, *basis)
-            }
-            Self::VersionReused { first, second, version } => {
-                items::version_reused(text, *first, *second, version)
-            }
-            Self::SiblingLost { write, observed } => items::sibling_lost(text, write, observed),
-            Self::FalseConflict { write, replaced, observed } => {
-                items::false_conflict(text, write, replaced, observed)
-            }
-            Self::UnresolvedSiblings { conflict, write, replaced, observed } => {
-                items::unresolved_siblings(text, conflict, write, replaced, observed)
-            }
-            Self::LostElement { add, last_seen, read, .. } => elements::lost(text, *add, *last_seen, *read),
-            Self::ElementDiverged { add, last_seen, read, .. } => {
-                elements::diverged(text, *add, *last_seen, *read)
-            }
-            Self::ElementNotInFinalReads { add, read, .. } => elements::not_in_final_reads(text, *add, *read),
-            Self::ElementDropped { add, read, .. } => elements::dropped(text, *add, *read),
-            Self::StaleElement { add, read, behind_ms, .. } => elements::stale(text, *add, *read, *behind_ms),
-            Self::ElementResurrected { add, remove, absent, read, .. } => {
-                elements::resurrected(text, *add, *remove, *absent, *read)
-            }
-            Self::UnexpectedElement { element, add, read } => {
-                elements::unexpected(text, element, *add, *read)
-            }
-            Self::DuplicateElement { element, read } => elements::duplicate(text, element, *read),
-            Self::OwnOperationMissed { earlier, missing, observed } => {
-                sessions::own_operation_missed(text, earlier, missing.as_deref(), observed)
-            }
-            Self::PredecessorMissed { earlier, write, sighting, missing, observed } => {
-                sessions::predecessor_missed(text, [earlier, write, sighting, observed], missing.as_deref())
-            }
-            Self::CauseMissed { steps } => sessions::cause_missed(text, steps),
-            Self::CausalCycle { steps } => sessions::causal_cycle(text, steps),
-            Self::UnwrittenValue { write, observed } => sessions::unwritten_value(text, *write, observed),
-            Self::TooStale { write, observed, behind_ns, versions_behind, bound_ns } => {
-                sessions::too_stale(text, write, observed, *versions_behind, [*behind_ns, *bound_ns])
-            }
-            Self::Unavailable { side, partition_ns, requests, served, required, writes_only } => {
-                sessions::unavailable(side, *partition_ns, [*served, *requests], *required, *writes_only)
-            }
-        };
-        crate::finding::wording::capitalised(&sentence)
+        let text = phrases::Phrases::new(text, anomaly, self.element());
+        crate::finding::wording::capitalised(&match self {
+            Self::Diverged { .. }
+            | Self::SetsDiverged { .. }
+            | Self::LostWrite { .. }
+            | Self::Resurrected { .. }
+            | Self::LowerTimestampWon { .. } => text.about_item(self),
+            Self::VersionReused { .. }
+            | Self::SiblingLost { .. }
+            | Self::FalseConflict { .. }
+            | Self::UnresolvedSiblings { .. } => text.about_siblings(self),
+            Self::LostElement { .. }
+            | Self::ElementDiverged { .. }
+            | Self::ElementNotInFinalReads { .. }
+            | Self::ElementDropped { .. }
+            | Self::StaleElement { .. }
+            | Self::ElementResurrected { .. }
+            | Self::UnexpectedElement { .. }
+            | Self::DuplicateElement { .. } => text.about_element(self),
+            Self::OwnOperationMissed { .. }
+            | Self::PredecessorMissed { .. }
+            | Self::CauseMissed { .. }
+            | Self::CausalCycle { .. }
+            | Self::UnwrittenValue { .. }
+            | Self::TooStale { .. }
+            | Self::Unavailable { .. } => text.about_clients(self),
+        })
     }
 }

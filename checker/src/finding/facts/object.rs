@@ -87,8 +87,26 @@ impl Proof {
         }
     }
 
+    /// The clauses of its operations. The omitted ones are only counted.
     fn clauses(&self, text: &Narrator<'_, '_>) -> String {
-        quoting::clauses(text, &self.operations, self.omitted, &self.about, &self.enqueued)
+        let operations = self.operations.iter().filter_map(|&op| text.find(op));
+        let written = operations.filter_map(|operation| match operation.f() {
+            "dequeue" => operation.result(),
+            _ => Some(operation.argument()),
+        });
+        let matter: Vec<Value> =
+            self.about.iter().chain(written.filter(|value| !value.is_null())).cloned().collect();
+        let describe = |(at, &op): (usize, &Op)| match self.enqueued.get(at) {
+            Some(element) if op == Op::Initial => format!("the queue initially held {}", quoted(element)),
+            _ => quoting::clause(text, op, &matter),
+        };
+        let mut clauses: Vec<String> = self.operations.iter().enumerate().map(describe).collect();
+        clauses.dedup();
+        match self.omitted {
+            0 => clauses.join("; "),
+            1 => format!("after 1 earlier operation, {}", clauses.join("; ")),
+            omitted => format!("after {omitted} earlier operations, {}", clauses.join("; ")),
+        }
     }
 
     fn explain(&self, text: &Narrator<'_, '_>, conclusion: &str) -> String {
@@ -276,9 +294,7 @@ impl ObjectFacts {
             }
             Self::NoOrder { proof } => proof
                 .explain(text, "No order of these operations agrees with both real time and their results"),
-            Self::Custom { why, proof } => {
-                format!("{why}: {}.", proof.clauses(text))
-            }
+            Self::Custom { why, proof } => format!("{why}: {}.", proof.clauses(text)),
             _ => return None,
         })
     }

@@ -1,6 +1,5 @@
 //! The rules that compare one read of a secondary index with the operations on its table.
 
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::anomaly::dynamodb as names;
@@ -9,19 +8,10 @@ use crate::finding::op::{Op, facts};
 use crate::finding::wording::{capitalised, shown};
 use crate::history::Operation;
 
-/// A read of an index that shows an item wrongly.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "internal, and the names suffice")]
-pub struct IndexFacts {
-    #[serde(flatten)]
-    pub rule: IndexRule,
-    pub read: Op,
-    pub index: String,
-    pub is_local: bool,
-    pub is_eventual: bool,
-}
-
 facts! {
+    /// A read of an index that shows an item wrongly.
+    struct IndexFacts { #[serde(flatten)] rule: IndexRule, read: Op, index: String, is_local: bool, is_eventual: bool }
+
     enum IndexRule {
         UnwrittenEntry { observed: Value },
         /// The read ended before the write began.

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
 use crate::finding::wording::{capitalised, shown};
-use crate::history::{Operation, Outcome};
+use crate::history::Outcome;
 
 facts! {
     enum StreamFacts {
@@ -51,7 +51,7 @@ impl Write {
             ("write", "wrote", format!("{} to {item}", self.value))
         };
         let call = text.call(self.operation);
-        match text.find(self.operation).map_or(Outcome::Ok, Operation::outcome) {
+        match text.outcome(self.operation).unwrap_or(Outcome::Ok) {
             Outcome::Ok => format!("{call} {past} {object}"),
             Outcome::Fail => format!("{call} failed to {verb} {object}"),
             Outcome::Info => format!("{call} tried to {verb} {object}, with an unknown outcome"),

@@ -81,15 +81,11 @@ impl<'t, 'a, 'h> Phrases<'t, 'a, 'h> {
         self.text.find(op).is_some_and(|found| found.f() == "read" || found.is_replica_read())
     }
 
-    pub(super) fn has_failed(&self, op: Op) -> bool {
-        self.text.find(op).is_some_and(|found| found.outcome() == Outcome::Fail)
-    }
-
     /// Why no read can return `what`: its write failed, came too late, or does not exist.
     pub(super) fn unwritten(&self, what: &str, verb: &str, write: Option<Op>) -> String {
         match write {
             None => format!("nobody {verb} {what}"),
-            Some(write) if self.has_failed(write) => {
+            Some(write) if self.text.outcome(write) == Some(Outcome::Fail) => {
                 format!("{}, and a failed operation must have no effect", self.clause(write))
             }
             Some(write) => format!("{} only after that read had completed", self.clause(write)),

@@ -5,7 +5,7 @@ use crate::anomaly::{Dependency, DependencyKind};
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
 use crate::finding::wording::quoted;
-use crate::history::{Operation, Outcome};
+use crate::history::Outcome;
 use serde_json::Value;
 
 facts! {
@@ -127,7 +127,7 @@ impl Cycle {
 
     pub(super) fn explain(&self, text: &Narrator<'_, '_>) -> String {
         let introduce = |(&op, number): (&Op, usize)| {
-            let outcome = match text.find(op).map(Operation::outcome) {
+            let outcome = match text.outcome(op) {
                 Some(Outcome::Fail) => ", which failed but was observed",
                 Some(Outcome::Info) => ", which was not acknowledged but was observed",
                 Some(Outcome::Ok) | None => "",

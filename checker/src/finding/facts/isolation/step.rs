@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
 use crate::finding::wording::quoted;
-use crate::history::{Operation, Outcome};
+use crate::history::Outcome;
 
 facts! {
     /// A write to a register, or an append to a list.
@@ -50,7 +50,7 @@ impl Write {
     /// `process 0 appended 2 to key "x" (0.001 s to 0.002 s)`, or what it tried if it was not acknowledged.
     pub(super) fn clause(&self, text: &Narrator<'_, '_>) -> String {
         let (verb, object) = (if self.is_append { "append" } else { "write" }, self.object());
-        let predicate = match text.find(self.op).map(Operation::outcome) {
+        let predicate = match text.outcome(self.op) {
             Some(Outcome::Fail) => format!("tried to {verb} {object} in a transaction that failed"),
             Some(Outcome::Info) => format!("tried to {verb} {object}, with an unknown outcome"),
             Some(Outcome::Ok) | None => self.predicate(),

@@ -73,30 +73,3 @@ fn excerpt(string: &str, matter: &[Value]) -> String {
     let mark = |is_cut: bool| if is_cut { "…" } else { "" };
     format!("{}{shown}{}", mark(from > 0), mark(to < string.len()))
 }
-
-/// The clauses of the operations of a proof, of which the omitted ones are only counted.
-pub(super) fn clauses(
-    text: &Narrator<'_, '_>,
-    operations: &[Op],
-    omitted: usize,
-    about: &[Value],
-    enqueued: &[Value],
-) -> String {
-    let written =
-        operations.iter().filter_map(|&op| text.find(op)).filter_map(|operation| match operation.f() {
-            "dequeue" => operation.result(),
-            _ => Some(operation.argument()),
-        });
-    let matter: Vec<Value> = about.iter().chain(written.filter(|value| !value.is_null())).cloned().collect();
-    let describe = |(at, &op): (usize, &Op)| match enqueued.get(at) {
-        Some(element) if op == Op::Initial => format!("the queue initially held {}", quoted(element)),
-        _ => clause(text, op, &matter),
-    };
-    let mut clauses: Vec<String> = operations.iter().enumerate().map(describe).collect();
-    clauses.dedup();
-    match omitted {
-        0 => clauses.join("; "),
-        1 => format!("after 1 earlier operation, {}", clauses.join("; ")),
-        _ => format!("after {omitted} earlier operations, {}", clauses.join("; ")),
-    }
-}
