@@ -161,9 +161,9 @@ impl Finding {
 
     /// Calls `visit` with each operation that its facts cite.
     pub(crate) fn each_cited(&mut self, visit: &mut dyn FnMut(&mut Op)) {
-        self.facts.each_op(visit);
-        self.diagnosis.each_op(visit);
-        self.cause.each_op(visit);
+        self.facts.each::<Op>(&mut *visit);
+        self.diagnosis.each::<Op>(&mut *visit);
+        self.cause.each::<Op>(visit);
     }
 
     /// Derives its sentence. This is the last step, and is done once.

@@ -18,7 +18,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use super::narrator::Narrator;
-use super::op::{Cites, Op};
+use super::op::{Cites, Visitor};
 use crate::anomaly::Anomaly;
 
 macro_rules! families {
@@ -42,10 +42,10 @@ macro_rules! families {
         })*
 
         impl Cites for Facts {
-            fn each_op(&mut self, visit: &mut dyn FnMut(&mut Op)) {
+            fn walk_fields(&mut self, visit: Visitor<'_>) {
                 match self {
                     Self::Unstated => {}
-                    $(Self::$variant(facts) => facts.each_op(visit)),*
+                    $(Self::$variant(facts) => facts.walk(visit)),*
                 }
             }
         }

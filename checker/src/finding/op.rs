@@ -1,5 +1,7 @@
 //! How facts cite operations, and the macro that defines facts.
 
+use std::any::Any;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -33,32 +35,39 @@ impl From<&Operation<'_>> for Op {
     }
 }
 
-/// Data that may cite operations. `--initial` renumbers them through this.
-pub(crate) trait Cites {
-    /// Calls `visit` with each operation.
-    fn each_op(&mut self, visit: &mut dyn FnMut(&mut Op)) {
-        let _ = visit;
-    }
-}
+/// Visits the parts of facts.
+pub(crate) type Visitor<'v> = &'v mut dyn FnMut(&mut dyn Any);
 
-impl Cites for Op {
-    fn each_op(&mut self, visit: &mut dyn FnMut(&mut Op)) {
+/// Facts, or a part of them. `--initial` rewrites the operations and values that they cite through this.
+pub(crate) trait Cites: Any + Sized {
+    /// Calls [`Cites::walk`] on each field.
+    fn walk_fields(&mut self, _visit: Visitor<'_>) {}
+
+    /// Visits this and all its parts, each once.
+    fn walk(&mut self, visit: Visitor<'_>) {
         visit(self);
+        self.walk_fields(visit);
+    }
+
+    /// Calls `visit` with each part of type `T`, such as each [`Op`].
+    fn each<T: Any>(&mut self, mut visit: impl FnMut(&mut T)) {
+        self.walk(&mut |part| part.downcast_mut::<T>().into_iter().for_each(&mut visit));
     }
 }
 
 impl<T: Cites> Cites for Option<T> {
-    fn each_op(&mut self, visit: &mut dyn FnMut(&mut Op)) {
-        self.iter_mut().for_each(|one| one.each_op(visit));
+    fn walk_fields(&mut self, visit: Visitor<'_>) {
+        self.iter_mut().for_each(|one| one.walk(visit));
     }
 }
 
 impl<T: Cites> Cites for Vec<T> {
-    fn each_op(&mut self, visit: &mut dyn FnMut(&mut Op)) {
-        self.iter_mut().for_each(|one| one.each_op(visit));
+    fn walk_fields(&mut self, visit: Visitor<'_>) {
+        self.iter_mut().for_each(|one| one.walk(visit));
     }
 }
 
+impl Cites for Op {}
 impl Cites for Value {}
 impl Cites for Key {}
 impl Cites for String {}
@@ -91,9 +100,9 @@ macro_rules! facts {
 
         impl $crate::finding::op::Cites for $name {
             #[allow(unused_variables, reason = "a rule may have no fields")]
-            fn each_op(&mut self, visit: &mut dyn FnMut(&mut $crate::finding::op::Op)) {
+            fn walk_fields(&mut self, visit: $crate::finding::op::Visitor<'_>) {
                 match self {
-                    $(Self::$variant { $($field),* } => { $($crate::finding::op::Cites::each_op($field, visit);)* })*
+                    $(Self::$variant { $($field),* } => { $($crate::finding::op::Cites::walk($field, visit);)* })*
                 }
             }
         }
@@ -109,8 +118,8 @@ macro_rules! facts {
         }
 
         impl $crate::finding::op::Cites for $name {
-            fn each_op(&mut self, visit: &mut dyn FnMut(&mut $crate::finding::op::Op)) {
-                $($crate::finding::op::Cites::each_op(&mut self.$field, visit);)*
+            fn walk_fields(&mut self, visit: $crate::finding::op::Visitor<'_>) {
+                $($crate::finding::op::Cites::walk(&mut self.$field, visit);)*
             }
         }
 

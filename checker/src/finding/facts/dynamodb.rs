@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
-use crate::finding::op::{Cites, Op};
+use crate::finding::op::{Cites, Op, Visitor};
 use crate::finding::wording::named;
 use index::IndexFacts;
 use page::PageRule;
@@ -62,16 +62,16 @@ impl From<PageRule> for CallRule {
 }
 
 impl Cites for DynamodbFacts {
-    fn each_op(&mut self, visit: &mut dyn FnMut(&mut Op)) {
+    fn walk_fields(&mut self, visit: Visitor<'_>) {
         match self {
             Self::Call(CallFacts { operation, rule, .. }) => {
                 visit(operation);
                 if let CallRule::Response(rule) = rule {
-                    rule.each_op(visit);
+                    rule.walk(visit);
                 }
             }
-            Self::Index(facts) => facts.each_op(visit),
-            Self::Stream(facts) => facts.each_op(visit),
+            Self::Index(facts) => facts.walk(visit),
+            Self::Stream(facts) => facts.walk(visit),
         }
     }
 }

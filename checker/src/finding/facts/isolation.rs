@@ -5,12 +5,11 @@ mod step;
 
 pub use cycle::{Case, Cycle, Edge, Order};
 use serde_json::Value;
-use step::Visitor;
 pub use step::{Read, Write};
 
 use crate::anomaly::{Anomaly, Dependency};
 use crate::finding::narrator::Narrator;
-use crate::finding::op::{Cites, Op, facts};
+use crate::finding::op::{Cites, Visitor, facts};
 use crate::finding::wording::{capitalised, quoted};
 
 facts! {
@@ -57,8 +56,8 @@ facts! {
 }
 
 impl<T: Cites> Cites for Box<T> {
-    fn each_op(&mut self, visit: &mut dyn FnMut(&mut Op)) {
-        T::each_op(self, visit);
+    fn walk_fields(&mut self, visit: Visitor<'_>) {
+        T::walk(self, visit);
     }
 }
 
@@ -73,36 +72,15 @@ impl IsolationFacts {
         }
     }
 
-    /// Visits each value of a register with its key. Lists have no initial value, so their elements need no visit.
-    pub(crate) fn each_value(&mut self, visit: Visitor<'_>) {
-        let (mut reads, mut writes) = (Vec::new(), Vec::new());
-        match self {
-            Self::DependencyCycle { cycle, unseen } => {
-                cycle.each_value(visit);
-                writes.extend(unseen);
-            }
-            Self::LostWrite { loss, contradiction } => {
-                contradiction.iter_mut().for_each(|facts| facts.each_value(visit));
-                let Loss { write, last_seen, read, older, successor, .. } = &mut **loss;
-                reads.extend(last_seen.iter_mut().chain([read]));
-                writes.extend(older.iter_mut().chain(successor).chain([write]));
-            }
-            Self::MissedOwnWrite { write, read }
-            | Self::AbortedRead { write, read }
-            | Self::FutureRead { read, write } => (reads, writes) = (vec![read], vec![write]),
-            Self::PhantomValue { read, value } => {
+    /// Visits each value that was written or read, with its key.
+    pub(crate) fn each_value(&mut self, visit: &mut dyn FnMut(&Value, &mut Value)) {
+        self.each(|write: &mut Write| visit(&write.key, &mut write.value));
+        self.each(|read: &mut Read| visit(&read.key, &mut read.observed));
+        self.each(|facts: &mut Self| {
+            if let Self::PhantomValue { read, value } = facts {
                 visit(&read.key, value);
-                reads.push(read);
             }
-            Self::IntermediateRead { write, next, read } => (reads, writes) = (vec![read], vec![write, next]),
-            Self::LostUpdate { first, second } => {
-                (reads, writes) =
-                    (vec![&mut first.read, &mut second.read], vec![&mut first.write, &mut second.write]);
-            }
-            Self::RepeatedElement { .. } | Self::ConflictingLists { .. } | Self::ReorderedAppends { .. } => {}
-        }
-        reads.into_iter().for_each(|read| read.each_value(visit));
-        writes.into_iter().for_each(|write| write.each_value(visit));
+        });
     }
 
     /// Derives the sentence of each dependency.
@@ -235,5 +213,27 @@ impl Loss {
             count => format!("None of the {count} reads of that key since {since} returned it"),
         };
         format!("{sentence} {reads}, so the {noun} is lost.")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::finding::Op;
+
+    #[test]
+    fn each_value_is_visited_once_however_deep_it_is() {
+        let op = Op::Index(0);
+        let write = Write { op, key: json!("x"), value: json!(1), is_append: false };
+        let read = |n: u64| Read { op, key: json!("x"), step: 0, observed: json!(n), length: None };
+        let loss =
+            Loss { write, last_seen: None, read: read(2), older: None, successor: None, later_reads: 1 };
+        let phantom = IsolationFacts::PhantomValue { read: read(3), value: json!(4) };
+        let mut facts = IsolationFacts::LostWrite { loss: loss.into(), contradiction: Some(phantom.into()) };
+        let mut visited = Vec::new();
+        facts.each_value(&mut |_, value| visited.push(value.clone()));
+        assert_eq!(visited, [1, 2, 3, 4]);
     }
 }

@@ -179,7 +179,7 @@ impl ObjectFacts {
     /// The operations of the proof that the facts do not cite.
     fn rest_of_proof(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         let mut rest = anomaly.ops.clone();
-        self.clone().each_op(&mut |op| rest.retain(|&index| Some(index) != op.index()));
+        self.clone().each(|op: &mut Op| rest.retain(|&index| Some(index) != op.index()));
         if rest.is_empty() {
             return String::new();
         }

@@ -1,6 +1,6 @@
 //! The facts of a dependency cycle, and its sentences.
 
-use super::step::{Read, Visitor, Write};
+use super::step::{Read, Write};
 use crate::anomaly::{Dependency, DependencyKind};
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
@@ -82,38 +82,9 @@ impl Edge {
         let (before, after, key) = (before.index()?, after.index()?, key.cloned());
         Some(Dependency { before, after, kind, key, values, witness, because: String::new() })
     }
-
-    fn each_value(&mut self, visit: Visitor<'_>) {
-        match self {
-            Self::ListOrder { earlier, later, read } | Self::UnreadAppend { earlier, later, read } => {
-                earlier.each_value(visit);
-                later.each_value(visit);
-                read.each_value(visit);
-            }
-            Self::Replaced { earlier, later } | Self::AssumedOrder { earlier, later } => {
-                earlier.each_value(visit);
-                later.each_value(visit);
-            }
-            Self::Observed { write, read } | Self::Missed { read, write, .. } => {
-                write.each_value(visit);
-                read.each_value(visit);
-            }
-            Self::Session { .. } | Self::SharedKey { .. } | Self::RealTime { .. } => {}
-        }
-    }
 }
 
 impl Cycle {
-    pub(super) fn each_value(&mut self, visit: Visitor<'_>) {
-        for case in &mut self.cases {
-            case.edges.iter_mut().for_each(|edge| edge.each_value(visit));
-            for Order { earlier, later } in &mut case.assumed {
-                earlier.each_value(visit);
-                later.each_value(visit);
-            }
-        }
-    }
-
     /// The edges of the first case, which are the finding's `dependencies`.
     pub(crate) fn edges(&self) -> &[Edge] {
         self.cases.first().map_or(&[], |case| &case.edges)

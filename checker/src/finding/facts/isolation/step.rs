@@ -23,14 +23,7 @@ facts! {
     }
 }
 
-/// Visits a key and a value that belongs to it.
-pub(crate) type Visitor<'v> = &'v mut dyn FnMut(&Value, &mut Value);
-
 impl Write {
-    pub(super) fn each_value(&mut self, visit: Visitor<'_>) {
-        visit(&self.key, &mut self.value);
-    }
-
     /// `appended` or `wrote`.
     #[must_use]
     pub fn verb(&self) -> &'static str {
@@ -60,10 +53,6 @@ impl Write {
 }
 
 impl Read {
-    pub(super) fn each_value(&mut self, visit: Visitor<'_>) {
-        visit(&self.key, &mut self.observed);
-    }
-
     /// `read [1, 2] from key "x"`. A long list is shortened to the elements that `matter`.
     pub(super) fn predicate(&self, text: &Narrator<'_, '_>, matter: &[&Value]) -> String {
         format!("read {} from key {}", self.value(text, matter), quoted(&self.key))
