@@ -17,3 +17,20 @@ mod register_semantics;
 
 pub use certificate as counterexample;
 pub use certificate::CertificateFault as CounterexampleError;
+
+use serde_json::Value;
+
+use crate::history::{Operation, Outcome};
+
+/// The result of a successful operation.
+fn ok_result<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
+    operation.result().filter(|_| operation.outcome() == Outcome::Ok)
+}
+
+fn integer(value: &Value) -> Option<i128> {
+    value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from))
+}
+
+fn greatest_common_divisor(a: i128, b: i128) -> i128 {
+    if b == 0 { a } else { greatest_common_divisor(b, a % b) }
+}

@@ -6,7 +6,7 @@
 //!
 //! This is cheap even for millions of operations, because a weakened operation is optional, loses its response, and usually
 //! loses its interval. For a register, `outline` reduces the weak writes to a small graph once, and `search` tries every
-//! order of the members on it. For other models, `semantics` interprets the operations and `ordering` searches.
+//! order of the members on it. For other models, `models` interprets the operations and searches.
 //!
 //! Example: write 1, write 2 and a read of 1 run in sequence. All three are members: weakening the read drops its result,
 //! and weakening either write lets write 1 be the last write before the read.
@@ -14,7 +14,7 @@
 //! Every reduction is exact, and its module says why. If values repeat, the problem is hard and a search may exhaust its
 //! step budget. The result is then [`CertificateFault::Undecided`].
 
-mod ordering;
+mod models;
 mod outline;
 mod placed;
 mod search;
@@ -24,6 +24,7 @@ mod symbols;
 
 use std::collections::BTreeMap;
 
+use models::{counter, generic, kv, multi_register, mutex, queue, set, unordered_queue};
 use outline::Outline;
 use search::{Exhausted, linearizable};
 use semantics::{Excluded, Reading};
@@ -144,23 +145,19 @@ impl Findings<'_> {
         let claim = Claim { object, anomaly, dropped };
         match self.model {
             "register" | "cas-register" => of_register(object, &members, anomaly.irreducible, STEPS).1,
-            "multi-register" => {
-                claim.verify(semantics::multi_register::read, &ordering::multi_register::can_be_ordered)
-            }
-            "counter" => claim.verify(semantics::counter::read, &ordering::counter::can_be_ordered),
-            "set" => claim.verify(semantics::set::read, &ordering::set::can_be_ordered),
+            "multi-register" => claim.verify(multi_register::read, &multi_register::can_be_ordered),
+            "counter" => claim.verify(counter::read, &counter::can_be_ordered),
+            "set" => claim.verify(set::read, &set::can_be_ordered),
             "queue"
                 if (anomaly.kind != NONLINEARIZABLE || object.iter().any(|op| op.f() == "drain"))
-                    && semantics::queue::are_unique(object) =>
+                    && queue::are_unique(object) =>
             {
-                claim.verify(semantics::queue::read_unique, &ordering::queue::can_be_ordered)
+                claim.verify(queue::read_unique, &queue::can_be_ordered)
             }
-            "queue" => claim.verify(semantics::queue::read, &ordering::queue::can_be_ordered),
-            "unordered-queue" => {
-                claim.verify(semantics::unordered_queue::read, &ordering::unordered_queue::can_be_ordered)
-            }
-            "kv" => claim.verify(semantics::kv::read, &ordering::kv::can_be_ordered),
-            "mutex" => claim.verify(semantics::mutex::read, &ordering::mutex::can_be_ordered),
+            "queue" => claim.verify(queue::read, &queue::can_be_ordered),
+            "unordered-queue" => claim.verify(unordered_queue::read, &unordered_queue::can_be_ordered),
+            "kv" => claim.verify(kv::read, &kv::can_be_ordered),
+            "mutex" => claim.verify(mutex::read, &mutex::can_be_ordered),
             _ => Err(CertificateFault::Undecided { why: "there is no verifier for this model" }),
         }
     }
@@ -214,7 +211,7 @@ pub fn verify_with<M: Model>(
     steps: u64,
 ) -> Result<(), CertificateFault> {
     let can_be_ordered: Decision<'_, M::Op> =
-        &|strong, weak, steps| ordering::model::can_be_ordered(model, strong, weak, steps);
+        &|strong, weak, steps| generic::can_be_ordered(model, strong, weak, steps);
     prove(operations, members, true, can_be_ordered, steps)
 }
 

@@ -8,6 +8,7 @@ use std::collections::HashSet;
 use serde_json::Value;
 
 use super::error::CertificateFault;
+use super::{greatest_common_divisor, integer, ok_result};
 use crate::anomaly;
 use crate::history::{self, Event, Operation, Outcome, by_key, pair};
 use crate::verdict::Anomaly;
@@ -55,10 +56,10 @@ fn is_unexplained(object: &[Operation<'_>], model: &str, answer: &Operation<'_>)
         "counter" => {
             let deltas: Vec<i128> = others()
                 .filter(|other| other.f() == "add")
-                .filter_map(|add| number(add.argument()))
+                .filter_map(|add| integer(add.argument()))
                 .collect();
             let seen = if answer.f() == "add" { answer.observed() } else { ok_result(answer) };
-            seen.and_then(number).is_some_and(|sum| !is_a_sum(sum, &deltas))
+            seen.and_then(integer).is_some_and(|sum| !is_a_sum(sum, &deltas))
         }
         "kv" => {
             let pieces = |f: &'static str| {
@@ -76,25 +77,11 @@ fn is_unexplained(object: &[Operation<'_>], model: &str, answer: &Operation<'_>)
     }
 }
 
-fn ok_result<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
-    operation.result().filter(|_| operation.outcome() == Outcome::Ok)
-}
-
-fn number(value: &Value) -> Option<i128> {
-    value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from))
-}
-
 /// Whether a sum is within the bounds of these increments and is a multiple of their greatest common divisor.
 fn is_a_sum(sum: i128, deltas: &[i128]) -> bool {
     let least: i128 = deltas.iter().filter(|&&delta| delta < 0).sum();
     let greatest: i128 = deltas.iter().filter(|&&delta| delta > 0).sum();
-    let step = deltas.iter().fold(0_i128, |step, &delta| {
-        let (mut a, mut b) = (step.abs(), delta.abs());
-        while b > 0 {
-            (a, b) = (b, a % b);
-        }
-        a
-    });
+    let step = deltas.iter().fold(0, |step, delta| greatest_common_divisor(step, delta.abs()));
     (least..=greatest).contains(&sum) && (sum == 0 || (step != 0 && sum % step == 0))
 }
 
@@ -171,7 +158,7 @@ fn written<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
 /// Whether one account in a read holds more than the total of a snapshot.
 fn has_too_much(object: &[Operation<'_>], members: &[&Operation<'_>]) -> Result<bool, CertificateFault> {
     let balances = |read: &Operation<'_>| -> Option<Vec<i128>> {
-        ok_result(read)?.as_object()?.values().map(number).collect()
+        ok_result(read)?.as_object()?.values().map(integer).collect()
     };
     let is_whole = |read: &&Operation<'_>| {
         read.f() == "read" && read.via().is_none_or(|via| via == "txn") && !read.is_eventual()
@@ -181,7 +168,7 @@ fn has_too_much(object: &[Operation<'_>], members: &[&Operation<'_>]) -> Result<
     let all: Vec<&Operation<'_>> = object.iter().collect();
     let sources = if members.len() > 1 { members } else { &all };
     let totals: Vec<i128> = sources.iter().copied().filter(is_whole).filter_map(total).collect();
-    let most = |read: &&Operation<'_>| ok_result(read)?.as_object()?.values().filter_map(number).max();
+    let most = |read: &&Operation<'_>| ok_result(read)?.as_object()?.values().filter_map(integer).max();
     let most = members.iter().filter_map(most).max();
     match totals.iter().min() {
         Some(&least) if most.is_some_and(|most| most > least) => Ok(true),

@@ -19,18 +19,18 @@ use crate::history::{Operation, Outcome};
 
 /// An operation's precondition on the register's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Need<'h> {
+pub(super) enum Need<V> {
     /// Anything will do.
     Any,
     /// Exactly this.
-    Is(&'h Value),
+    Is(V),
     /// Anything but this.
-    Not(&'h Value),
+    Not(V),
     /// No value satisfies it: the response contradicts itself.
     Never,
 }
 
-impl Need<'_> {
+impl Need<&Value> {
     /// Whether `state` satisfies the precondition.
     pub(super) fn is_met(self, state: &Value) -> bool {
         match self {
@@ -46,7 +46,7 @@ impl Need<'_> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Effect<'h> {
     /// Its precondition.
-    pub(super) need: Need<'h>,
+    pub(super) need: Need<&'h Value>,
     /// The value that it writes, if any.
     pub(super) sets: Option<&'h Value>,
 }

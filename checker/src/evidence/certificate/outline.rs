@@ -25,9 +25,10 @@
 use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
+use serde_json::Value;
 
 use super::symbols::{ABSENT, Symbol, Symbols};
-use crate::evidence::register_semantics::{self, Effect};
+use crate::evidence::register_semantics::{self, Effect, Need};
 use crate::history::{Operation, Outcome};
 
 /// After every moment.
@@ -81,19 +82,10 @@ pub(super) struct Timed {
     pub(super) member: Option<usize>,
 }
 
-/// What a member needs at full strength.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Need {
-    Any,
-    Is(Symbol),
-    Not(Symbol),
-    Never,
-}
-
 /// A member at full strength.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Member {
-    pub(super) need: Need,
+    pub(super) need: Need<Symbol>,
     pub(super) set: Option<Symbol>,
     pub(super) call: usize,
     pub(super) ret: usize,
@@ -138,7 +130,7 @@ impl Outline {
             let call = operation.call;
             if let Some(Effect { need, sets: Some(new) }) = register_semantics::weakened(operation) {
                 let need = match need {
-                    register_semantics::Need::Is(old) => Some(symbols.of(old)),
+                    Need::Is(old) => Some(symbols.of(old)),
                     _ => None,
                 };
                 let set = symbols.of(new);
@@ -173,12 +165,12 @@ impl Outline {
 }
 
 /// Converts a precondition's value to a symbol.
-fn numbered<'h>(need: register_semantics::Need<'h>, symbols: &mut Symbols<'h>) -> Need {
+fn numbered<'h>(need: Need<&'h Value>, symbols: &mut Symbols<'h>) -> Need<Symbol> {
     match need {
-        register_semantics::Need::Any => Need::Any,
-        register_semantics::Need::Is(value) => Need::Is(symbols.of(value)),
-        register_semantics::Need::Not(value) => Need::Not(symbols.of(value)),
-        register_semantics::Need::Never => Need::Never,
+        Need::Any => Need::Any,
+        Need::Is(value) => Need::Is(symbols.of(value)),
+        Need::Not(value) => Need::Not(symbols.of(value)),
+        Need::Never => Need::Never,
     }
 }
 

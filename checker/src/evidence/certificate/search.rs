@@ -23,13 +23,20 @@
 use std::collections::HashSet;
 use std::rc::Rc;
 
-use super::outline::{END, Edge, Member, Need, Node, Outline, WriteGroup};
+use super::outline::{END, Edge, Member, Node, Outline, WriteGroup};
 use super::placed::Placed;
 use super::symbols::{ABSENT, Symbol};
+use crate::evidence::register_semantics::Need;
 
 /// The step budget is exhausted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Exhausted;
+
+/// Takes one step from the budget.
+pub(super) fn spend(steps: &mut u64) -> Result<(), Exhausted> {
+    *steps = steps.checked_sub(1).ok_or(Exhausted)?;
+    Ok(())
+}
 
 /// The search gives up on paths longer than this.
 const LONGEST_WAY: usize = 400;
@@ -118,7 +125,12 @@ impl Search<'_> {
     }
 
     /// The states that satisfy a member's precondition and that weak writes can reach.
-    fn ways_to_meet(&mut self, need: Need, here: &State, deadline: usize) -> Result<Vec<State>, Exhausted> {
+    fn ways_to_meet(
+        &mut self,
+        need: Need<Symbol>,
+        here: &State,
+        deadline: usize,
+    ) -> Result<Vec<State>, Exhausted> {
         let mut journey = PathSearch { here, deadline, through: Vec::new() };
         match need {
             Need::Any => Ok(vec![here.clone()]),
@@ -158,7 +170,7 @@ impl Search<'_> {
         let outline = self.outline;
         let mut ways = Vec::new();
         for step in outline.steps.get(&goal).into_iter().flatten() {
-            self.count()?;
+            spend(self.steps)?;
             if !self.is_weak(step.member) {
                 continue;
             }
@@ -207,7 +219,7 @@ impl Search<'_> {
             if earliest >= soonest || earliest > deadline {
                 break;
             }
-            self.count()?;
+            spend(self.steps)?;
             let now = write.call.max(before.now);
             let is_left = self.is_weak(write.member) && before.uses(write.unit) == 0;
             if !is_left || now >= soonest || now > deadline {
@@ -230,7 +242,7 @@ impl Search<'_> {
                 return Ok(true);
             }
             for step in self.outline.steps.get(&place).into_iter().flatten() {
-                self.count()?;
+                spend(self.steps)?;
                 match step.from {
                     _ if !self.is_plentiful(step) || step.member.is_some() => {}
                     None => return Ok(true),
@@ -250,11 +262,6 @@ impl Search<'_> {
     /// Whether a weak write is available: it belongs to a non-member or to the weakened member.
     fn is_weak(&self, member: Option<usize>) -> bool {
         member.is_none() || member == self.weakened
-    }
-
-    fn count(&mut self) -> Result<(), Exhausted> {
-        *self.steps = self.steps.checked_sub(1).ok_or(Exhausted)?;
-        Ok(())
     }
 }
 

@@ -1,4 +1,4 @@
-//! The semantics of every model except registers (`docs/contract.md#functions-and-values`), and the weak form of each
+//! The shared semantics of all models but registers (`docs/contract.md#functions-and-values`), and the weak form of each
 //! operation (`docs/contract.md#certificates`).
 //!
 //! | model | what is left | when |
@@ -17,14 +17,6 @@
 //! keeps its interval if another operation that did not fail writes the same value. Reads have no weak form.
 //!
 //! Like `register_semantics`, this expects a validated history, and ignores operations that the model does not define.
-
-pub(super) mod counter;
-pub(super) mod kv;
-pub(super) mod multi_register;
-pub(super) mod mutex;
-pub(super) mod queue;
-pub(super) mod set;
-pub(super) mod unordered_queue;
 
 use std::collections::{HashMap, HashSet};
 
@@ -47,11 +39,11 @@ pub(super) struct Interpretation<O> {
 
 /// What weakening leaves of an operation.
 pub(super) struct Weak<O> {
-    op: O,
+    pub(super) op: O,
     /// Whether it may apply at any moment, provided that no other operation writes the same value.
-    is_free: bool,
+    pub(super) is_free: bool,
     /// The distinct values that it writes.
-    brings: Vec<WrittenValue>,
+    pub(super) brings: Vec<WrittenValue>,
 }
 
 /// Identifies a written value, together with the part of the object or the kind of write.
@@ -59,17 +51,17 @@ pub(super) type WrittenValue = (Symbol, Symbol);
 
 impl<O> Interpretation<O> {
     /// A read, which has no weak form.
-    fn look(full: O) -> Self {
+    pub(super) fn look(full: O) -> Self {
         Self { full, weak: None }
     }
 
     /// An operation whose weak form keeps its interval.
-    fn in_time(full: O, weak: O) -> Self {
+    pub(super) fn in_time(full: O, weak: O) -> Self {
         Self { full, weak: Some(Weak { op: weak, is_free: false, brings: Vec::new() }) }
     }
 
     /// A write whose response carries no observation, and whose weak form is free.
-    fn free(op: O, brings: WrittenValue) -> Self
+    pub(super) fn free(op: O, brings: WrittenValue) -> Self
     where
         O: Clone,
     {
@@ -186,13 +178,4 @@ impl<'d> ExclusionIndex<'d> {
     fn untold(&self, index: u64) -> &[&'d Value] {
         self.parts.get(&index).map_or(&[], Vec::as_slice)
     }
-}
-
-/// The result of a successful operation.
-fn answer<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
-    operation.result().filter(|_| operation.outcome() == Outcome::Ok)
-}
-
-fn whole(value: &Value) -> Option<i128> {
-    value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from))
 }

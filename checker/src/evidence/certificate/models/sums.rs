@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::super::search::Exhausted;
+use crate::evidence::greatest_common_divisor;
 
 /// The sums of all subsets of some numbers.
 #[derive(Debug)]
@@ -70,13 +71,6 @@ fn merged(runs: &[(i128, i128)], by: i128) -> Vec<(i128, i128)> {
         }
     }
     merged
-}
-
-fn greatest_common_divisor(mut a: i128, mut b: i128) -> i128 {
-    while b != 0 {
-        (a, b) = (b, a % b);
-    }
-    a
 }
 
 #[cfg(test)]

@@ -1,12 +1,45 @@
-//! Searches for a linearization of a string, distinguishing only the values that the members' reads distinguish.
+//! Strings, empty at first.
+//!
+//! | operation and outcome | what it did |
+//! |---|---|
+//! | `put` s, ok or info | the string is s |
+//! | `append` s, ok or info | s is its end |
+//! | `get`, ok → s | it was s; null is the empty one |
+//!
+//! The search distinguishes only the values that the members' reads distinguish.
 //!
 //! A string that is not a prefix of any read stays so under appends, so all such strings are one state. A weak write that is
 //! not part of any read is dropped. If the only read is "ab", the states are "", "a", "ab" and "anything else".
 
+use serde_json::Value;
+
 use super::super::search::Exhausted;
-use super::model;
+use super::super::semantics::Interpretation;
+use super::super::symbols::Symbols;
+use super::generic;
+use crate::evidence::ok_result;
+use crate::history::Operation;
 use crate::specification::kv::KvOp;
 use crate::specification::{Job, Model};
+
+pub(in super::super) fn read<'h>(
+    operation: &Operation<'h>,
+    _: &[&'h Value],
+    symbols: &mut Symbols<'h>,
+) -> Option<Interpretation<KvOp>> {
+    let text = || operation.argument().as_str().map(str::to_owned);
+    let full = match operation.f() {
+        "put" => KvOp::Put(text()?),
+        "append" => KvOp::Append(text()?),
+        "get" if !operation.is_eventual() => {
+            let seen = ok_result(operation)?.as_str().unwrap_or_default();
+            return Some(Interpretation::look(KvOp::Get(seen.to_owned())));
+        }
+        _ => return None,
+    };
+    let brings = (symbols.of(operation.argument()), u32::from(matches!(full, KvOp::Put(_))));
+    Some(Interpretation::free(full, brings))
+}
 
 /// Whether the strong operations can be ordered, with any of the weak ones between them.
 pub(in super::super) fn can_be_ordered(
@@ -24,7 +57,7 @@ pub(in super::super) fn can_be_ordered(
         KvOp::Append(text) | KvOp::Get(text) => read.0.iter().any(|read| read.contains(text.as_str())),
     };
     let weak: Vec<&Job<KvOp>> = weak.iter().filter(is_of_use).copied().collect();
-    model::can_be_ordered(&read, strong, &weak, steps)
+    generic::can_be_ordered(&read, strong, &weak, steps)
 }
 
 /// The model of a string, reduced to the prefixes of these reads.

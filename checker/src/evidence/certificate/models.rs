@@ -1,13 +1,14 @@
-//! Decides whether the members can be ordered when all other operations are weakened, for every model except registers.
+//! One module for each model except registers. Its `read` interprets an operation, and its `can_be_ordered` decides whether
+//! the members can be ordered when all other operations are weakened.
 //!
-//! [`model`] tries every order for any model, which is too slow with thousands of weak operations. So each model first drops
+//! [`generic`] tries every order for any model, which is too slow for thousands of weak operations. So each model drops
 //! those that cannot affect the members, and [`counter`] and [`queue`] do not enumerate states at all. Each module's header
 //! explains why no order is lost.
 
 pub(super) mod counter;
 mod equivalent;
+pub(super) mod generic;
 pub(super) mod kv;
-pub(super) mod model;
 pub(super) mod multi_register;
 pub(super) mod mutex;
 pub(super) mod queue;

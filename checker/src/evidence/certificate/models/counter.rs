@@ -1,4 +1,12 @@
-//! Searches for a linearization of a counter by ordering only its *looks*: the operations that observed the sum.
+//! Counters, 0 at first.
+//!
+//! | operation and outcome | the sum before it | what it adds |
+//! |---|---|---|
+//! | `add` d, ok | what it `observed`, if anything | d |
+//! | `add` d, info | any | d |
+//! | `read`, ok → n | n; null is 0 | nothing |
+//!
+//! The search orders only the *looks*: the operations that observed the sum.
 //!
 //! Each look gets a moment no earlier than the previous one. Between two moments lie all increments that must have applied
 //! by then, and any subset of the others, which is a subset-sum problem ([`Sums`]). Only for increments still open at a
@@ -12,14 +20,45 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 
+use serde_json::Value;
+
 use super::super::placed::Placed;
-use super::super::search::Exhausted;
-use super::model::spend;
+use super::super::search::{Exhausted, spend};
+use super::super::semantics::Interpretation;
+use super::super::symbols::Symbols;
 use super::sums::Sums;
 use super::visited::{Used, using};
-use crate::evidence::certificate::semantics::counter::Count;
-use crate::history::Moment;
+use crate::evidence::{integer, ok_result};
+use crate::history::{Moment, Operation, Outcome};
 use crate::specification::{END, Job};
+
+/// What an operation did to the sum.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(in super::super) struct Count {
+    /// What it found, where that is known.
+    pub(in super::super) found: Option<i128>,
+    pub(in super::super) adds: i128,
+}
+
+pub(in super::super) fn read<'h>(
+    operation: &Operation<'h>,
+    _: &[&'h Value],
+    _: &mut Symbols<'h>,
+) -> Option<Interpretation<Count>> {
+    let sum = |value: &Value| if value.is_null() { Some(0) } else { integer(value) };
+    match operation.f() {
+        "add" => {
+            let adds = integer(operation.argument())?;
+            let found = operation.observed().filter(|_| operation.outcome() == Outcome::Ok).and_then(sum);
+            let weak = Count { found: None, adds };
+            Some(Interpretation::in_time(Count { found, adds }, weak))
+        }
+        "read" if !operation.is_eventual() => ok_result(operation)
+            .and_then(sum)
+            .map(|sum| Interpretation::look(Count { found: Some(sum), adds: 0 })),
+        _ => None,
+    }
+}
 
 /// Up to this many looks, every pair is tested for a sum out of bounds.
 const FEW_LOOKS: usize = 4;

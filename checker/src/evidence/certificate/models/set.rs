@@ -1,4 +1,14 @@
-//! Searches for a linearization of a set, using one representative of each class of equivalent elements.
+//! Sets, empty at first.
+//!
+//! | operation and outcome | what it did |
+//! |---|---|
+//! | `add` e, ok or info | e is in |
+//! | `remove` e, ok or info | e is out |
+//! | `read`, ok → a list | these were in, and nothing else; null is nothing |
+//!
+//! A list that names an element twice is no set.
+//!
+//! The search uses one representative of each class of equivalent elements.
 //!
 //! Elements are independent, except that a read sees all of them at one moment. Elements that no member adds or removes are
 //! equivalent if the same reads return them and they have the same weak operations. Those that no read returns are dropped,
@@ -6,12 +16,63 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use serde_json::Value;
+
 use super::super::search::Exhausted;
-use super::super::symbols::Symbol;
-use super::model;
-use crate::evidence::certificate::semantics::set::SetOp;
-use crate::history::Moment;
+use super::super::semantics::Interpretation;
+use super::super::symbols::{Symbol, Symbols};
+use super::generic;
+use crate::evidence::ok_result;
+use crate::history::{Moment, Operation};
 use crate::specification::{Job, Model};
+
+/// What an operation did to the set, or saw of it.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(in super::super) enum SetOp {
+    /// The element is in from then on, or out.
+    Put(Symbol, bool),
+    /// Exactly these elements were present, sorted.
+    Read {
+        shown: Vec<Symbol>,
+        /// Excluded elements, which may or may not have been present.
+        untold: Vec<Symbol>,
+    },
+    /// It returned a duplicate element, which no set has.
+    Never,
+}
+
+pub(in super::super) fn read<'h>(
+    operation: &Operation<'h>,
+    untold: &[&'h Value],
+    symbols: &mut Symbols<'h>,
+) -> Option<Interpretation<SetOp>> {
+    match operation.f() {
+        "add" => {
+            let element = symbols.of(operation.argument());
+            Some(Interpretation::free(SetOp::Put(element, true), (element, 0)))
+        }
+        "remove" => {
+            let op = SetOp::Put(symbols.of(operation.argument()), false);
+            Some(Interpretation::in_time(op.clone(), op))
+        }
+        "read" if !operation.is_eventual() => {
+            let elements = match ok_result(operation)? {
+                Value::Array(elements) => elements.as_slice(),
+                _ => &[],
+            };
+            let mut shown: Vec<Symbol> = elements.iter().map(|element| symbols.of(element)).collect();
+            shown.sort_unstable();
+            let mut untold: Vec<Symbol> = untold.iter().map(|element| symbols.of(element)).collect();
+            untold.sort_unstable();
+            shown.retain(|element| untold.binary_search(element).is_err());
+            if shown.windows(2).any(|pair| pair[0] == pair[1]) {
+                return Some(Interpretation::look(SetOp::Never));
+            }
+            Some(Interpretation::look(SetOp::Read { shown, untold }))
+        }
+        _ => None,
+    }
+}
 
 /// Up to this many members, each element is first tested alone.
 const FEW_MEMBERS: usize = 8;
@@ -52,7 +113,7 @@ fn can_be_ordered_as_to(
     };
     let strong: Vec<Job<SetOp>> = strong.iter().filter_map(seen).collect();
     let weak: Vec<Job<SetOp>> = weak.iter().filter_map(seen).collect();
-    model::can_be_ordered(&Set, &strong.iter().collect::<Vec<_>>(), &weak.iter().collect::<Vec<_>>(), steps)
+    generic::can_be_ordered(&Set, &strong.iter().collect::<Vec<_>>(), &weak.iter().collect::<Vec<_>>(), steps)
 }
 
 /// What is known of an element.

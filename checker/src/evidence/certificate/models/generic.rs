@@ -8,7 +8,7 @@
 //! A strong read that matches the state is placed at once, which loses no order.
 
 use super::super::placed::Placed;
-use super::super::search::Exhausted;
+use super::super::search::{Exhausted, spend};
 use super::equivalent::{EquivalenceClass, sorted};
 use super::visited::{Used, Visited, using};
 use crate::history::Moment;
@@ -116,9 +116,4 @@ impl<M: Model> Search<'_, M> {
     fn is_over(&self, id: u32, now: Moment) -> bool {
         self.ends[id as usize] < now
     }
-}
-
-pub(super) fn spend(steps: &mut u64) -> Result<(), Exhausted> {
-    *steps = steps.checked_sub(1).ok_or(Exhausted)?;
-    Ok(())
 }
