@@ -33,10 +33,22 @@ pub mod siblings;
 pub mod staleness;
 mod stats;
 
-use crate::history::version_index::{Moment, OpId, VersionIndex};
+use crate::history::Outcome;
+use crate::history::version_index::{Action, Entry, Moment, OpId, VersionIndex};
 
 #[allow(deprecated)]
 pub use crate::compat::order;
+
+impl Entry<'_> {
+    /// Whether it is a write or a delete that did not fail.
+    fn may_write(&self) -> bool {
+        self.act.writes() && self.outcome != Outcome::Fail
+    }
+
+    fn may_delete(&self) -> bool {
+        self.act == Action::Delete && self.outcome != Outcome::Fail
+    }
+}
 
 /// The invocations and completions of a history with `events` events, in order. Each item is the operation and whether this
 /// is its completion. Indeterminate completions are omitted.

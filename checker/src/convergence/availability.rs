@@ -99,11 +99,8 @@ fn eras(events: &[Event]) -> Vec<FaultInterval<'_>> {
     let changes =
         events.iter().enumerate().filter(|(_, event)| event.process == Process::Nemesis).map(|(at, _)| at);
     let era = |begun: usize| {
-        let in_force = |fault: &&Fault<'_>| {
-            fault.begun <= begun
-                && events[fault.begun].process == Process::Nemesis
-                && fault.healed.is_none_or(|healed| healed > begun)
-        };
+        let in_force =
+            |fault: &&Fault<'_>| fault.begun <= begun && fault.healed.is_none_or(|healed| healed > begun);
         let mut partitions =
             faults.iter().filter(in_force).filter(|fault| fault.kind == "partition").peekable();
         let partition = partitions.peek().map(|fault| &events[fault.begun]);

@@ -49,8 +49,8 @@ use crate::anomaly;
 use crate::collections::counter_search;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::{Basis, EventualFacts, Timestamp};
+use crate::history::History;
 use crate::history::version_index::{Action, ActorId, Dot, Moment, OpId, Rules, Stamp, VersionIndex};
-use crate::history::{History, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
@@ -89,7 +89,7 @@ impl Check for Lww {
         for places in replaced::by_key(index).iter() {
             let key = KeyAudit::new(index, places);
             audit.counts.writes += key.writes.len() as u64;
-            let mut lost = Tally::new();
+            let mut lost = Tally::default();
             audit.by_clocks(places, &key, &mut lost);
             let end = quiet.ending(index, places).seen();
             if let Some(end) = &end {
@@ -98,7 +98,8 @@ impl Check for Lww {
             lost.into_proofs().into_iter().for_each(|(lost, count)| audit.lost(lost, count));
             audit.count_losses(places, end.as_ref());
         }
-        audit.report()
+        super::stats::record(&audit.counts, &mut audit.findings);
+        audit.findings.report()
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -106,12 +107,13 @@ impl Check for Lww {
     }
 }
 
-#[derive(Default)]
+/// The stats, under these names.
+#[derive(Default, serde::Serialize)]
 struct Counts {
     writes: u64,
-    losses: u64,
-    conditional: u64,
-    by_skew: u64,
+    lww_losses: u64,
+    lww_losses_conditional: u64,
+    lww_losses_by_skew: u64,
 }
 
 /// An acknowledged write with a known dot and timestamp.
@@ -152,7 +154,7 @@ impl<'h> KeyAudit<'h> {
             Self { writes: Vec::new(), lines: HashMap::default(), deletes: Vec::new(), sent: Vec::new() };
         for &place in places {
             let entry = index.entry_at(place);
-            if entry.act == Action::Delete && entry.outcome != Outcome::Fail {
+            if entry.may_delete() {
                 let stamp = Newest::of(entry.stamp);
                 let before = key.deletes.last().map_or(stamp, |&(_, newest)| newest);
                 key.deletes.push((entry.call, stamp.max(before)));
@@ -327,23 +329,10 @@ impl<'h> Audit<'_, 'h> {
                 .of(spot)
                 .unwrap_or_else(|| versions.binary_search(&dot).is_err() && last > Some(stamp));
             if is_lost {
-                self.counts.losses += 1;
-                self.counts.conditional += u64::from(index.operation(place).f() == "cas");
-                self.counts.by_skew += u64::from(losses.came_late(spot));
+                self.counts.lww_losses += 1;
+                self.counts.lww_losses_conditional += u64::from(index.operation(place).f() == "cas");
+                self.counts.lww_losses_by_skew += u64::from(losses.came_late(spot));
             }
         }
-    }
-
-    fn report(mut self) -> Report {
-        let counts = [
-            ("writes", self.counts.writes),
-            ("lww_losses", self.counts.losses),
-            ("lww_losses_conditional", self.counts.conditional),
-            ("lww_losses_by_skew", self.counts.by_skew),
-        ];
-        for (name, count) in counts {
-            self.findings.stat(name, count);
-        }
-        self.findings.report()
     }
 }

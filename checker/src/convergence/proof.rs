@@ -73,11 +73,13 @@ pub(super) struct Tally<C, P> {
     proofs: Vec<(P, u64)>,
 }
 
-impl<C: Hash + Eq, P> Tally<C, P> {
-    pub(super) fn new() -> Self {
+impl<C, P> Default for Tally<C, P> {
+    fn default() -> Self {
         Self { places: FxHashMap::default(), proofs: Vec::new() }
     }
+}
 
+impl<C: Hash + Eq, P> Tally<C, P> {
     pub(super) fn add(&mut self, cause: C, proof: P) {
         let at = self.place(cause, proof);
         self.proofs[at].1 += 1;

@@ -49,7 +49,7 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 pub use super::final_reads::SETTLE;
-use super::final_state::contents::{Agreement, Contents, agreement, shows};
+use super::final_state::contents::{Agreement, Contents, agreement, removed, shows};
 use super::final_state::replaced;
 use super::final_state::responses::{End, Ending, QuietPeriods, Source};
 use super::final_state::survivors::Survivors;
@@ -249,10 +249,7 @@ impl Audit<'_, '_> {
         let held = |&read: &OpId| elements(Contents::of(index, read).value);
         let mut gone: FxHashSet<&Value> = end.superseded.iter().flat_map(held).collect();
         let later = places.iter().filter(|&&place| place > end.last() && shows(index, place));
-        let operations = places.iter().map(|&place| index.operation(place));
-        let removes = operations.filter(|op| op.f() == "remove" && op.outcome() != Outcome::Fail);
-        for element in end.answers.iter().chain(later).flat_map(held).chain(removes.map(Operation::argument))
-        {
+        for element in end.answers.iter().chain(later).flat_map(held).chain(removed(index, places)) {
             gone.remove(element);
         }
         let is_gone = |add: &Operation<'_>| add.f() == "add" && gone.contains(add.argument());
@@ -285,9 +282,7 @@ impl Audit<'_, '_> {
         }
         let index = self.index;
         let held = end.answers.iter().flat_map(|&read| elements(Contents::of(index, read).value));
-        let operations = places.iter().map(|&place| index.operation(place));
-        let removes = operations.filter(|op| op.f() == "remove" && op.outcome() != Outcome::Fail);
-        let accounted: FxHashSet<&Value> = held.chain(removes.map(Operation::argument)).collect();
+        let accounted: FxHashSet<&Value> = held.chain(removed(index, places)).collect();
         for write in lost {
             let operation = index.operation(write);
             self.lost(end, write, operation.f() == "add" && !accounted.contains(operation.argument()));
@@ -320,19 +315,11 @@ impl Audit<'_, '_> {
         self.findings.add_with(name, || {
             let (read, final_reads) = (end.last(), final_reads(index, end));
             let facts = if is_element {
-                let element = index.operation(write).argument().clone();
-                EventualFacts::ElementNotInFinalReads {
-                    element,
-                    add: op(index, write),
-                    read: op(index, read),
-                    final_reads,
-                }
+                let (element, add) = (index.operation(write).argument().clone(), op(index, write));
+                EventualFacts::ElementNotInFinalReads { element, add, read: op(index, read), final_reads }
             } else {
-                EventualFacts::LostWrite {
-                    write: state(index, write),
-                    observed: state(index, read),
-                    final_reads,
-                }
+                let observed = state(index, read);
+                EventualFacts::LostWrite { write: state(index, write), observed, final_reads }
             };
             let mut finding = finding(index, LOST_WRITE, &[write, read], facts);
             finding.specialise(name);
@@ -369,16 +356,11 @@ impl Audit<'_, '_> {
         let coverage =
             if counts.judged > 0 && counts.by_replicas == counts.judged { "all" } else { "unknown" };
         self.findings.stat("replica_coverage", coverage);
-        let numbers = [
-            ("keys", counts.keys),
-            ("keys_judged", counts.judged),
-            ("keys_unread", counts.unread),
-            ("keys_undecided", counts.undecided),
-            ("keys_unversioned", counts.unversioned),
-        ];
-        for (name, number) in numbers {
-            self.findings.stat(name, number);
-        }
+        self.findings.stat("keys", counts.keys);
+        self.findings.stat("keys_judged", counts.judged);
+        self.findings.stat("keys_unread", counts.unread);
+        self.findings.stat("keys_undecided", counts.undecided);
+        self.findings.stat("keys_unversioned", counts.unversioned);
         self.findings.stat("converged_ms", distribution(self.converged_ms));
         let mut report = self.findings.report();
         // Losses with a more specific name are lost writes too.

@@ -103,7 +103,7 @@ impl Check for Resurrection {
                 continue;
             }
             audit.counts.deletes += deletes.len() as u64;
-            let (end, mut back) = (quiet.ending(index, places).seen(), Tally::new());
+            let (end, mut back) = (quiet.ending(index, places).seen(), Tally::default());
             audit.by_clocks(places, &deletes, &mut back);
             audit.tell_apart(places, &deletes);
             if let Some(end) = &end {
@@ -114,7 +114,8 @@ impl Check for Resurrection {
             }
         }
         sets.summarize(&mut audit.findings);
-        audit.report()
+        super::stats::record(&audit.counts, &mut audit.findings);
+        audit.findings.report()
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -122,10 +123,11 @@ impl Check for Resurrection {
     }
 }
 
-#[derive(Default)]
+/// The stats, under these names.
+#[derive(Default, serde::Serialize)]
 struct Counts {
     deletes: u64,
-    stale: u64,
+    stale_reads: u64,
     reinserted: u64,
     concurrent: u64,
     lww_losses: u64,
@@ -133,8 +135,7 @@ struct Counts {
 }
 
 /// The deletes of one actor, by counter, each with all that those up to it replaced for certain.
-#[derive(Default)]
-struct Line(Vec<(u64, Vec<Dot>)>);
+type Line = Vec<(u64, Vec<Dot>)>;
 
 /// A read that shows a deleted version.
 #[derive(Clone, Copy)]
@@ -175,27 +176,24 @@ impl Audit<'_, '_> {
             if let (Some(dot), Some(replaced)) = (index.own_dot(delete), replaced::at_least(index, delete)) {
                 let mut replaced = replaced.to_vec();
                 exclude(&mut replaced, dot);
-                lines.entry(dot.actor).or_default().0.push((dot.counter, replaced));
+                lines.entry(dot.actor).or_default().push((dot.counter, replaced));
             }
         }
         for line in lines.values_mut() {
-            line.0.sort_by_key(|&(counter, _)| counter);
-            for at in 1..line.0.len() {
-                let (before, rest) = line.0.split_at_mut(at);
+            line.sort_by_key(|&(counter, _)| counter);
+            for at in 1..line.len() {
+                let (before, rest) = line.split_at_mut(at);
                 replaced::join(&mut rest[0].1, &before[at - 1].1);
             }
         }
         for &answer in places.iter().filter(|&&place| shows(index, place)) {
             let (Some(clock), Some(dots)) = (index.clock(answer), index.dots(answer)) else { continue };
             let known = clock.iter().filter_map(|seen| {
-                let line = &lines.get(&seen.actor)?.0;
+                let line = lines.get(&seen.actor)?;
                 let upto = counter_search::upto(line, seen.counter, |&(counter, _)| counter);
                 line.get(upto.checked_sub(1)?).map(|(_, replaced)| replaced)
             });
-            let mut known = known.peekable();
-            if known.peek().is_none() {
-                continue;
-            }
+
             let known: Vec<&Vec<Dot>> = known.collect();
             for &dot in dots {
                 if known.iter().any(|replaced| covers(replaced, dot)) && self.is_value(answer, dot) {
@@ -259,24 +257,15 @@ impl Audit<'_, '_> {
         let deletes: Vec<OpId> =
             deletes.iter().copied().filter(|&delete| index.entry_at(delete).end < end.since).collect();
         let answer = end.last();
-        let mut shared = index.dots(answer).map(<[Dot]>::to_vec);
-        for &other in &end.answers {
-            shared = shared.zip(index.dots(other)).map(|(mut shared, dots)| {
-                shared.retain(|dot| dots.contains(dot));
-                shared
-            });
-        }
-        match shared {
-            Some(shared) => {
-                let is_back = |dot: &Dot| {
-                    self.is_value(answer, *dot)
-                        && deletes.iter().any(|&delete| replaced::replaced(index, delete, *dot))
-                };
-                for version in shared.into_iter().filter(is_back) {
-                    back.add_if_new(version, DeletedRead { read: answer, version, basis: Basis::FinalReads });
-                }
+        let all: Option<Vec<&[Dot]>> = end.answers.iter().map(|&read| index.dots(read)).collect();
+        let Some(all) = all else { return self.by_value(places, &deletes, end, back) };
+        for &version in index.dots(answer).unwrap_or_default() {
+            if all.iter().all(|dots| dots.contains(&version))
+                && self.is_value(answer, version)
+                && deletes.iter().any(|&delete| replaced::replaced(index, delete, version))
+            {
+                back.add_if_new(version, DeletedRead { read: answer, version, basis: Basis::FinalReads });
             }
-            None => self.by_value(places, &deletes, end, back),
         }
     }
 
@@ -336,7 +325,7 @@ impl Audit<'_, '_> {
                 continue;
             }
             let count = match index.writer(dot) {
-                _ if !covers(clock, tombstone) => &mut self.counts.stale,
+                _ if !covers(clock, tombstone) => &mut self.counts.stale_reads,
                 Some(writer) if index.clock(writer).is_some_and(|clock| covers(clock, tombstone)) => {
                     &mut self.counts.reinserted
                 }
@@ -350,21 +339,6 @@ impl Audit<'_, '_> {
             };
             *count += 1;
         }
-    }
-
-    fn report(mut self) -> Report {
-        let counts = [
-            ("deletes", self.counts.deletes),
-            ("stale_reads", self.counts.stale),
-            ("reinserted", self.counts.reinserted),
-            ("concurrent", self.counts.concurrent),
-            ("lww_losses", self.counts.lww_losses),
-            ("indeterminate", self.counts.indeterminate),
-        ];
-        for (name, count) in counts {
-            self.findings.stat(name, count);
-        }
-        self.findings.report()
     }
 }
 

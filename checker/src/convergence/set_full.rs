@@ -32,7 +32,6 @@
 //!
 //! The check is linear in the number of operations and of elements read.
 
-mod missing;
 mod report;
 
 use std::collections::{HashMap, HashSet};
@@ -158,6 +157,7 @@ enum ElementOutcome {
 }
 
 /// One set and its history.
+#[derive(Default)]
 struct Object<'h> {
     key: Option<&'h Key>,
     elements: IdVec<ElementId, Element<'h>>,
@@ -176,17 +176,7 @@ struct Object<'h> {
 
 impl<'h> Object<'h> {
     fn new(key: Option<&'h Key>, operations: &'h [Operation<'h>], findings: &mut Findings) -> Self {
-        let mut object = Self {
-            key,
-            elements: IdVec::default(),
-            reads: IdVec::default(),
-            members: Vec::new(),
-            held: HashSet::default(),
-            replicas: false,
-            final_reads: Vec::new(),
-            unexpected: Tally::new(),
-            duplicates: Tally::new(),
-        };
+        let mut object = Self { key, ..Self::default() };
         let mut replicas: FxHashMap<&'h str, &'h Operation<'h>> = HashMap::default();
         let mut ids: FxHashMap<ValueKey<'h>, ElementId> = HashMap::default();
         for operation in operations.iter().filter(|operation| operation.f() == "add") {
@@ -358,18 +348,14 @@ impl<'h> Object<'h> {
         self.elements[id].last_absent = self.reads.ids().take(before).rev().find(counts);
     }
 
-    fn read_at(&self, number: ReadId) -> &Read<'h> {
-        &self.reads[number]
-    }
-
     fn invoked_ms(&self, number: Option<ReadId>, since: u64) -> u64 {
-        let time = number.map_or(0, |number| self.read_at(number).operation.invocation.time + 1);
+        let time = number.map_or(0, |number| self.reads[number].operation.invocation.time + 1);
         time.saturating_sub(since) / NANOSECONDS_PER_MS
     }
 
     /// Whether an element was never acknowledged, and a fault may have destroyed its only copy before it was missed.
     fn may_be_destroyed(&self, element: &Element<'_>, faults: &[Fault<'_>]) -> bool {
-        let missed = element.last_absent.map_or(0, |read| self.read_at(read).ret);
+        let missed = element.last_absent.map_or(0, |read| self.reads[read].ret);
         element.acknowledged.is_none() && faults.iter().any(|fault| fault.destroys_data(element.call, missed))
     }
 
@@ -380,7 +366,7 @@ impl<'h> Object<'h> {
             (Some(_), _) if absent < present => {
                 ElementOutcome::Stable { latency_ms: self.invoked_ms(absent, known.time), absent }
             }
-            (_, Some(read)) if present < absent && known.position < self.read_at(read).operation.call => {
+            (_, Some(read)) if present < absent && known.position < self.reads[read].operation.call => {
                 ElementOutcome::Lost { latency_ms: self.invoked_ms(present, known.time), absent: read }
             }
             _ => ElementOutcome::NeverRead,

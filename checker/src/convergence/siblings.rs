@@ -30,7 +30,7 @@ use std::collections::{HashMap, HashSet};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
-use super::final_state::contents::shows;
+use super::final_state::contents::{removed, shows};
 use super::final_state::replaced::{self, Causes};
 use super::final_state::responses::{End, QuietPeriods};
 use super::proof::{Tally, finding, not_in_final_reads, op, state};
@@ -87,7 +87,7 @@ impl Check for Siblings {
         let mut audit = Audit { index, findings: Findings::new(), counts: Counts::default() };
         let mut elements = 0;
         for places in replaced::by_key(index).iter() {
-            let (mut losses, mut conflicts) = (Tally::new(), Tally::new());
+            let (mut losses, mut conflicts) = (Tally::default(), Tally::default());
             audit.same_dots(places, &mut losses);
             for &answer in places.iter().filter(|&&place| shows(index, place)) {
                 audit.answered(answer, &mut conflicts);
@@ -95,10 +95,9 @@ impl Check for Siblings {
             audit.lost(places, &Versions::new(index, places), &mut losses);
             audit.cart(places, &mut losses);
             losses.into_proofs().into_iter().for_each(|(loss, count)| audit.sibling_lost(loss, count));
-            conflicts
-                .into_proofs()
-                .into_iter()
-                .for_each(|(conflict, count)| audit.false_conflict(conflict, count));
+            for (conflict, count) in conflicts.into_proofs() {
+                audit.false_conflict(conflict, count);
+            }
             if let Some(end) = quiet.ending(index, places).seen() {
                 audit.in_the_end(places, &end);
                 if self.is_cart {
@@ -109,7 +108,8 @@ impl Check for Siblings {
         if elements > 0 {
             audit.findings.stat("unversioned_elements", elements);
         }
-        audit.report()
+        super::stats::record(&audit.counts, &mut audit.findings);
+        audit.findings.report()
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -117,7 +117,8 @@ impl Check for Siblings {
     }
 }
 
-#[derive(Default)]
+/// The stats, under these names.
+#[derive(Default, serde::Serialize)]
 struct Counts {
     answers: u64,
     with_siblings: u64,
@@ -142,7 +143,7 @@ impl Versions {
             if let Some(dot) = index.own_dot(place).filter(|_| entry.act == Action::Write) {
                 by_actor.entry(dot.actor).or_default().push((dot.counter, place));
             }
-            if entry.act == Action::Delete && entry.outcome != Outcome::Fail {
+            if entry.may_delete() {
                 replaced.join(replaced::at_most(index, place));
                 deletes.push((entry.call, replaced.clone()));
             }
@@ -387,20 +388,6 @@ impl Audit<'_, '_> {
         }
         self.counts.returned += returned.len() as u64;
     }
-
-    fn report(mut self) -> Report {
-        let counts = [
-            ("answers", self.counts.answers),
-            ("with_siblings", self.counts.with_siblings),
-            ("most_siblings", self.counts.most_siblings),
-            ("ended_with_siblings", self.counts.ended_with_siblings),
-            ("returned", self.counts.returned),
-        ];
-        for (name, count) in counts {
-            self.findings.stat(name, count);
-        }
-        self.findings.report()
-    }
 }
 
 /// An acknowledged `add`.
@@ -454,9 +441,7 @@ fn check_unversioned(index: &VersionIndex<'_>, places: &[OpId], end: &End, findi
     }
     let finals = end.answers.iter().filter_map(|&read| index.operation(read).result()?.as_array());
     let kept: FxHashSet<&Value> = finals.flatten().collect();
-    let operations = places.iter().map(|&place| index.operation(place));
-    let removes = operations.filter(|op| op.f() == "remove" && op.outcome() != Outcome::Fail);
-    let mut settled: FxHashSet<&Value> = removes.map(Operation::argument).collect();
+    let mut settled = removed(index, places);
     let mut count = 0;
     for &place in
         places.iter().filter(|&&place| index.entry_at(place).is_ok() && index.entry_at(place).end < end.since)

@@ -93,12 +93,8 @@ struct ReadLag {
     write: OpId,
 }
 
-/// The acknowledged writes so far in one incarnation of a key.
-#[derive(Debug, Clone, Default)]
-struct Written {
-    /// The incarnation's columns, each with its newest write so far.
-    columns: Vec<(ColumnId, Option<OpId>)>,
-}
+/// The columns of one incarnation of a key, each with its newest acknowledged write so far.
+type Written = Vec<(ColumnId, Option<OpId>)>;
 
 /// The incarnation in which an acknowledged write created a comparable version.
 fn life_written(index: &VersionIndex<'_>, write: OpId) -> Option<LifeId> {
@@ -127,7 +123,7 @@ impl<'b, 'h> Audit<'b, 'h> {
     fn new(index: &'b VersionIndex<'h>, max_ns: Option<u64>) -> Self {
         let mut written = IdVec::from(vec![Written::default(); index.lives()]);
         let writes = index.entries.ids().filter_map(|place| life_written(index, place));
-        let columns = write_index::all(index, |life, column| written[life].columns.push((column, None)));
+        let columns = write_index::all(index, |life, column| written[life].push((column, None)));
         Self {
             index,
             max_ns,
@@ -160,11 +156,10 @@ impl<'b, 'h> Audit<'b, 'h> {
         let Some(life) = life_written(self.index, place) else { return };
         let dot = self.index.own_dot(place).filter(|_| self.index.order(place) == Order::Clock);
         self.lives.seen(self.index, place, life);
-        let written = &mut self.written[life];
         self.logs.push(life, (), dot.as_slice(), self.index.needs(place));
         if let Some((column, value)) = write_index::of(self.index, place) {
             self.columns[column].push(value, place);
-            let newest = written.columns.iter_mut().find(|(number, _)| *number == column);
+            let newest = self.written[life].iter_mut().find(|(number, _)| *number == column);
             if let Some((_, newest)) = newest {
                 let known = newest.and_then(|known| write_index::of(self.index, known));
                 if known.is_none_or(|(_, known)| known < value) {
@@ -197,11 +192,10 @@ impl<'b, 'h> Audit<'b, 'h> {
     fn behind(&self, place: OpId) -> Option<ReadLag> {
         let (mut versions, mut first) = (0, None);
         for life in self.lives.of(self.index, place) {
-            let written = &self.written[life];
             if self.logs.is_in(self.index, life, place) {
                 continue;
             }
-            for &(column, newest) in &written.columns {
+            for &(column, newest) in &self.written[life] {
                 let Some(newest) = newest.filter(|&newest| self.index.lacks(place, newest)) else { continue };
                 let (count, lacked) = self.beyond(place, &self.columns[column], newest);
                 versions += count;
@@ -241,7 +235,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         findings.stat("max_ns", bound_ns);
         findings.stat("too_stale", self.too_stale.len());
         self.too_stale.sort_by_key(|&(behind, place)| (std::cmp::Reverse(behind.time_ns), place));
-        let mut missed = Tally::new();
+        let mut missed = Tally::default();
         self.too_stale.into_iter().for_each(|(behind, read)| missed.add(behind.write, (behind, read)));
         for ((ReadLag { versions, time_ns, write }, read), count) in missed.into_proofs() {
             findings.add_with(anomaly::TOO_STALE, || {

@@ -1,5 +1,6 @@
 //! The rates and counts that the checks of sessions, causality and staleness share.
 
+use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use crate::finding::wording::named;
@@ -25,6 +26,13 @@ impl Rate {
             "violated": self.violated,
             "share": self.violated as f64 / self.judged.max(1) as f64,
         })
+    }
+}
+
+/// Records each field of a struct as a stat of the same name.
+pub(super) fn record(counts: &impl Serialize, findings: &mut Findings) {
+    if let Value::Object(fields) = json!(counts) {
+        fields.into_iter().for_each(|(name, count)| findings.stat(&name, count));
     }
 }
 

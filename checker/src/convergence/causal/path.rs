@@ -10,21 +10,11 @@ use rustc_hash::FxHashMap;
 
 use super::Causes;
 use crate::collections::ids::IdVec;
+use crate::finding::facts::eventual::CausalLink;
 use crate::history::version_index::{Entry, OpId, SessionId, VersionIndex};
 
-/// The kind of dependency between two operations.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Step {
-    /// The second operation came later in the same session.
-    Session,
-    /// The second operation read the value that the first wrote.
-    Read,
-    /// The second operation's version superseded that of the first.
-    Version,
-}
-
 /// An operation on a path, with the edge that leads to it.
-pub(super) type Hop = (Step, OpId);
+pub(super) type Hop = (CausalLink, OpId);
 
 /// The causal order: session order and writes-into.
 pub(super) struct CausalOrder<'b, 'h> {
@@ -53,14 +43,14 @@ impl<'b, 'h> CausalOrder<'b, 'h> {
         let mut lines: FxHashMap<SessionId, u32> = HashMap::default();
         let (mut queue, mut found) = (VecDeque::from([effect]), Vec::new());
         while let Some(place) = queue.pop_front() {
-            found.extend(self.cause(place).map(|cause| (Step::Read, cause)));
+            found.extend(self.cause(place).map(|cause| (CausalLink::Read, cause)));
             let &Entry { session, before, .. } = self.index.entry_at(place);
             let until = lines.entry(session).or_insert(0);
             for at in *until..before {
-                found.push((Step::Session, self.lines[session][at as usize]));
+                found.push((CausalLink::Session, self.lines[session][at as usize]));
             }
             *until = before.max(*until);
-            found.extend(superseded(place).into_iter().map(|write| (Step::Version, write)));
+            found.extend(superseded(place).into_iter().map(|write| (CausalLink::Version, write)));
             for (step, earlier) in found.drain(..) {
                 if reached.contains_key(&earlier) {
                     continue;
@@ -77,7 +67,7 @@ impl<'b, 'h> CausalOrder<'b, 'h> {
 }
 
 fn unwind(reached: &FxHashMap<OpId, Hop>, from: OpId, effect: OpId) -> Vec<Hop> {
-    let mut way = vec![(Step::Session, from)];
+    let mut way = vec![(CausalLink::Session, from)];
     let mut at = from;
     while let Some(&hop) = reached.get(&at).filter(|_| at != effect || way.len() == 1) {
         way.push(hop);

@@ -3,7 +3,7 @@
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::path::{CausalOrder, Hop, Step};
+use super::path::{CausalOrder, Hop};
 use crate::anomaly::{self, CAUSALITY_VIOLATED};
 use crate::convergence::proof::{Tally, finding, name_of_unwritten, op, state};
 use crate::convergence::session_view::observed_writes::written;
@@ -32,7 +32,7 @@ pub(super) fn unwritten(index: &VersionIndex<'_>, reads: &[(OpId, Option<OpId>)]
     for (place, entry) in failed {
         first_failed.entry((entry.key, written(index, place))).or_insert(place);
     }
-    let mut values = Tally::new();
+    let mut values = Tally::default();
     for &(read, late) in reads {
         let value = (index.entry_at(read).key, index.operation(read).result());
         let failed = first_failed.get(&value).copied();
@@ -64,7 +64,7 @@ pub(super) fn lacking(
     let by_kind = by_kind.map(|(kind, rate)| (index.kinds.name(kind), rate.json())).collect();
     findings.stat("by", Value::Object(by_kind));
     findings.stat("lacking", lacking.len());
-    let mut missed = Tally::new();
+    let mut missed = Tally::default();
     lacking.iter().for_each(|&lack| missed.add((lack.name(index), lack.missed), lack));
     for (lack, count) in missed.into_proofs() {
         let (name, MissedCause { response, missed }) = (lack.name(index), lack);
@@ -74,7 +74,8 @@ pub(super) fn lacking(
                 index.entry_at(earlier).key == key && super::lacks(index, pasts.causes, response, earlier)
             };
             let way = (name == CAUSALITY_VIOLATED).then(|| pasts.way(response, |_| [], is_lacked)).flatten();
-            let way = way.unwrap_or_else(|| vec![(Step::Session, missed), (Step::Session, response)]);
+            let way =
+                way.unwrap_or_else(|| vec![(CausalLink::Session, missed), (CausalLink::Session, response)]);
             let mut finding = along(index, &way, |steps| EventualFacts::CauseMissed { steps });
             finding.specialise(name);
             Finding { count, ..finding.caused_by(index.operation(missed).index) }
@@ -105,13 +106,9 @@ pub(super) fn cycles(index: &VersionIndex<'_>, cycles: &[Vec<Hop>], findings: &m
 
 /// The finding whose proof is a path from cause to effect.
 fn along(index: &VersionIndex<'_>, way: &[Hop], facts: fn(Vec<CausalStep>) -> EventualFacts) -> Finding {
-    let step = |(at, &(step, place)): (usize, &Hop)| {
-        let link = match step {
-            Step::Session => CausalLink::Session,
-            Step::Read => CausalLink::Read,
-            Step::Version => CausalLink::Version,
-        };
-        CausalStep { link: (at > 0).then_some(link), state: state(index, place) }
+    let step = |(at, &(link, place)): (usize, &Hop)| CausalStep {
+        link: (at > 0).then_some(link),
+        state: state(index, place),
     };
     let proof: Vec<OpId> = way.iter().map(|&(_, place)| place).collect();
     finding(index, CAUSALITY_VIOLATED, &proof, facts(way.iter().enumerate().map(step).collect()))

@@ -6,7 +6,7 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use super::responses::End;
-use crate::history::version_index::{Action, Dot, Moment, OpId, VersionIndex};
+use crate::history::version_index::{Action, Dot, Entry, Moment, OpId, VersionIndex};
 use crate::history::{Operation, Outcome, elements};
 
 /// Whether the operation is a successful read or replica read.
@@ -56,14 +56,8 @@ impl<'b> Contents<'b> {
             return false;
         }
         let forgotten = self.value.is_null() && (self.is_empty() || other.is_empty());
-        let same_dots = match (self.dots, other.dots) {
-            (Some(own), Some(others)) => own == others,
-            _ => true,
-        };
-        let same_number = match (self.number, other.number) {
-            (Some(own), Some(others)) => own == others,
-            _ => true,
-        };
+        let same_dots = self.dots.zip(other.dots).is_none_or(|(own, others)| own == others);
+        let same_number = self.number.zip(other.number).is_none_or(|(own, others)| own == others);
         forgotten || (same_dots && same_number)
     }
 
@@ -178,11 +172,9 @@ impl<'b> Seen<'b> {
 
 impl<'b, 'h> OpenWrites<'b, 'h> {
     fn new(index: &'b VersionIndex<'h>, places: &[OpId], end: &'b End, lww: bool) -> Self {
-        let is_open = |&place: &OpId| {
-            let entry = index.entry_at(place);
-            entry.act.writes() && entry.outcome != Outcome::Fail && entry.end > end.since
-        };
-        let open: Vec<OpId> = places.iter().copied().filter(is_open).collect();
+        let is_open = |entry: &Entry<'_>| entry.may_write() && entry.end > end.since;
+        let open: Vec<OpId> =
+            places.iter().copied().filter(|&place| is_open(index.entry_at(place))).collect();
         let seen = if open.is_empty() { Seen::default() } else { Seen::new(index, places, end) };
         let removes = |&place: &OpId| index.operation(place).f() == "remove";
         let only_grow = !lww && !places.iter().any(removes);
@@ -269,6 +261,12 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
         let ended = |writer| self.index.entry_at(writer).end < self.end.since;
         self.index.writer(dot).is_some_and(ended) || self.seen.dots.contains(&dot)
     }
+}
+
+/// The elements that these operations may have removed.
+pub(in crate::convergence) fn removed<'h>(index: &VersionIndex<'h>, places: &[OpId]) -> FxHashSet<&'h Value> {
+    let removes = places.iter().map(|&place| index.operation(place)).filter(|op| op.f() == "remove");
+    removes.filter(|op| op.outcome() != Outcome::Fail).map(Operation::argument).collect()
 }
 
 /// When the first response ended that shows this value of a register, as a result or an old image. It was stored by then,

@@ -20,8 +20,7 @@
 //! bounds are {a:1}, and b:1 must survive as a sibling.
 
 use crate::collections::groups::Groups;
-use crate::history::Outcome;
-use crate::history::version_index::{Action, Dot, KeyId, OpId, VersionIndex, add, covers};
+use crate::history::version_index::{Dot, KeyId, OpId, VersionIndex, add, covers};
 
 /// What one or several writes replaced, their own versions included.
 #[derive(Debug, Clone)]
@@ -46,10 +45,7 @@ impl Causes {
     }
 
     pub(in crate::convergence) fn may_have(&self, dot: Dot) -> bool {
-        match self {
-            Self::Covered(clock) => covers(clock, dot),
-            Self::Anything => true,
-        }
+        self.clock().is_none_or(|clock| covers(clock, dot))
     }
 
     pub(in crate::convergence) fn join(&mut self, clock: Option<&[Dot]>) {
@@ -71,7 +67,7 @@ pub(in crate::convergence) fn is_sent_with_context(index: &VersionIndex<'_>, pla
     let (entry, operation) = (index.entry_at(place), index.operation(place));
     let found_out = || operation.completion.is_some_and(|event| event.extra().sent.is_some());
     let with_context = operation.invocation.extra().context.is_some() || found_out();
-    with_context && entry.act.writes() && entry.outcome != Outcome::Fail
+    with_context && entry.may_write()
 }
 
 /// An upper bound on the dots that a write replaced, or `None` if there is no bound.
@@ -99,11 +95,8 @@ pub(in crate::convergence) fn replaced(index: &VersionIndex<'_>, place: OpId, do
 /// record.
 pub(in crate::convergence) fn of_deletes(index: &VersionIndex<'_>, places: &[OpId]) -> Causes {
     let mut causes = Causes::nothing();
-    for &place in places {
-        let entry = index.entry_at(place);
-        if entry.act == Action::Delete && entry.outcome != Outcome::Fail {
-            causes.join(at_most(index, place));
-        }
+    for &place in places.iter().filter(|&&place| index.entry_at(place).may_delete()) {
+        causes.join(at_most(index, place));
     }
     causes
 }

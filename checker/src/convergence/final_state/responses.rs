@@ -118,12 +118,9 @@ impl QuietPeriods<'_> {
 
 /// When the last write of a key ended, or was invoked if it never did.
 fn last_write_ns(index: &VersionIndex<'_>, places: &[OpId]) -> Option<u64> {
-    let is_write = |&&place: &&OpId| {
-        let entry = index.entry_at(place);
-        entry.act.writes() && entry.outcome != Outcome::Fail
-    };
+    let writes = places.iter().filter(|&&place| index.entry_at(place).may_write());
     let end = |operation: &Operation<'_>| operation.completion.unwrap_or(operation.invocation).time;
-    places.iter().filter(is_write).map(|&place| end(index.operation(place))).max()
+    writes.map(|&place| end(index.operation(place))).max()
 }
 
 /// A node's last `replica-read`, and the invocation of its previous one.

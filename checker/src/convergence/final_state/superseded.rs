@@ -12,7 +12,6 @@ use std::collections::HashMap;
 use rustc_hash::FxHashMap;
 
 use crate::collections::counter_search::upto;
-use crate::history::Outcome;
 use crate::history::version_index::{ActorId, Dot, OpId, Stamp, VersionIndex};
 
 /// The greatest timestamp that may have won over others.
@@ -61,7 +60,7 @@ impl<'h> CoveredStamps<'h> {
         for &place in places {
             let entry = index.entry_at(place);
             let dot = index.own_dot(place).filter(|dot| dot.counter > 0);
-            outdone.nameless |= entry.act.writes() && entry.outcome != Outcome::Fail && dot.is_none();
+            outdone.nameless |= entry.may_write() && dot.is_none();
             if let Some(dot) = dot {
                 let known = Known { counter: dot.counter, number: 1, newest: Newest::of(entry.stamp) };
                 outdone.lines.entry(dot.actor).or_default().push(known);

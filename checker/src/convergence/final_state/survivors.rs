@@ -3,12 +3,12 @@
 
 use serde_json::Value;
 
-use super::contents::first_seen;
+use super::contents::{first_seen, removed};
 use super::replaced::{self, Causes};
 use super::responses::End;
 use super::superseded::{CoveredStamps, Newest};
 use crate::history::Outcome;
-use crate::history::version_index::{Action, Dot, Moment, OpId, Rules, VersionIndex};
+use crate::history::version_index::{Dot, Moment, OpId, Rules, VersionIndex};
 
 /// What the final responses prove about the surviving writes of a key.
 pub(in crate::convergence) enum Survivors<'h> {
@@ -58,8 +58,7 @@ impl<'h> Survivors<'h> {
         {
             return Some(Self::Before(latest));
         }
-        let may_be = |place: OpId| index.entry_at(place).outcome != Outcome::Fail;
-        if places.iter().any(|&place| index.entry_at(place).act == Action::Delete && may_be(place)) {
+        if places.iter().any(|&place| index.entry_at(place).may_delete()) {
             return None;
         }
         let numbers = end.answers.iter().map(|&place| index.entry_at(place).number);
@@ -67,7 +66,7 @@ impl<'h> Survivors<'h> {
             return numbers.into_iter().max().map(Self::Number);
         }
         let is_absent = |&place: &OpId| index.operation(place).result().is_none_or(Value::is_null);
-        let emptied = places.iter().any(|&place| index.operation(place).f() == "remove" && may_be(place));
+        let emptied = !removed(index, places).is_empty();
         end.answers.iter().all(is_absent).then_some(Self::Absent { emptied })
     }
 
@@ -134,10 +133,7 @@ pub(in crate::convergence) fn versions_of(index: &VersionIndex<'_>, answers: &[O
 /// The greatest timestamp of the responses and the deletes, or `None` if there are neither.
 fn newest_of<'h>(index: &VersionIndex<'h>, places: &[OpId], answers: &[OpId]) -> Option<Newest<'h>> {
     let held = answers.iter().filter(|&&answer| index.dots(answer).is_some_and(|dots| !dots.is_empty()));
-    let deletes = places.iter().filter(|&&place| {
-        let entry = index.entry_at(place);
-        entry.act == Action::Delete && entry.outcome != Outcome::Fail
-    });
+    let deletes = places.iter().filter(|&&place| index.entry_at(place).may_delete());
     held.chain(deletes).map(|&place| Newest::of(index.entry_at(place).stamp)).max()
 }
 

@@ -9,13 +9,14 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use crate::anomaly::RESURRECTED;
+use crate::convergence::final_state::contents::shows;
 use crate::convergence::final_state::responses::End;
 use crate::convergence::proof::{final_reads, finding, op};
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
 use crate::finding::wording::{named, shown};
-use crate::history::version_index::{Action, Moment, OpId, Rules, VersionIndex};
-use crate::history::{Operation, Outcome};
+use crate::history::Operation;
+use crate::history::version_index::{Moment, OpId, Rules, VersionIndex};
 use crate::verdict::collector::Findings;
 
 fn elements<'h>(read: &Operation<'h>) -> &'h [Value] {
@@ -58,10 +59,8 @@ impl<'b, 'h> Sets<'b, 'h> {
 
     pub(super) fn check(&mut self, places: &[OpId], end: &End, findings: &mut Findings) {
         let index = self.index;
-        let may_write = |&place: &OpId| {
-            index.entry_at(place).act.writes() && index.entry_at(place).outcome != Outcome::Fail
-        };
-        let all: Vec<OpId> = places.iter().copied().filter(may_write).collect();
+        let all: Vec<OpId> =
+            places.iter().copied().filter(|&place| index.entry_at(place).may_write()).collect();
         let mut writes: FxHashMap<&Value, Vec<OpId>> = FxHashMap::default();
         for &place in &all {
             writes.entry(index.operation(place).argument()).or_default().push(place);
@@ -121,11 +120,10 @@ impl<'b, 'h> Sets<'b, 'h> {
     fn read_without(&self, element: &Value, places: &[OpId], after: Moment) -> Option<OpId> {
         let index = self.index;
         let later = &places[places.partition_point(|&place| index.entry_at(place).call <= after)..];
-        let reads = later.iter().filter(|&&place| {
-            index.entry_at(place).act == Action::Read || index.operation(place).is_replica_read()
-        });
-        let lacks = |read: &Operation<'_>| read.outcome() == Outcome::Ok && !elements(read).contains(element);
-        reads.copied().find(|&place| lacks(index.operation(place)))
+        later
+            .iter()
+            .copied()
+            .find(|&read| shows(index, read) && !elements(index.operation(read)).contains(element))
     }
 
     /// Why an element may outlive this remove. `others` are the writes that may write it back without naming it.

@@ -37,16 +37,6 @@ impl<'b, 'h> AcknowledgedVersions<'b, 'h> {
         Self { index, replaced }
     }
 
-    /// The versions in an operation's response.
-    pub(super) fn shown(&self, place: OpId) -> &[Dot] {
-        self.index.dots(place).unwrap_or_default()
-    }
-
-    /// The name of a version, as it appears in responses.
-    pub(super) fn name(&self, dot: Dot) -> String {
-        self.index.show(dot)
-    }
-
     /// Whether the version was acknowledged, and not certainly replaced by an acknowledged write invoked before `position`.
     pub(super) fn is_in_force(&self, dot: Dot, position: usize) -> bool {
         let line = &self.replaced[dot.actor];

@@ -168,7 +168,7 @@ impl<'b, 'h> Subject<'b, 'h> {
             look.replica.is_some() && !later
         };
         let older = |look: &KeyRead| self.older(seen, look.ret, seen.written, 0);
-        let change = |look: &KeyRead| Some((vec![look.ret], Answer::Older(older(look)?)));
+        let change = |look: &KeyRead| Some((vec![look.ret], Answer::Older(older(look)?.ret)));
         end.iter().copied().filter(is_last).filter_map(change).collect()
     }
 
@@ -179,7 +179,7 @@ impl<'b, 'h> Subject<'b, 'h> {
             return unseen(seen.acknowledged.min(LAG));
         };
         let at = || end.iter().map(|look| look.ret).collect::<Vec<_>>();
-        let older = (0..LAG).filter_map(|lag| self.older_look(seen, first.ret, seen.written, lag));
+        let older = (0..LAG).filter_map(|lag| self.older(seen, first.ret, seen.written, lag));
         let loses = |older: &&KeyRead| {
             let knows_more = |look: &&KeyRead| self.promised().knows_more(look.place, older.place);
             end.iter().any(knows_more)
@@ -204,19 +204,20 @@ impl<'b, 'h> Subject<'b, 'h> {
     }
 
     fn stale_read(&self, seen: &Seen, amid: bool) -> Vec<(Vec<usize>, Answer)> {
-        let change =
-            |look: &KeyRead| Some((vec![look.ret], Answer::Older(self.older(seen, look.ret, look.call, 0)?)));
+        let change = |look: &KeyRead| {
+            Some((vec![look.ret], Answer::Older(self.older(seen, look.ret, look.call, 0)?.ret)))
+        };
         seen.reads(amid).filter(|look| look.again).filter_map(change).collect()
     }
 
     fn sibling_dropped(&self, seen: &Seen, amid: bool) -> Vec<(Vec<usize>, Answer)> {
-        let promised = self.promised();
+        let (promised, index) = (self.promised(), self.history.version_index(Rules::default()));
         let mut changes = Vec::new();
         for look in seen.reads(amid).filter(|look| look.call < seen.written) {
-            let shown = promised.shown(look.place);
+            let shown = index.dots(look.place).unwrap_or_default();
             if shown.len() > 1 {
                 let owed = shown.iter().filter(|&&dot| promised.is_in_force(dot, look.ret));
-                changes.extend(owed.map(|&dot| (vec![look.ret], Answer::Without(promised.name(dot)))));
+                changes.extend(owed.map(|&dot| (vec![look.ret], Answer::Without(index.show(dot)))));
             }
         }
         changes
@@ -224,11 +225,7 @@ impl<'b, 'h> Subject<'b, 'h> {
 
     /// The newest response before `bound` that differs from the one at `ret`, after skipping `lag` further changes of
     /// state.
-    fn older(&self, seen: &Seen, ret: usize, bound: usize, lag: usize) -> Option<usize> {
-        self.older_look(seen, ret, bound, lag).map(|look| look.ret)
-    }
-
-    fn older_look<'s>(&self, seen: &'s Seen, ret: usize, bound: usize, lag: usize) -> Option<&'s KeyRead> {
+    fn older<'s>(&self, seen: &'s Seen, ret: usize, bound: usize, lag: usize) -> Option<&'s KeyRead> {
         let mut different = ret;
         let mut left = lag + 1;
         for look in seen.before(bound) {
@@ -306,8 +303,7 @@ fn dots(event: &Event) -> impl Iterator<Item = &str> {
 
 /// Whether two responses have the same value and version.
 fn same(one: &Event, other: &Event) -> bool {
-    let version = |event: &Event| event.extra().version.clone();
-    one.value == other.value && version(one) == version(other)
+    one.value == other.value && one.extra().version == other.extra().version
 }
 
 /// Copies the response of `from` into a completion.

@@ -58,12 +58,7 @@ enum Writers {
 
 /// The value that an operation writes; none if it writes nothing or null.
 pub(in crate::convergence) fn written<'h>(index: &VersionIndex<'h>, place: OpId) -> Option<&'h Value> {
-    let operation = index.operation(place);
-    match operation.f() {
-        "write" => Some(operation.argument()).filter(|value| !value.is_null()),
-        "cas" => operation.argument().get(1).filter(|value| !value.is_null()),
-        _ => None,
-    }
+    index.operation(place).written().filter(|value| !value.is_null())
 }
 
 /// The values whose writers must be looked up.
@@ -93,7 +88,7 @@ impl<'h> ObservedWrites<'h> {
         let mut by_number = Vec::new();
         let mut deleted = IdVec::from(vec![false; index.keys.len()]);
         for (place, entry) in index.entries.pairs() {
-            if entry.outcome == Outcome::Fail || !entry.act.writes() {
+            if !entry.may_write() {
                 continue;
             }
             deleted[entry.key] |= entry.act == Action::Delete;

@@ -31,7 +31,7 @@ pub(super) struct Violations<'b, 'h> {
 
 impl<'b, 'h> Violations<'b, 'h> {
     pub(super) fn new(index: &'b VersionIndex<'h>) -> Self {
-        Self { index, rates: vec![[Rate::default(); 4]], tally: Tally::new() }
+        Self { index, rates: vec![[Rate::default(); 4]], tally: Tally::default() }
     }
 
     pub(super) fn kind(&mut self, place: OpId) -> usize {

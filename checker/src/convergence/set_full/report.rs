@@ -1,14 +1,20 @@
 //! Turns the outcomes of a set's elements into findings and stats.
 
+use std::collections::HashMap;
+
 use serde_json::Value;
 
 use super::{Element, ElementOutcome, Object, ReadId};
 use crate::anomaly::{DIVERGED, DUPLICATE_ELEMENT, LOST_ELEMENT, STALE_ELEMENT, UNEXPECTED_ELEMENT};
 use crate::convergence::faults::Fault;
-use crate::convergence::proof::{Tally, name_of_unwritten};
+use crate::convergence::final_state::replaced;
+use crate::convergence::final_state::responses::{End, QuietPeriods, Source};
+use crate::convergence::proof::{Tally, name_of_unwritten, not_in_final_reads};
+use crate::convergence::replicas::SETTLE;
 use crate::finding::facts::eventual::EventualFacts;
 use crate::finding::{Finding, Op};
-use crate::history::{Key, Operation, Outcome};
+use crate::history::version_index::{Moment, OpId, Rules};
+use crate::history::{History, Key, Operation, Outcome};
 use crate::verdict::Report;
 use crate::verdict::collector::{Findings, distribution};
 
@@ -22,21 +28,21 @@ pub(super) struct WrongElement<'h> {
 
 /// An acknowledged element that is in no replica's last read.
 pub(super) struct Missing<'h> {
-    pub(super) key: Option<&'h Key>,
-    pub(super) value: &'h Value,
+    key: Option<&'h Key>,
+    value: &'h Value,
     /// Where its `add` was acknowledged, and that add.
-    pub(super) acknowledged: usize,
-    pub(super) add: &'h Operation<'h>,
+    acknowledged: usize,
+    add: &'h Operation<'h>,
 }
 
 /// How many elements there were of each fate.
 #[derive(Default)]
-pub(super) struct Totals {
+struct Totals {
     attempts: u64,
     never_read: u64,
     removed: u64,
     held: u64,
-    pub(super) lost_in_replicas: u64,
+    lost_in_replicas: u64,
     destroyed: u64,
     stale: u64,
     unexpected: u64,
@@ -47,7 +53,7 @@ pub(super) struct Totals {
 /// The elements of all sets.
 pub(super) struct Audit {
     pub(super) findings: Findings,
-    pub(super) totals: Totals,
+    totals: Totals,
     /// The last read that was reported as diverged.
     diverged: Option<u64>,
 }
@@ -60,7 +66,7 @@ impl Audit {
     /// Reports the elements that reads of one set should not have had, or not twice.
     pub(super) fn reads(&mut self, object: &mut Object<'_>) {
         let key = object.key;
-        let take = |tally| std::mem::replace(tally, Tally::new()).into_proofs();
+        let take = |tally: &mut Tally<_, _>| std::mem::take(tally).into_proofs();
         for (WrongElement { value, add, read }, count) in take(&mut object.unexpected) {
             self.totals.unexpected += 1;
             let name = name_of_unwritten(add);
@@ -169,6 +175,36 @@ impl Audit {
                 EventualFacts::StaleElement { element, add: add.into(), read: read.into(), behind_ms };
             Finding::new(STALE_ELEMENT, object.key, vec![add.index, read.index], facts)
         });
+    }
+
+    /// Reports the `missing` elements that are certainly lost: the last round of `replica-read`s is final, the element was
+    /// acknowledged before it, and every read in it queried the element.
+    pub(super) fn missing(&mut self, history: &History<'_>, missing: Vec<Missing<'_>>) {
+        if missing.is_empty() {
+            return;
+        }
+        let index = history.version_index(Rules::default());
+        let quiet = QuietPeriods::new(history.events(), SETTLE);
+        let by_key = replaced::by_key(index);
+        let mut endings: HashMap<Option<&Key>, Option<End>> = HashMap::new();
+        for (places, &key) in by_key.iter().zip(index.keys.iter()) {
+            if missing.iter().any(|missing| missing.key == key) {
+                let end = quiet.ending(index, places).seen().filter(|end| end.source == Source::Replicas);
+                endings.insert(key, end);
+            }
+        }
+        for Missing { key, value, acknowledged, add } in missing {
+            let Some(Some(end)) = endings.get(&key) else { continue };
+            // A read of only some elements lists them in its argument.
+            let asks = |&place: &OpId| {
+                index.operation(place).argument().as_array().is_none_or(|asked| asked.contains(value))
+            };
+            if Moment::of(acknowledged) >= end.since || !end.answers.iter().all(asks) {
+                continue;
+            }
+            self.totals.lost_in_replicas += 1;
+            self.findings.add_with(LOST_ELEMENT, || not_in_final_reads(index, end, add));
+        }
     }
 
     pub(super) fn report(mut self) -> Report {
