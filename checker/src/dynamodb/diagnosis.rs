@@ -8,7 +8,7 @@ mod items;
 mod transactions;
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -195,11 +195,6 @@ impl<'a, 'h> Diagnoser<'a, 'h> {
 
 /// The API calls of a proof, each once.
 fn calls(proof: &[&Operation<'_>]) -> Vec<String> {
-    let mut apis = Vec::new();
-    for api in proof.iter().filter_map(|operation| operation.api()) {
-        if !apis.contains(&api) {
-            apis.push(api);
-        }
-    }
-    apis.into_iter().map(str::to_owned).collect()
+    let mut seen = BTreeSet::new();
+    proof.iter().filter_map(|op| op.api()).filter(|api| seen.insert(*api)).map(str::to_owned).collect()
 }

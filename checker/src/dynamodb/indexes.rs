@@ -6,7 +6,6 @@
 
 mod entries;
 mod lag;
-mod read;
 mod versions;
 
 use std::collections::BTreeMap;
@@ -23,9 +22,8 @@ use crate::history::{History, INDEX_READ, INDEX_STATUS, Operation};
 use crate::sensitivity::{AMID_WRITES, CONCURRENT, Sampled, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
-use entries::Comparison;
+use entries::{Comparison, IndexRead, is_successful};
 pub use lag::WithIndexEntries;
-use read::{IndexRead, is_successful};
 use versions::{Requirement, Versions};
 
 /// The name of the local index. All others are global.
@@ -180,10 +178,9 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
         let mut is_decided = false;
         for read in due.filter(is_successful).filter_map(IndexRead::new) {
             is_decided = true;
-            table
-                .compare(&read, Requirement::Observed)
-                .into_iter()
-                .for_each(|(key, found)| report(findings, &read, key, found));
+            for (key, found) in table.compare(&read, Requirement::Observed) {
+                report(findings, &read, key, found);
+            }
         }
         let last = reads
             .iter()

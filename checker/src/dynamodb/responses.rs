@@ -100,11 +100,8 @@ fn updated_attributes(inspection: &mut Inspection<'_>, request: &Value, returned
         if target.expand(layout).get(&name) == Some(&value) {
             inspection.oddity("`UPDATED_NEW` with the key attributes");
         } else {
-            inspection.violation(
-                WRONG_RETURN_VALUES,
-                Some(target),
-                Rule::AttributeNotUpdated { attribute: name },
-            );
+            let rule = Rule::AttributeNotUpdated { attribute: name };
+            inspection.violation(WRONG_RETURN_VALUES, Some(target), rule);
         }
     }
 }

@@ -65,10 +65,7 @@ impl Bank {
         if let Some(initial) = &self.initial {
             return (Expected::of(initial), None);
         }
-        let mut snapshots: Vec<&Operation<'h>> = reads(operations).filter(|read| is_snapshot(read)).collect();
-        snapshots.sort_by_key(|read| read.ret);
-        let first = snapshots.into_iter().find_map(|read| Some((read, whole(read)?)));
-        let (mut books, source) = match first {
+        let (mut books, source) = match first_snapshot(operations) {
             Some((read, balances)) => (Expected::of(&balances), Some(*read)),
             None => {
                 // Without a snapshot the total is unknown, but any read names the accounts.
@@ -104,8 +101,7 @@ struct Expected {
 
 impl Expected {
     fn of(balances: &Balances) -> Self {
-        let total = balances.values().map(|&balance| i128::from(balance)).sum();
-        Self { accounts: balances.keys().cloned().collect(), total: Some(total) }
+        Self { accounts: balances.keys().cloned().collect(), total: Some(total(balances)) }
     }
 }
 
@@ -182,6 +178,17 @@ pub(crate) fn is_snapshot(read: &Operation<'_>) -> bool {
 pub(crate) fn whole(read: &Operation<'_>) -> Option<Balances> {
     let balances = read.result()?.as_object()?;
     balances.iter().map(|(account, balance)| Some((account.clone(), balance.as_i64()?))).collect()
+}
+
+/// The first snapshot to complete whose balances are all integers.
+pub(crate) fn first_snapshot<'o, 'h>(all: &'o [Operation<'h>]) -> Option<(&'o Operation<'h>, Balances)> {
+    let mut snapshots: Vec<_> = reads(all).filter(|read| is_snapshot(read)).collect();
+    snapshots.sort_by_key(|read| read.ret);
+    snapshots.into_iter().find_map(|read| Some((read, whole(read)?)))
+}
+
+pub(crate) fn total(balances: &Balances) -> i128 {
+    balances.values().map(|&balance| i128::from(balance)).sum()
 }
 
 impl Check for Bank {
@@ -345,11 +352,8 @@ impl Audit<'_, '_> {
             match balances.get(name).and_then(Value::as_i64) {
                 None => {
                     let (account, observed) = (name.clone(), balances.get(name).cloned().unwrap_or_default());
-                    wrong.push((
-                        anomaly::NIL_BALANCE,
-                        name,
-                        BankFacts::MissingBalance { read, account, observed },
-                    ));
+                    let facts = BankFacts::MissingBalance { read, account, observed };
+                    wrong.push((anomaly::NIL_BALANCE, name, facts));
                 }
                 Some(observed @ ..0) => {
                     let facts = BankFacts::NegativeBalance { read, account: name.clone(), observed };

@@ -17,7 +17,7 @@ use crate::anomaly::{ABORTED_READ, FUTURE_READ, PHANTOM_VALUE};
 use crate::finding::facts::bank::{Amount, BankFacts};
 use crate::finding::{Finding, Op};
 use crate::history::{Moment, Operation, Outcome};
-use crate::invariants::bank::{Balances, Transfer, is_snapshot, reads, whole};
+use crate::invariants::bank::{Balances, Transfer, first_snapshot, reads, total};
 use crate::invariants::transfers::KnownCauses;
 use crate::provenance::causes::sums::Sums;
 use crate::verdict::Report;
@@ -25,13 +25,7 @@ use crate::verdict::collector::Findings;
 
 /// Checks all balances that were read.
 pub(super) fn examine(operations: &[Operation<'_>], initial: Option<&Balances>) -> Report {
-    let total = |balances: &Balances| balances.values().map(|&balance| i128::from(balance)).sum::<i128>();
-    let snapshot = || {
-        let snapshots = reads(operations).filter(|read| is_snapshot(read));
-        let (read, balances) =
-            snapshots.filter_map(|read| Some((read, whole(read)?))).min_by_key(|(read, _)| read.ret)?;
-        Some((total(&balances), Some(read.index)))
-    };
+    let snapshot = || first_snapshot(operations).map(|(read, balances)| (total(&balances), Some(read.index)));
     let balances = || {
         reads(operations).flat_map(|read| {
             let all = read.result().and_then(Value::as_object).into_iter().flatten();

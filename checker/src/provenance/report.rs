@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::semantics::{Facet, ObjectKind};
 use super::versions::WrongVersion;
-use crate::anomaly;
+use crate::anomaly::{ABORTED_READ, CONDITION_ACCEPTED, FUTURE_READ, PHANTOM_VALUE, WRONG_VERSION};
 use crate::collections::ids::Id;
 use crate::finding::facts::provenance::{Observation, ProvenanceFacts, Role, Versioned};
 use crate::finding::{Finding, Op};
@@ -23,15 +23,6 @@ pub(super) struct Shown<'h> {
     /// The part of the object, where it has parts.
     pub(super) part: Option<&'h Value>,
     pub(super) value: &'h Value,
-}
-
-/// The anomaly name for an unexplained value, given whether a failed write or a later write would explain it.
-pub(super) fn name(attempted: bool, later: bool) -> &'static str {
-    match (attempted, later) {
-        (true, _) => anomaly::ABORTED_READ,
-        (false, true) => anomaly::FUTURE_READ,
-        (false, false) => anomaly::PHANTOM_VALUE,
-    }
 }
 
 /// Accumulates the check's report.
@@ -101,15 +92,17 @@ impl<'o, 'h> Report<'o, 'h> {
             register: shown.part.cloned(),
             observed: shown.value.clone(),
         };
-        let (name, write) = (name(failed.is_some(), later.is_some()), failed.or(later).map(Id::index));
+        let write = failed.or(later).map(Id::index);
+        let (name, facts) = match write.map(|write| self.cite(write)) {
+            Some(write) if failed.is_some() => {
+                (ABORTED_READ, ProvenanceFacts::FailedWrite { observation, write })
+            }
+            Some(write) => (FUTURE_READ, ProvenanceFacts::LaterWrite { observation, write }),
+            None => (PHANTOM_VALUE, ProvenanceFacts::NoWrite { observation }),
+        };
         // No response returned the value that a condition required: the condition was false, unless a failed write made it true.
         let was_false = role == Role::Condition && (failed.is_none() || operation.observed().is_some());
-        let name = if was_false { anomaly::CONDITION_ACCEPTED } else { name };
-        let facts = match write.map(|write| self.cite(write)) {
-            Some(write) if failed.is_some() => ProvenanceFacts::FailedWrite { observation, write },
-            Some(write) => ProvenanceFacts::LaterWrite { observation, write },
-            None => ProvenanceFacts::NoWrite { observation },
-        };
+        let name = if was_false { CONDITION_ACCEPTED } else { name };
         let first = || *self.phantoms.entry((operation.key(), shown.part, shown.value)).or_insert(place);
         let mut cause = Cause::new(name, facts, write.unwrap_or_else(first), place);
         cause.proof.extend(write.filter(|_| failed.is_none()));
@@ -127,7 +120,7 @@ impl<'o, 'h> Report<'o, 'h> {
     /// A string that no puts and appends make up. The read at `first` showed its beginning.
     pub(super) fn unwritten_string(&mut self, place: usize, first: usize) {
         let facts = ProvenanceFacts::NoWritesOfString { read: self.cite(place) };
-        let cause = Cause::new(anomaly::PHANTOM_VALUE, facts, first, place);
+        let cause = Cause::new(PHANTOM_VALUE, facts, first, place);
         self.add(Cause { exclusions: vec![Exclusion::Whole(place)], hides_rest: place != first, ..cause });
     }
 
@@ -139,20 +132,12 @@ impl<'o, 'h> Report<'o, 'h> {
         let observation =
             Observation { read: self.cite(place), role: Role::Substring, register: None, observed };
         self.add(if has_failed {
-            let cause = Cause::new(
-                anomaly::ABORTED_READ,
-                ProvenanceFacts::FailedWrite { observation, write },
-                last,
-                place,
-            );
+            let facts = ProvenanceFacts::FailedWrite { observation, write };
+            let cause = Cause::new(ABORTED_READ, facts, last, place);
             Cause { exclusions: writes.into_iter().map(Exclusion::Failure).collect(), ..cause }
         } else {
-            let cause = Cause::new(
-                anomaly::FUTURE_READ,
-                ProvenanceFacts::LaterWrite { observation, write },
-                last,
-                place,
-            );
+            let facts = ProvenanceFacts::LaterWrite { observation, write };
+            let cause = Cause::new(FUTURE_READ, facts, last, place);
             Cause { proof: writes, exclusions: vec![Exclusion::Whole(place)], ..cause }
         });
     }
@@ -174,14 +159,9 @@ impl<'o, 'h> Report<'o, 'h> {
             Some(earlier) => ProvenanceFacts::ConflictingVersions { earlier, observed },
             None => ProvenanceFacts::ForeignVersion { observed },
         };
-        self.single(anomaly::WRONG_VERSION, claim.place, against, facts);
-    }
-
-    /// A finding about one response, with another in its proof if it needs one.
-    fn single(&mut self, name: &'static str, place: OpId, other: Option<OpId>, facts: ProvenanceFacts) {
-        let operations = self.operations;
-        let proof = other.into_iter().chain([place]).map(|place| operations[place.index()].index);
-        self.findings
-            .add_with(name, || Finding::new(name, operations[place.index()].key(), proof.collect(), facts));
+        let read = |place: OpId| &self.operations[place.index()];
+        let proof = against.into_iter().chain([claim.place]).map(|place| read(place).index).collect();
+        let key = read(claim.place).key();
+        self.findings.add_with(WRONG_VERSION, || Finding::new(WRONG_VERSION, key, proof, facts));
     }
 }

@@ -63,7 +63,7 @@ impl<'h> Sources<'h> {
             return;
         }
         if let Item::Number(object, number) = item
-            && let Some(first) = slot(number).and_then(|slot| self.numbers.get_mut(slot))
+            && let Some(first) = usize::try_from(number).ok().and_then(|slot| self.numbers.get_mut(slot))
             && first.get_or_insert((object, place)).0 == object
         {
             return;
@@ -74,7 +74,7 @@ impl<'h> Sources<'h> {
     /// The first write of a value that did not definitely fail.
     pub(super) fn of(&self, item: Item<'h>) -> Option<OpId> {
         if let Item::Number(object, number) = item
-            && let Some(first) = slot(number).and_then(|slot| self.numbers.get(slot))
+            && let Some(first) = usize::try_from(number).ok().and_then(|slot| self.numbers.get(slot))
         {
             match *first {
                 None => return None,
@@ -89,9 +89,4 @@ impl<'h> Sources<'h> {
     pub(super) fn failed(&self, item: Item<'h>) -> Option<OpId> {
         self.failed.get(&item).copied()
     }
-}
-
-/// An integer's index in `numbers`.
-fn slot(number: u64) -> Option<usize> {
-    usize::try_from(number).ok()
 }

@@ -1,6 +1,6 @@
 //! Projects eventually consistent index reads onto register reads, for the check that measures staleness.
 
-use super::read::{IndexRead, is_successful};
+use super::entries::{IndexRead, is_successful};
 use crate::finding::Op;
 use crate::history::{Event, EventType, History, INDEX_READ, Process};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};

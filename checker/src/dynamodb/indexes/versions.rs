@@ -55,6 +55,7 @@ struct Sighting<'h> {
     required: [usize; 2],
 }
 
+#[derive(Default)]
 pub(super) struct Versions<'h> {
     /// In the order of their invocations.
     all: Vec<Version<'h>>,
@@ -72,12 +73,7 @@ fn end(operation: &Operation<'_>) -> usize {
 impl<'h> Versions<'h> {
     /// Indexes the operations on one key. The error is a write that neither deletes nor writes a new integer.
     pub(super) fn new(operations: &[Operation<'h>]) -> Result<Self, u64> {
-        let mut versions = Self {
-            all: Vec::new(),
-            by_value: FxHashMap::default(),
-            acknowledged: Vec::new(),
-            created: [NEVER; 2],
-        };
+        let mut versions = Self { created: [NEVER; 2], ..Self::default() };
         let writes =
             operations.iter().filter(|op| matches!(op.f(), "write" | "cas") && op.outcome() != Outcome::Fail);
         for write in writes {

@@ -38,17 +38,11 @@ pub(super) fn inspect_get(inspection: &mut Inspection<'_>, call: &Call) {
             }
             for item in items.iter().map(Item) {
                 if !requested.contains(&item.key()) || !(is_read || item.is_key()) {
-                    inspection.violation(
-                        WRONG_BATCH_RESULT,
-                        Some(item),
-                        Rule::UnrequestedKey { member: member.into() },
-                    );
+                    let rule = Rule::UnrequestedKey { member: member.into() };
+                    inspection.violation(WRONG_BATCH_RESULT, Some(item), rule);
                 } else if !seen.insert(item.key()) {
-                    inspection.violation(
-                        WRONG_BATCH_RESULT,
-                        Some(item),
-                        Rule::RepeatedKey { member: member.into() },
-                    );
+                    let rule = Rule::RepeatedKey { member: member.into() };
+                    inspection.violation(WRONG_BATCH_RESULT, Some(item), rule);
                 }
                 // An item without a key is not requested, and that is one defect.
                 if is_read && item.text("pk").is_some() {
@@ -68,11 +62,8 @@ pub(super) fn inspect_write(inspection: &mut Inspection<'_>, call: &Call) {
             if !elements(requested).contains(write) {
                 inspection.violation(WRONG_BATCH_RESULT, Some(item), Rule::UnrequestedWrite {});
             } else if !seen.insert(item.key()) {
-                inspection.violation(
-                    WRONG_BATCH_RESULT,
-                    Some(item),
-                    Rule::RepeatedKey { member: member.into() },
-                );
+                let rule = Rule::RepeatedKey { member: member.into() };
+                inspection.violation(WRONG_BATCH_RESULT, Some(item), rule);
             }
         }
     }

@@ -35,11 +35,8 @@ pub(super) fn inspect_records(inspection: &mut Inspection<'_>, call: &Call) {
         let change = &record["dynamodb"];
         let keys = Item(&change["Keys"]);
         if !keys.is_key() {
-            inspection.violation(
-                WRONG_STREAM_METADATA,
-                None,
-                Rule::MalformedKeys { observed: keys.0.clone() },
-            );
+            let rule = Rule::MalformedKeys { observed: keys.0.clone() };
+            inspection.violation(WRONG_STREAM_METADATA, None, rule);
         }
         for name in ["OldImage", "NewImage"] {
             let Some(image) = change.get(name).map(Item) else { continue };

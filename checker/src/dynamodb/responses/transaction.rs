@@ -35,11 +35,8 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>, call: &Call) {
             }
         }
         None if others.any(|other| other.error.is_none()) => {
-            inspection.violation(
-                TOKEN_MISMATCH_ACCEPTED,
-                None,
-                Rule::TokenMismatchAccepted { token: token.clone() },
-            );
+            let rule = Rule::TokenMismatchAccepted { token: token.clone() };
+            inspection.violation(TOKEN_MISMATCH_ACCEPTED, None, rule);
         }
         Some(MISMATCH) if others.next().is_none() => {
             inspection.violation(WRONG_ERROR, None, Rule::FalseTokenMismatch { token: token.clone() });

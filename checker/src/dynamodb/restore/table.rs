@@ -150,21 +150,13 @@ impl<'a, 'h> Restored<'a, 'h> {
         let restore = self.restore.clone();
         let Some(write) = self.writes_of(key).iter().find(|write| !value.is_null() && write.value == value)
         else {
-            self.report(
-                &[RESTORE_PHANTOM],
-                key,
-                &[],
-                CopyFacts::UnwrittenItem { restore, observed: value.clone() },
-            );
+            let facts = CopyFacts::UnwrittenItem { restore, observed: value.clone() };
+            self.report(&[RESTORE_PHANTOM], key, &[], facts);
             return None;
         };
         if write.failed() {
-            self.report(
-                &[RESTORE_PHANTOM],
-                key,
-                &[write],
-                CopyFacts::FailedWriteRestored { restore, write: write.facts() },
-            );
+            let facts = CopyFacts::FailedWriteRestored { restore, write: write.facts() };
+            self.report(&[RESTORE_PHANTOM], key, &[write], facts);
             return None;
         }
         if self.is_future(write) {

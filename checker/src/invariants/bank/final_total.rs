@@ -25,7 +25,7 @@ impl Ending {
         let Some(expected) = ledger.books.total else { return Self::default() };
         let totals = reads.iter().filter(|read| is_snapshot(read)).filter_map(|&read| {
             let balances = whole(read).filter(|balances| balances.keys().eq(&ledger.books.accounts))?;
-            Some((read, balances.values().map(|&balance| i128::from(balance)).sum()))
+            Some((read, super::total(&balances)))
         });
         let totals: Vec<(&Operation<'_>, i128)> = totals.collect();
         let right_until =

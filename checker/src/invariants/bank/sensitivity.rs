@@ -5,7 +5,7 @@
 //! | `torn-read` | a snapshot shows half of a concurrent transfer | each snapshot that overlaps an acknowledged transfer |
 //! | `half-transfer` | only half of a transfer is applied, so the total stays wrong | each acknowledged transfer |
 //!
-//! A half transfer changes the stored balances, so every later read shows it ([`mutants`]). When it took effect is unknown,
+//! A half transfer changes the stored balances, so every later read shows it. When it took effect is unknown,
 //! so the least visible time is assumed: only reads invoked after its response see it. A read without a concurrent transfer
 //! cannot be torn; contention is measured separately, as exposure.
 //!
@@ -16,15 +16,25 @@
 //! **Cost.** Each read is checked on its own against a total that the mutation does not change, so checking one mutated
 //! read usually suffices. The whole copy is checked only if the total is inferred from a mutated read
 //! ([`Bank::from_history`]). A history that fails the check is not measured.
-
-mod mutants;
+//!
+//! **Torn read.** The transfer is the last acknowledged one that is concurrent with the read. Whether the read saw it does
+//! not matter: the mutant shows one account before the transfer and the other after it, chosen so that no balance is
+//! negative.
+//!
+//! **Half transfer.** Money is lost (`to` is not credited) or created (`from` is not debited). Which later transfers such a
+//! store would have rejected does not matter, because none changes the total. Any shortfall of `to` is taken from other
+//! accounts, so no balance is negative.
 
 #[cfg(test)]
 mod tests;
 
+use serde_json::{Map, Value};
+
 use super::{Bank, Ledger, Transfer, is_snapshot, reads};
 use crate::history::{Event, History, Operation, Outcome};
-use crate::sensitivity::{self as sampling, Rng, Sensitivity, SensitivityPlan, tallies};
+use crate::sensitivity::{
+    CONCURRENT, INDISTINGUISHABLE, NO_LATER_READ, Reason, Rng, Sampled, Sensitivity, SensitivityPlan, tallies,
+};
 use crate::verdict::{Budget, Check, Validity};
 
 /// A kind of fault.
@@ -108,14 +118,14 @@ impl<'b, 'h> Subject<'b, 'h> {
     }
 
     /// The places that are tried: as many as the plan asks for and affords.
-    fn picked(&self, kind: FaultKind, plan: &SensitivityPlan<'_>) -> sampling::Sampled<Fault> {
+    fn picked(&self, kind: FaultKind, plan: &SensitivityPlan<'_>) -> Sampled<Fault> {
         let places = self.places(kind) as u64;
         let affordable = (plan.operations / FaultKind::ALL.len() as u64).max(1);
         let mut rng = Rng::new(plan.seed, kind as u64);
         let wanted = rng.one_of_each_stratum(places, plan.injections.min(affordable));
         let fault = |place: u64| Some(Fault { kind, place: usize::try_from(place).ok()? });
         let picked = wanted.filter_map(fault).collect();
-        sampling::Sampled { name: kind.name().to_owned(), places, picked }
+        Sampled { name: kind.name().to_owned(), places, picked }
     }
 }
 
@@ -125,4 +135,156 @@ impl Transfer<'_> {
         let exists = |account| ledger.books.accounts.contains(account);
         self.amount > 0 && self.from != self.to && exists(&self.from) && exists(&self.to)
     }
+
+    /// The position of its completion. Only acknowledged transfers are mutated.
+    fn answered(&self) -> usize {
+        self.operation.ret.unwrap_or(usize::MAX)
+    }
+}
+
+/// A concrete change to the reads.
+enum Mutation<'s, 'h> {
+    /// The read that was invoked at `call` has an account off by `by`.
+    Torn { call: usize, account: &'s str, by: i128 },
+    /// Every read that is invoked after the transfer has an account off by `by`.
+    Half { transfer: &'s Transfer<'h>, account: &'s str, by: i128 },
+}
+
+/// The result of a read: a balance for each account.
+type Accounts = Map<String, Value>;
+
+impl<'b, 'h> Subject<'b, 'h> {
+    /// `Ok` if the check detects the fault, or else the reason why it does not.
+    fn outcome(&self, fault: Fault, seed: u64) -> Result<(), &'static Reason> {
+        let mutation = self.mutation(fault, seed)?;
+        let source = self.ledger.source.as_ref();
+        if source.is_some_and(|source| self.shown(&mutation, source).is_some()) {
+            let valid = self.bank.check(&self.copy(&mutation), &Budget::default()).valid;
+            return if valid == Validity::Invalid { Ok(()) } else { Err(&INDISTINGUISHABLE) };
+        }
+        let read = self.look(&mutation).ok_or_else(|| self.excuse(&mutation))?;
+        let is_refuted = self.shown(&mutation, read).is_some_and(|shown| self.refutes(read, shown));
+        if is_refuted { Ok(()) } else { Err(&INDISTINGUISHABLE) }
+    }
+
+    /// Chooses the mutation for a fault. An error says why it cannot be observed.
+    fn mutation(&self, fault: Fault, seed: u64) -> Result<Mutation<'_, 'h>, &'static Reason> {
+        let mut rng = Rng::new(seed, ((fault.place as u64) << 8) | (fault.kind as u64 + 1));
+        match fault.kind {
+            FaultKind::TornRead => self.torn(&self.crossed[fault.place], &mut rng),
+            FaultKind::HalfTransfer => {
+                let transfer = &self.acknowledged[fault.place];
+                let (account, by) = match rng.below(2) {
+                    0 => (&transfer.to, -transfer.amount),
+                    _ => (&transfer.from, transfer.amount),
+                };
+                Ok(Mutation::Half { transfer, account, by })
+            }
+        }
+    }
+
+    fn torn(&self, read: &Operation<'h>, rng: &mut Rng) -> Result<Mutation<'_, 'h>, &'static Reason> {
+        let transfer = self.open_during(read).ok_or(&INDISTINGUISHABLE)?;
+        let (from, to) = (transfer.from.as_str(), transfer.to.as_str());
+        let mut ways = [
+            (from, -transfer.amount),
+            (to, transfer.amount),
+            (from, transfer.amount),
+            (to, -transfer.amount),
+        ];
+        rng.shuffle(&mut ways);
+        let balances = balances_of(read).ok_or(&INDISTINGUISHABLE)?;
+        let is_possible = |&&(account, by): &&(&str, i128)| balance(balances, account) + by >= 0;
+        let &(account, by) = ways.iter().find(is_possible).ok_or(&INDISTINGUISHABLE)?;
+        Ok(Mutation::Torn { call: read.call, account, by })
+    }
+
+    /// The last acknowledged transfer that is concurrent with the read.
+    fn open_during(&self, read: &Operation<'h>) -> Option<&Transfer<'h>> {
+        let began = self.acknowledged.partition_point(|t| read.ret.is_some_and(|end| t.operation.call < end));
+        let before = self.acknowledged[..began].iter().zip(&self.latest_end).rev();
+        let mut near = before.take_while(|&(_, &latest)| latest > read.call).map(|(transfer, _)| transfer);
+        near.find(|transfer| transfer.overlaps(read))
+    }
+
+    /// The first snapshot that the mutation changes. Later ones change in the same way.
+    fn look(&self, mutation: &Mutation<'_, 'h>) -> Option<&Operation<'h>> {
+        let since = match mutation {
+            Mutation::Torn { call, .. } => self.snapshots.partition_point(|read| read.call < *call),
+            Mutation::Half { transfer, .. } => {
+                self.snapshots.partition_point(|read| read.call < transfer.answered())
+            }
+        };
+        self.snapshots.get(since)
+    }
+
+    /// The mutated balances of a read. `None` if the read is unaffected.
+    fn shown(&self, mutation: &Mutation<'_, 'h>, read: &Operation<'h>) -> Option<Accounts> {
+        let (shows, account, by) = match mutation {
+            Mutation::Torn { call, account, by } => (read.call == *call, account, *by),
+            Mutation::Half { transfer, account, by } => (read.call > transfer.answered(), account, *by),
+        };
+        if shows { book(balances_of(read)?, account, by) } else { None }
+    }
+
+    /// The reason why no snapshot shows the mutation.
+    fn excuse(&self, mutation: &Mutation<'_, 'h>) -> &'static Reason {
+        let Mutation::Half { transfer, .. } = mutation else { return &INDISTINGUISHABLE };
+        let is_open = |read: &Operation<'_>| read.ret.is_some_and(|end| end > transfer.operation.call);
+        if self.snapshots.iter().any(is_open) {
+            &CONCURRENT
+        } else if self.reads.iter().any(|read| read.call > transfer.answered()) {
+            &INDISTINGUISHABLE
+        } else {
+            &NO_LATER_READ
+        }
+    }
+
+    /// Whether the check rejects the read with these balances.
+    fn refutes(&self, read: &Operation<'h>, shown: Accounts) -> bool {
+        let Some(completion) = read.completion else { return false };
+        let changed = Event { value: shown.into(), ..completion.clone() };
+        let read = Operation { completion: Some(&changed), ..*read };
+        let mut audit = self.ledger.audit();
+        audit.read(&read).is_ok() && audit.findings.count() > 0
+    }
+
+    /// The whole history with the mutation applied.
+    fn copy(&self, mutation: &Mutation<'_, 'h>) -> Vec<Event> {
+        let mut events = self.events.to_vec();
+        for read in &self.reads {
+            if let (Some(shown), Some(ret)) = (self.shown(mutation, read), read.ret) {
+                events[ret].value = shown.into();
+            }
+        }
+        events
+    }
+}
+
+fn balances_of<'h>(read: &Operation<'h>) -> Option<&'h Accounts> {
+    read.result().and_then(Value::as_object)
+}
+
+fn balance(balances: &Accounts, account: &str) -> i128 {
+    balances.get(account).and_then(Value::as_i64).unwrap_or_default().into()
+}
+
+/// Adds `by` to an account's balance. `None` on overflow.
+fn put(mut balances: Accounts, account: &str, by: i128) -> Option<Accounts> {
+    let changed = i64::try_from(balance(&balances, account) + by).ok()?;
+    balances.insert(account.to_owned(), changed.into());
+    Some(balances)
+}
+
+/// Like `put`, but takes any shortfall from other accounts, so that no balance becomes negative.
+fn book(balances: &Accounts, account: &str, by: i128) -> Option<Accounts> {
+    let mut missing = -(balance(balances, account) + by).min(0);
+    let mut booked = put(balances.clone(), account, by + missing)?;
+    let others = balances.keys().filter(|name| name.as_str() != account);
+    for other in others {
+        let taken = missing.min(balance(balances, other).max(0));
+        booked = if taken > 0 { put(booked, other, -taken)? } else { booked };
+        missing -= taken;
+    }
+    Some(booked)
 }

@@ -221,11 +221,8 @@ impl<'a, 'h> Causes<'a, 'h> {
             }
             Cause::Losses { missed, .. } => {
                 let missed = missed.map(|missed| missed.index);
-                (
-                    vec![LOST_WRITE],
-                    missed,
-                    BankFacts::LostTransfer { transfer: missed.map(Op::Index), reading },
-                )
+                let facts = BankFacts::LostTransfer { transfer: missed.map(Op::Index), reading };
+                (vec![LOST_WRITE], missed, facts)
             }
             // A transfer that shows only after later ones is not lost, and the balances without it never existed.
             Cause::PersistentError { suspects, until: Some(_) } if suspects[0].name == LOST_WRITE => {

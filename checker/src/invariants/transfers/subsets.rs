@@ -25,6 +25,7 @@ pub(super) struct Step {
 }
 
 /// The enumeration of the steps from one state.
+#[derive(Default)]
 pub(super) struct Subsets<'p> {
     /// First the acknowledged transfers by invocation, then the recent indeterminate ones, then the late ones by their sides.
     candidates: Vec<&'p Move>,
@@ -47,21 +48,7 @@ pub(super) struct Subsets<'p> {
 impl<'p> Subsets<'p> {
     pub(super) fn new(candidates: Vec<&'p Move>, acknowledged: usize, first_late: usize) -> Self {
         let marks = vec![Mark::Free; candidates.len()];
-        let (chosen, residual, supply, steps, read, nodes_left, is_cut, work) = Default::default();
-        Self {
-            candidates,
-            acknowledged,
-            first_late,
-            marks,
-            chosen,
-            residual,
-            supply,
-            read,
-            nodes_left,
-            steps,
-            is_cut,
-            work,
-        }
+        Self { candidates, acknowledged, first_late, marks, ..Self::default() }
     }
 
     /// Adds the steps to a read that was invoked at `call`, with at most `optional` late transfers. `from` is none if the

@@ -176,15 +176,9 @@ impl<'o, 'h> Scan<'o, 'h> {
         let operations = self.operations;
         let is_add = operations[write].f() == "add";
         let (first, last) = (&operations[reads[0].place], &operations[reads[reads.len() - 1].place]);
-        let next = |writes: &Writes| {
-            writes
-                .all
-                .get(
-                    writes
-                        .all
-                        .partition_point(|&at| operations[at].call <= last.call.max(operations[write].call)),
-                )
-                .copied()
+        let begun = last.call.max(operations[write].call);
+        let next = |Writes { all, .. }: &Writes| {
+            all.get(all.partition_point(|&at| operations[at].call <= begun)).copied()
         };
         let overwritten_by = element.writes.iter().filter_map(next).min();
         let until = overwritten_by.map_or(Moment::END, |next| call(&operations[next]));

@@ -174,7 +174,7 @@ fn the_quick_answer_is_that_of_the_check_of_the_whole_copy() {
                 for place in 0..subject.places(kind) {
                     let fault = Fault { kind, place };
                     let quick = subject.outcome(fault, seed).is_ok();
-                    let copy = subject.slip(fault, seed).map(|slip| subject.copy(&slip));
+                    let copy = subject.mutation(fault, seed).map(|mutation| subject.copy(&mutation));
                     let answer = copy.map(|copy| bank.check(&copy, &Budget::default()));
                     let whole = answer.as_ref().is_ok_and(|answer| answer.valid == Validity::Invalid);
                     let below_zero =
@@ -202,6 +202,6 @@ fn the_same_seed_gives_the_same_numbers_and_a_small_plan_few_faults() {
     assert_eq!(kinds(SensitivityPlan { injections: 7, ..PLAN }), [7, 7]);
     assert_eq!(kinds(SensitivityPlan { operations: 20, ..PLAN }), [10, 10]);
     let stop = std::sync::atomic::AtomicBool::new(true);
-    let least = sampling::LEAST;
+    let least = crate::sensitivity::LEAST;
     assert_eq!(kinds(SensitivityPlan { stop: Some(&stop), ..PLAN }), [least, least]);
 }

@@ -75,6 +75,7 @@ impl Culprits {
 type Increment = (usize, i128);
 
 /// The increments of one counter, in order of invocation.
+#[derive(Default)]
 pub(super) struct Increments<'o, 'h> {
     operations: &'o [Operation<'h>],
     /// Acknowledged, indeterminate and failed; of each, those that lower the sum and those that raise it.
@@ -87,13 +88,7 @@ pub(super) struct Increments<'o, 'h> {
 
 impl<'o, 'h> Increments<'o, 'h> {
     pub(super) fn new(operations: &'o [Operation<'h>]) -> Self {
-        let mut all = Self {
-            operations,
-            by_outcome: Default::default(),
-            applied: Sums::default(),
-            failed: Sums::default(),
-            selections: OnceCell::new(),
-        };
+        let mut all = Self { operations, ..Self::default() };
         for (place, add) in operations.iter().enumerate().filter(|(_, add)| add.f() == "add") {
             let Some(delta) = sum(add.argument()) else { continue };
             let (list, sums) = match add.outcome() {
