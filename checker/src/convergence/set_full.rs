@@ -115,7 +115,6 @@ struct Known {
     time: u64,
 }
 
-/// One element of one set.
 struct Element<'h> {
     value: &'h Value,
     /// The last `add`, and where it was invoked.

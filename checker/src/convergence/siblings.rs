@@ -159,7 +159,6 @@ impl Versions {
     }
 }
 
-/// How a write was lost.
 #[derive(Clone, Copy)]
 enum Loss {
     /// It was given the version of another.

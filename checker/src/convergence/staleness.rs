@@ -84,7 +84,6 @@ impl Check for Staleness {
     }
 }
 
-/// How far one read is behind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct ReadLag {
     versions: u64,

@@ -41,7 +41,7 @@ pub struct Call {
     pub(super) error: Option<String>,
 }
 
-/// The members of responses that checks read. The others are not recorded.
+/// The response members that checks read. Only these are recorded.
 const MEMBERS: [&str; 12] = [
     "Item",
     "Attributes",

@@ -1,6 +1,6 @@
 //! Compares the descriptions of tables and streams with the requests that created them.
 //!
-//! A difference says nothing about the consistency of items, so it is a note and no violation.
+//! A difference says nothing about the consistency of items, so it is a note, not a violation.
 
 use serde_json::Value;
 
@@ -55,7 +55,7 @@ pub(super) fn oddities(calls: &[Call]) -> Deviations {
     oddities
 }
 
-/// Whether a description has all that was requested. Objects may have more members, and lists any order.
+/// Whether a description includes everything requested. Objects may have extra members, and lists may be in any order.
 fn includes(described: &Value, requested: &Value) -> bool {
     match (described, requested) {
         (_, Value::Object(members)) => {

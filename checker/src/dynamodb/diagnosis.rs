@@ -72,7 +72,7 @@ impl Case<'_, '_> {
             .all(|at| fits(&self.related[at]) && !has_older_value(&self.related[at]))
     }
 
-    /// Whether a diagnosis becomes the name, or is only another cause that fits.
+    /// Whether a diagnosis renames the finding. Otherwise it is only listed in `also_fits`.
     fn is_named_after(&self, diagnosis: &DiagnosisFacts) -> bool {
         match diagnosis {
             DiagnosisFacts::UnseenTransactionWrite { is_permanent, .. } => *is_permanent,
@@ -86,7 +86,7 @@ impl Case<'_, '_> {
     }
 }
 
-/// Whether a read names many items, so that it can omit one.
+/// Whether a read covers many items, and so can omit one.
 fn is_bulk(read: &Operation<'_>) -> bool {
     is_paged(read) || read.api() == Some("BatchGetItem")
 }

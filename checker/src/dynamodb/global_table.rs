@@ -2,7 +2,8 @@
 //!
 //! The last writer wins, by timestamps that clients cannot see and whose error AWS does not bound. So real time orders
 //! operations only within a region: [`order`] looks for an order of a key's writes in which no region goes back.
-//! [`reversals`] names each read that prevents one, [`agreement`] compares the final reads, and [`figures`] measures lag and conflicts.
+//! [`reversals`] reports each read that prevents one, [`agreement`] compares the final reads, and [`figures`]
+//! measures lag and conflicts.
 
 mod access;
 mod agreement;
@@ -109,7 +110,7 @@ fn with_known_origin<'h>(key: &Key, all: &[Access<'h>], findings: &mut Findings)
     kept
 }
 
-/// Whether an operation names what this model needs besides its function.
+/// Whether an operation has a key and a region, as this model requires.
 pub(crate) fn is_well_formed(operation: &Operation<'_>) -> bool {
     operation.key().is_some() && region(operation).is_some()
 }

@@ -81,12 +81,12 @@ fn facts(read: &IndexRead<'_>, rule: IndexRule) -> IndexFacts {
     }
 }
 
-/// The sentence for a difference that is no violation.
+/// The sentence for a difference that is not a violation.
 fn sentence(history: &History<'_>, read: &IndexRead<'_>, key: &str, rule: &IndexRule) -> String {
     facts(read, rule.clone()).explain(&Narrator::new(history.operations()), &format!("key {key}"))
 }
 
-/// All reads that show the entry of one write wrongly are one finding.
+/// Reports a wrong entry. All reads that are wrong about the same write become one finding.
 fn report(findings: &mut Findings, read: &IndexRead<'_>, key: &str, rule: IndexRule) {
     let (name, cause) = (rule.name(), rule.states().first().map(|write| write.operation));
     let cited = rule.states().into_iter().filter_map(|state| state.operation.index());
@@ -116,7 +116,7 @@ impl Indexes {
         findings.report()
     }
 
-    /// Checks what holds for each read by itself.
+    /// Checks the rules that apply to each read separately.
     fn check_reads<'h>(self, history: &History<'h>, table: &Table<'h>, findings: &mut Findings) {
         let (mut reads, mut single_pages, mut vanished, mut example) = (0_u64, 0_u64, 0_u64, None);
         for operation in history.operations().iter().filter(is_successful) {

@@ -15,17 +15,17 @@ pub const INDEX_KEYS: [&str; 4] = ["p0", "p1", "p2", "p3"];
 /// Composite items with this value or a lower one are so large that four of them exceed a page of 1 MB.
 pub const LARGE: i64 = -1_000_000;
 
-/// Bytes of a string that a history keeps.
+/// A history abbreviates strings longer than this.
 const TEXT_BYTES_MAX: usize = 200;
 
-/// What the items of a workload hold beside their key.
+/// The attributes of a workload's items, besides the key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum Layout {
     /// A number `v`.
     Register,
-    /// A number `v`, repeated in a list `l`, a map `m` and a string `t`, so that half an update shows.
+    /// A number `v`, repeated in a list `l`, a map `m` and a string `t`, so that a partial update is visible.
     Composite,
     /// Like `Composite`, with the index key that follows from `v`.
     Indexed,
@@ -127,7 +127,7 @@ impl Layout {
     }
 }
 
-/// Bytes that follow the number in the string of a composite item.
+/// The number of padding bytes after the number in a composite item's string.
 pub(super) fn padding(value: i64) -> usize {
     if value <= LARGE { 300_000 } else { [0, 20, 1000, 200][(value.unsigned_abs() % 4) as usize] }
 }

@@ -39,7 +39,7 @@ impl Check for Pagination {
         let paged = history.operations().iter().filter(|operation| is_paged(operation));
         let findings = rule::apply(paged, |_, inspection| {
             inspect(inspection);
-            // The models of sets and banks see every item of a page themselves.
+            // The checks of sets and banks find unwritten items themselves.
             if inspection.table.layout.is_composite() {
                 inspection.each(|inspection, call| phantoms(inspection, call, &written));
             }
@@ -84,7 +84,7 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) {
         let page = *pages.entry(segment).and_modify(|page| *page += 1).or_insert(1);
         let mut fresh = Vec::new();
         for (position, item) in call.items().enumerate() {
-            // An item that is rewritten during the read may come again at its new position in an index.
+            // An item that is rewritten during the read may be returned again at its new position in an index.
             let version = call.index().and_then(|_| item.value(inspection.table.layout));
             let again = Place { call: inspection.current, segment, page, position };
             match seen.insert((item.key(), version), again.clone()) {
@@ -95,7 +95,8 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) {
             }
             membership(inspection, call, position, item);
         }
-        // A repeat disturbs order, counts and cursor as well, and is one defect. Counts and cursor may include it or not.
+        // A repeated item also disturbs the order, counts and cursor, but is one defect. So those rules accept either
+        // reading: with the repeat, or without it.
         order(inspection, call, &fresh);
         counts(inspection, call, fresh.len());
         cursor(inspection, call, &fresh);

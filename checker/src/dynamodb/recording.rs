@@ -1,8 +1,8 @@
 //! What a history keeps of an operation's calls.
 //!
-//! It always names the API call. It keeps the bodies wherever they say more than the operation's own line: the pages of a
-//! table, batch results, repeated tokens, expiry times, and any response that breaks a rule. So checking a stored history
-//! finds what checking every response would, and a plain read or write adds a few bytes.
+//! The API name is always recorded. Bodies are recorded only if they add to the operation's events: the pages of a table,
+//! batch results, repeated tokens, expiry times, and any response that breaks a rule. So checking a stored history finds
+//! the same as checking every response, and a plain read or write adds only a few bytes.
 
 use serde_json::value::to_raw_value;
 
@@ -56,7 +56,7 @@ pub fn note_descriptions(calls: &[Call], mut note: impl FnMut(usize, &'static st
     description::oddities(calls).into_iter().for_each(|(call, what)| note(call, what));
 }
 
-/// Whether correct responses hold more than the lines of their operations.
+/// Whether correct responses have information that the operation's events lack.
 fn say_more(calls: &Calls) -> bool {
     calls.list.iter().any(|call| match call.api.as_str() {
         // The value of an index read lists its pages.

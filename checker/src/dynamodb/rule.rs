@@ -1,4 +1,4 @@
-//! How rules about calls report what they find, and how that becomes a check's result.
+//! Applies rules to recorded calls, and turns their violations into findings.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,6 @@ use crate::verdict::collector::Findings;
 /// Harmless deviations from DynamoDB's responses, each with the position of its call.
 pub(super) type Deviations = BTreeSet<(usize, &'static str)>;
 
-/// A broken rule.
 pub(super) struct Violation {
     /// The position of the call.
     pub(super) call: usize,
@@ -50,7 +49,7 @@ impl<'c> Inspection<'c> {
         &self.calls[..self.current]
     }
 
-    /// Reports a violation by the current call. One of each kind per operation is enough.
+    /// Reports a violation by the current call. Only the first of each kind per operation is kept.
     pub(super) fn violation(
         &mut self,
         kind: &'static str,

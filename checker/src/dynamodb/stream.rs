@@ -66,7 +66,7 @@ impl<'h> Log<'h> {
         }
     }
 
-    /// A poll that failed still lists the records that it got before.
+    /// A failed poll still lists the records that it received before the failure.
     fn add_poll(&mut self, poll: &Operation<'h>) -> Result<(), String> {
         self.final_polls.extend((!poll.is_eventual() || deadline::is_unbounded(poll)).then_some(poll));
         let Some(records) = poll.result().filter(|records| !records.is_null()) else { return Ok(()) };

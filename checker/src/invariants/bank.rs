@@ -91,7 +91,6 @@ impl Bank {
     }
 }
 
-/// The expected accounts and total.
 #[derive(Debug, Default)]
 struct Expected {
     accounts: BTreeSet<String>,

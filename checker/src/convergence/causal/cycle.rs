@@ -50,7 +50,6 @@ pub(super) fn find(
     circles
 }
 
-/// The edges of version order.
 fn version_order(index: &VersionIndex<'_>, shown: &ObservedWrites<'_>) -> Superseded {
     let mut steps = Vec::new();
     let mut lines: Vec<(KeyId, u64, OpId)> = Vec::new();

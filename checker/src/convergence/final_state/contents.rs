@@ -30,7 +30,6 @@ pub(in crate::convergence) struct Contents<'b> {
 pub(in crate::convergence) enum Agreement {
     /// All agree with this response, which is empty only if all are.
     Same(OpId),
-    /// These two responses disagree.
     Differ(OpId, OpId),
     /// They differ, but an open write may have been applied between them.
     Undecided,

@@ -65,7 +65,6 @@ impl End {
 #[derive(Debug)]
 pub(in crate::convergence) enum Ending {
     Seen(End),
-    /// The key was never written.
     Unwritten,
     /// The key has no final read.
     Unread,

@@ -50,7 +50,7 @@ fn new_image(case: &Case<'_, '_>) -> Diagnosis {
 
 fn malformed_read(case: &Case<'_, '_>) -> Diagnosis {
     let is_register = case.is(PHANTOM_VALUE) && case.related.iter().any(|op| op.f() == "write");
-    // A finding stands for every response with its value, and only pages can repeat an item.
+    // A finding covers every response with its value, and only pages can repeat an item.
     let only_pages_show = |read| case.related.iter().all(|op| is_paged(op) || seen(op) != seen(read));
     case.proof.iter().copied().filter(|_| is_register).find_map(|read| match seen(read)? {
         torn @ Value::Object(_) => {
@@ -85,7 +85,7 @@ fn failed_write(case: &Case<'_, '_>) -> Diagnosis {
     let has_failed = |op: &&Operation<'_>| op.outcome() == Outcome::Fail;
     // Amounts are not unique, so sums do not prove which failed transfer or increment was applied.
     let culprit = case.culprit.filter(has_failed).filter(|op| !matches!(op.f(), "transfer" | "add"));
-    // The value of a register names its write.
+    // Register values are unique, so the value identifies its write.
     let by_value = case.proof.iter().copied().find_map(|read| {
         let value = seen(read)?;
         let writes = case.related.iter().filter(has_failed).filter(|write| write.written() == Some(value));
@@ -120,7 +120,7 @@ fn lost_batch_write(case: &Case<'_, '_>) -> Diagnosis {
         .proof
         .iter()
         .find(|read| write.ret < Some(read.call) && seen(read).is_some_and(|seen| seen != value))?;
-    // Only values are unique: a delete counts as seen if the item is absent before the read that misses it.
+    // Absence is not unique, so a delete counts as observed only by operations that began before the read that misses it.
     let could_see =
         |op: &&Operation<'_>| op.ret > Some(write.call) && (!value.is_null() || op.call < read.call);
     if case.related.iter().filter(could_see).any(|op| seen(op) == Some(value)) {
@@ -144,7 +144,7 @@ fn lost_batch_write(case: &Case<'_, '_>) -> Diagnosis {
     })
 }
 
-/// An old image that misses an earlier write may be right if that write never shows anywhere.
+/// A write that a later old image misses, and that no response shows. The write may be lost, and the old image correct.
 fn unapplied_write(case: &Case<'_, '_>) -> Diagnosis {
     let writes = case.proof.iter().copied().filter(|op| case.is(STALE_IMAGE) && op.outcome() == Outcome::Ok);
     writes.clone().find_map(|write| {
@@ -219,7 +219,7 @@ fn lost_increment(case: &Case<'_, '_>) -> Diagnosis {
         case.related.iter().filter(|add| counts(add)).filter_map(amount).fold(0_i64, i64::saturating_add)
     };
     let only_grows = case.related.iter().filter_map(amount).all(|amount| amount > 0);
-    // The last response must lack it too, or the disputed one was only stale.
+    // The last response must also lack increments. Otherwise the wrong response was only stale.
     let last = case.related.iter().rfind(|op| only_grows && seen(op).is_some() && !op.is_eventual());
     let shortfall = last.and_then(|read| {
         let expected = sum(&|add| add.outcome() == Outcome::Ok && add.ret < Some(read.call));

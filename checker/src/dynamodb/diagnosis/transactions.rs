@@ -154,8 +154,8 @@ fn misses(case: &Case<'_, '_>, read: &Operation<'_>, write: &Operation<'_>, step
     is_in_proof || value.is_null() || read_of(write, key) == Some(value) || case.related.iter().any(is_older)
 }
 
-/// Whether no stale read explains why a step never shows: a later write built on the older value, or two reads missed the step
-/// and nothing overwrote it.
+/// Whether a stale read cannot explain why a step is never observed: a later write built on the older value, or two reads
+/// missed the step and nothing overwrote it.
 fn is_permanent(case: &Case<'_, '_>, write: &Operation<'_>, step: &Value) -> bool {
     let later = &case.related[case.related.partition_point(|op| op.call <= write.call)..];
     let missed: Vec<_> =

@@ -88,7 +88,7 @@ fn divergence(key: &Key, reads: &[&Access<'_>], accesses: &[Access<'_>]) -> Find
     finding.with_context(sources.map(|write| write.index()))
 }
 
-/// Where one region alone writes, no conflict can explain that another lacks its last write. Returns that write, the final
+/// If only one region writes, no conflict explains why another lacks the last write. Returns that write, the final
 /// read of its region, and the reads that lack it.
 fn unreplicated<'a, 'h>(
     reads: &[&'a Access<'h>],

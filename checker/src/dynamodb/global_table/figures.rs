@@ -27,7 +27,7 @@ struct Losses {
 }
 
 pub(super) struct Figures<'h> {
-    /// The positions between which a clock was wrong.
+    /// The intervals of clock faults, as positions in the history.
     skewed: Vec<(usize, usize)>,
     lag: BTreeMap<(&'h str, &'h str), Lag>,
     /// The first entry is for losses without a clock fault, and the second for those with one.
@@ -63,7 +63,7 @@ impl<'h> Figures<'h> {
         let missed = reads().rfind(|read| read.ret < first.call);
         let lag = self.lag.entry((put.region, region)).or_default();
         lag.at_least.push(missed.map_or(0, |read| since(read.operation.start_ns())));
-        // A final read comes whenever the load ends, however long ago the key retired.
+        // A final read happens when the load ends, possibly long after the key's last write, so its bound is too loose.
         if !first.is_final() {
             lag.at_most.extend(first.operation.end_ns().map(since));
         }

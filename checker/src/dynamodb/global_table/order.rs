@@ -1,10 +1,13 @@
 //! The search for an order of one key's writes that explains every region's reads.
 //!
-//! If an operation completed before another began in the same region, the later one has the same write or a newer one, and a
-//! newer one if it is a write. With a single region this is linearizability.
+//! If an operation completed before another began in the same region, a later read must return the same write or a newer one,
+//! and a later write must be newer. With a single region this is linearizability.
 //!
-//! The order is built from its oldest end. A put goes in with all reads of its value, as soon as it can: that only removes
+//! The order is built oldest first. A put is placed with all reads of its value as early as possible, which only removes
 //! constraints. A read of absence may belong to any delete, so only the choice of the next delete needs backtracking.
+//!
+//! Example: east writes 1 and then reads 2, and west writes 2 and then reads 1. Each write must precede the other, so there
+//! is no order.
 
 use rustc_hash::FxHashSet;
 use serde_json::Value;
@@ -23,8 +26,8 @@ struct Search<'a, 'h> {
 }
 
 impl Search<'_, '_> {
-    /// Splits off the reads that can directly follow a write, or the initial absence, and returns what is left. None if
-    /// the write cannot come next.
+    /// Places a write (`None` is the initial absence) and the reads that can directly follow it. Returns the remaining
+    /// operations, or `None` if the write cannot come next.
     fn place(&mut self, rest: &[usize], write: Option<usize>) -> Result<Option<Rest>, OutOfSteps> {
         *self.steps = self.steps.checked_sub(rest.len() as u64).ok_or(OutOfSteps)?;
         let others = || rest.iter().filter(|&&at| Some(at) != write).map(|&at| (at, &self.accesses[at]));

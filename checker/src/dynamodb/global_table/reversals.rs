@@ -1,4 +1,4 @@
-//! Reports each read in which a region went back, and checks the key again without the reads that have the same cause.
+//! Reports each read in which a region regressed, and checks the key again without the reads that have the same cause.
 
 use super::access::Access;
 use super::order::{OutOfSteps, contradiction};

@@ -14,7 +14,7 @@ use crate::history::{INDEX_READ, Operation, Outcome, elements};
 pub(super) struct IndexRead<'h> {
     pub(super) operation: Operation<'h>,
     pub(super) index: &'h str,
-    /// The table's partition keys that it covers. Empty: all.
+    /// The table's partition keys that it covers. If empty, it covers all.
     pub(super) partitions: &'h [Value],
     pub(super) pages: usize,
     /// The values of each item's entries.
@@ -26,7 +26,7 @@ pub(super) fn is_successful(operation: &&Operation<'_>) -> bool {
 }
 
 impl<'h> IndexRead<'h> {
-    /// None if the operation's lines are malformed.
+    /// `None` if its result is malformed, or it names no index.
     pub(super) fn new(operation: &Operation<'h>) -> Option<Self> {
         let pages = operation.result()?.as_array()?;
         let mut entries: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -67,7 +67,7 @@ pub(super) fn phantom(
         .then(|| Rule::UnindexedEntry { write: state(key, &version.write) })
 }
 
-/// One item in a read that has to be current.
+/// One item, in a read that must be up to date.
 pub(super) struct Comparison<'a, 'h> {
     pub(super) read: &'a IndexRead<'h>,
     pub(super) requirement: Requirement,
@@ -76,7 +76,7 @@ pub(super) struct Comparison<'a, 'h> {
 }
 
 impl Comparison<'_, '_> {
-    /// What is wrong if the read has entries with these values for the item.
+    /// The rules that the read breaks if its entries for the item have these values.
     pub(super) fn discrepancies(&self, values: &[&Value]) -> Vec<Rule> {
         if values.is_empty() {
             return self.missing().into_iter().collect();
@@ -104,7 +104,7 @@ impl Comparison<'_, '_> {
         Some(if belongs { Rule::StaleEntry { write, later } } else { Rule::OrphanedEntry { write, later } })
     }
 
-    /// Two versions at once need a write that is concurrent with the read.
+    /// Two entries of one item are wrong if both writes were acknowledged before the read began.
     fn doubled(&self, values: &[i64]) -> Option<Rule> {
         let versions = values.iter().filter_map(|value| self.versions.find(*value));
         let mut settled = versions.filter(|version| version.acknowledged < self.read.operation.call);

@@ -1,7 +1,9 @@
-//! The versions of one item, and from when an index may no longer show each.
+//! The versions of one item, and when each becomes obsolete, so that an index must no longer show it.
 //!
 //! Values are unique, so one version precedes another if the first was known to be applied before a write or read of the
 //! second began, or if the second returned the first as its old image. Times are positions in the history.
+//!
+//! Example: a write of 1 runs during 1..2, and a write of 2 during 3..4. A read that begins after 4 must not show 1.
 
 use rustc_hash::FxHashMap;
 
@@ -21,7 +23,7 @@ pub(super) enum Requirement {
 /// The result of one write that did not certainly fail.
 pub(super) struct Version<'h> {
     pub(super) write: Operation<'h>,
-    /// None: a delete.
+    /// `None` for a delete.
     pub(super) value: Option<i64>,
     pub(super) acknowledged: usize,
     /// For each requirement, when it became obsolete, and the operation that shows a later version.
@@ -29,7 +31,7 @@ pub(super) struct Version<'h> {
 }
 
 impl<'h> Version<'h> {
-    /// The operation because of which `read` may not show this version.
+    /// The operation that made this version obsolete before `read` began, if any.
     pub(super) fn obsoleted_by(
         &self,
         read: &Operation<'_>,
@@ -60,7 +62,7 @@ pub(super) struct Versions<'h> {
     /// In the order of their invocations.
     all: Vec<Version<'h>>,
     by_value: FxHashMap<i64, usize>,
-    /// For each version: when it and all before it were acknowledged.
+    /// For each version, the latest acknowledgement among it and all earlier ones.
     acknowledged: Vec<usize>,
     /// For each requirement, when the initial absence became obsolete.
     created: [usize; 2],

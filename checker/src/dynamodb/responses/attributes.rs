@@ -14,7 +14,7 @@ pub(super) fn target(request: &Value) -> Item<'_> {
     Item(request.get("Key").unwrap_or(&request["Item"]))
 }
 
-/// An item that was requested by its key. Null: none was returned.
+/// Checks an item that was requested by its key. `returned` is null if there was none.
 pub(super) fn inspect_requested(inspection: &mut Inspection<'_>, request: &Value, returned: &Value) {
     let (wanted, item) = (target(request), Item(returned));
     if returned.is_null() {
@@ -34,7 +34,7 @@ pub(super) fn inspect_requested(inspection: &mut Inspection<'_>, request: &Value
     }
 }
 
-/// The item in a ConditionalCheckFailedException or a cancellation reason.
+/// Checks the item in a ConditionalCheckFailedException or a cancellation reason.
 pub(super) fn inspect_failed_condition(inspection: &mut Inspection<'_>, request: &Value, error: &Value) {
     let (is_requested, is_returned) =
         (request["ReturnValuesOnConditionCheckFailure"] == "ALL_OLD", error.get("Item").is_some());
@@ -50,7 +50,7 @@ pub(super) fn inspect_failed_condition(inspection: &mut Inspection<'_>, request:
     inspect_requested(inspection, request, &error["Item"]);
 }
 
-/// Any item in a response to `request`.
+/// Checks any item in a response to `request`.
 pub(super) fn inspect(inspection: &mut Inspection<'_>, request: &Value, item: Item<'_>) {
     let (layout, projection) = (inspection.table.layout, request["ProjectionExpression"].as_str());
     let is_projected = |name: &str| projection.is_none_or(|names| names.split(", ").any(|one| one == name));
@@ -73,7 +73,8 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>, request: &Value, item: It
     }
 }
 
-/// How the attributes of a composite item disagree with its value. Corrects them, so that other rules see only the rest.
+/// Finds the first attribute of a composite item that disagrees with its value. Corrects all such attributes, so that other
+/// rules do not report them again.
 fn repair_torn(
     layout: Layout,
     item: Item<'_>,

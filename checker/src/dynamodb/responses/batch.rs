@@ -1,4 +1,4 @@
-//! Rules for batches: a response accounts only for what was requested, and for each key at most once.
+//! Rules for batches: a response may list only requested keys, each at most once.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use crate::dynamodb::rule::Inspection;
 use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 use crate::history::elements;
 
-/// For each table in a member of the response: what was requested of it, and what the member has.
+/// For each table in a member of the response: its part of the request, and its part of that member.
 fn tables<'c>(inspection: &mut Inspection<'_>, call: &'c Call, member: &str) -> Vec<(&'c Value, &'c Value)> {
     let requested = |(table, returned): (&String, &'c Value)| {
         let request = call.request["RequestItems"].get(table);
@@ -44,7 +44,7 @@ pub(super) fn inspect_get(inspection: &mut Inspection<'_>, call: &Call) {
                     let rule = Rule::RepeatedKey { member: member.into() };
                     inspection.violation(WRONG_BATCH_RESULT, Some(item), rule);
                 }
-                // An item without a key is not requested, and that is one defect.
+                // An item without a key was already reported as unrequested.
                 if is_read && item.text("pk").is_some() {
                     attributes::inspect(inspection, request, item);
                 }

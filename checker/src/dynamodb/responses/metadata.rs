@@ -64,7 +64,7 @@ pub(super) fn inspect_records(inspection: &mut Inspection<'_>, call: &Call) {
     }
 }
 
-/// A member that only repeats what the client knows may be missing, but not different.
+/// Checks a member whose value the client already knows. It may be missing, but must not differ.
 fn expect(inspection: &mut Inspection<'_>, object: &Value, name: &str, expected: &Value) {
     match object.get(name) {
         None => inspection.oddity("no `StreamArn` or `StreamViewType`"),

@@ -87,8 +87,8 @@ impl<'a, 'h> Restored<'a, 'h> {
         self.found
     }
 
-    /// Reports a wrong item, with the causes that fit. Another of the same name only raises the count, but the kinds of
-    /// phantoms have different causes.
+    /// Reports a wrong item, with the causes that fit. A further item with the same name only raises the count, except
+    /// that each kind of phantom is its own finding.
     fn report(&mut self, causes: &[&str], key: &str, cited: &[&Write<'_>], facts: CopyFacts) {
         let has_rule = |found: &&mut Finding| {
             let is_same_rule =
@@ -145,7 +145,7 @@ impl<'a, 'h> Restored<'a, 'h> {
         initial.into_iter().chain(self.writes_of(key).iter().filter(is_possible).map(Some)).collect()
     }
 
-    /// Checks a restored value, and returns its write unless there is none that can have been applied.
+    /// Checks a restored value. Returns its write, unless there is none or it failed.
     fn check_item(&mut self, key: &str, value: &Value) -> Option<&'a Write<'h>> {
         let restore = self.restore.clone();
         let Some(write) = self.writes_of(key).iter().find(|write| !value.is_null() && write.value == value)
@@ -174,7 +174,7 @@ impl<'a, 'h> Restored<'a, 'h> {
         Some(write)
     }
 
-    /// A wrong absence is a missing put or a future delete. It is taken for the latter if the restore `is_too_new` elsewhere.
+    /// A wrong absence is a missing put or a future delete. The latter is assumed if the restore `is_too_new` elsewhere.
     fn check_absence(&mut self, key: &str, is_too_new: bool) -> Sources<'a, 'h> {
         let mut sources = self.possible(key);
         sources.retain(|source| source.is_none_or(|write| write.value.is_null()));
@@ -203,7 +203,7 @@ impl<'a, 'h> Restored<'a, 'h> {
         sources
     }
 
-    /// Where an item certainly shows a transaction, its other items must show it too, or a write that can have followed it.
+    /// If an item certainly shows a transaction, its other items must show it too, or a write that can have followed it.
     fn check_transactions(&mut self, sources: &BTreeMap<&str, Sources<'a, 'h>>) {
         let mut torn = BTreeSet::new();
         for (&key, own) in sources {
@@ -218,7 +218,7 @@ impl<'a, 'h> Restored<'a, 'h> {
                     || changes(&other.operation).is_some_and(|changes| changes.contains_key(key));
                 other.operation.index == transaction.index || (other.end >= write.start && !overwrites())
             };
-            // If the item is older than the window, another that was deleted since is rightly absent.
+            // If the item is older than the window, another that was deleted since is correctly absent.
             let is_too_old = self.settled(key).is_some_and(|settled| write.end < settled.start);
             let lacking = changes(transaction).unwrap_or_default().into_keys().find_map(|other| {
                 let found = sources.get(other.as_str())?;

@@ -76,7 +76,7 @@ impl<'h> Writes<'h> {
         Ok(Self(by_key))
     }
 
-    /// Whether a restore that `ended` then could have been too old, and could have been too new.
+    /// Whether writes surround the window, so that the restore could have been both too old and too new. It `ended` then.
     pub(super) fn surround(&self, window: Window, ended: u64) -> bool {
         let all = || self.0.values().flatten().filter(|write| !write.failed());
         all().any(|write| write.end < window.from)

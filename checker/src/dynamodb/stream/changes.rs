@@ -15,8 +15,8 @@ use crate::finding::facts::dynamodb::stream::{Evidence, Record, StreamFacts, Wri
 use crate::history::{Key, Operation, Outcome};
 use crate::verdict::collector::Findings;
 
-/// The `via` of a write that is sent while the run waits for the stream. It has had less time than the others, so its record
-/// need not arrive; if it does, it shows what was lost before it.
+/// The `via` of a write that is sent while the run waits for the stream. It had less time than the others, so its record
+/// need not arrive. If it does, earlier undelivered changes of the item are lost.
 pub const CLOSING_AGAIN: &str = "closing-again";
 
 /// A record, and the poll that returned it.
@@ -91,7 +91,7 @@ impl<'h> Writes<'h> {
     ) -> ItemResult {
         let (matched, phantoms, duplicates) = self.match_writes(records, findings);
         let delivered: BTreeSet<Change> = records.iter().filter_map(|one| one.record.change()).collect();
-        // A broken chain of images names the change that has to come just before a record.
+        // If a record's old image differs from the previous new image, it identifies the change that must precede the record.
         let mut gaps = Vec::new();
         let mut previous = &Value::Null;
         for (at, one) in matched.iter().enumerate() {
@@ -118,7 +118,7 @@ impl<'h> Writes<'h> {
                 }
             }
         }
-        // Each of the other anomalies breaks the chain too: beside a record that moved, or where one is absent.
+        // The other anomalies also break the chain of images, next to a misplaced or missing record.
         let misplaced = moved.iter().map(|at| matched[*at].delivery).chain(phantoms);
         let left: BTreeSet<_> = misplaced.clone().map(|one| one.record.new.to_string()).collect();
         for (at, previous, _) in gaps {
@@ -205,7 +205,7 @@ impl<'h> Writes<'h> {
         (matched, phantoms, duplicates)
     }
 
-    /// Returns the places in `matched` of the records that are out of order. One that overtakes many is one finding.
+    /// Returns the places in `matched` of the records that are out of order. A record that overtakes many is one finding.
     fn check_order(
         &self,
         matched: &[Matched<'_, 'h>],

@@ -69,7 +69,6 @@ pub(super) struct WriteGroup {
     pub(super) first_call: Vec<usize>,
 }
 
-/// A timed write.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Timed {
     pub(super) call: usize,
@@ -261,7 +260,6 @@ impl Forest {
     }
 }
 
-/// Builds an outline.
 struct OutlineBuilder<'w> {
     forest: &'w Forest,
     /// The values whose writes keep their intervals.

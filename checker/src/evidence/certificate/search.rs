@@ -67,7 +67,6 @@ struct State {
 }
 
 impl State {
-    /// Records one use of `id`.
     fn using(mut self, id: u32) -> Self {
         let at = self.used.partition_point(|&used| used <= id);
         self.used.insert(at, id);
@@ -265,7 +264,6 @@ impl Search<'_> {
     }
 }
 
-/// What is to be tried next.
 enum Next {
     /// Expand this state.
     Here(State),

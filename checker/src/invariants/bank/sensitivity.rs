@@ -37,7 +37,6 @@ use crate::sensitivity::{
 };
 use crate::verdict::{Budget, Check, Validity};
 
-/// A kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum FaultKind {
     TornRead,

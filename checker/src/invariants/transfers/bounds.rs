@@ -18,7 +18,6 @@ use crate::invariants::bank::{Balances, Transfer};
 /// The bounds of an initial balance that nothing has shown.
 const UNKNOWN: (i128, i128) = (i128::MIN, i128::MAX);
 
-/// A balance outside its bounds.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct OutOfBounds<'h> {
     pub(super) read: Operation<'h>,

@@ -39,7 +39,6 @@ struct EarlyEnd<'a, 'h> {
     end: End,
 }
 
-/// The causes found so far.
 pub(super) struct Causes<'a, 'h> {
     initial: &'a Balances,
     /// The transfers that did not fail, and the strong reads, by invocation.

@@ -71,7 +71,6 @@ pub(super) struct Fault<'h> {
     states: Vec<State>,
 }
 
-/// How a sweep ended.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum End {
     /// The faults explain all reads. See [`Order::Found`].

@@ -67,7 +67,6 @@ pub(crate) struct Texts<'h> {
 }
 
 impl<'h> Texts<'h> {
-    /// Records a put or an append.
     pub(crate) fn add(&mut self, is_put: bool, piece: &'h str, call: Moment, failed: bool) {
         let pieces = if is_put { &mut self.puts } else { &mut self.appends };
         pieces.add(piece, call, failed);

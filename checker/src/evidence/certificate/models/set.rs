@@ -156,7 +156,6 @@ fn telling(strong: &[&Job<SetOp>], weak: &[&Job<SetOp>]) -> BTreeSet<Symbol> {
     telling
 }
 
-/// The model of a set.
 struct Set;
 
 impl Model for Set {
