@@ -193,7 +193,6 @@ impl Audit<'_, '_> {
                 let upto = counter_search::upto(line, seen.counter, |&(counter, _)| counter);
                 line.get(upto.checked_sub(1)?).map(|(_, replaced)| replaced)
             });
-
             let known: Vec<&Vec<Dot>> = known.collect();
             for &dot in dots {
                 if known.iter().any(|replaced| covers(replaced, dot)) && self.is_value(answer, dot) {

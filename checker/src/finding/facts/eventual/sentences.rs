@@ -78,7 +78,8 @@ impl Phrases<'_, '_, '_> {
     pub(super) fn about_siblings(&self, rule: &Rule) -> String {
         match rule {
             Rule::VersionReused { first, second, version } => format!(
-                "{} and {}, and both were given version {version}. Replicas cannot tell them apart, so they cannot keep both.",
+                "{} and {}, and both were given version {version}. Replicas cannot tell them apart, so they cannot \
+                 keep both.",
                 self.clause(*first),
                 self.clause(*second)
             ),
@@ -125,7 +126,8 @@ impl Phrases<'_, '_, '_> {
                 self.clause(read)
             ),
             Rule::ElementDropped { add, read, .. } => format!(
-                "{}, but {}, which lacks it. The response's causal context includes the add, and nobody had removed the element.",
+                "{}, but {}, which lacks it. The response's causal context includes the add, and nobody had removed \
+                 the element.",
                 self.clause(add),
                 self.clause(read)
             ),
