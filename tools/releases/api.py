@@ -4,7 +4,8 @@
     cargo install cargo-public-api --version 0.52.0 --locked
     tools/releases/api.py [COMMIT]
 
-COMMIT is any release; by default all are compared. The releases are the commits that have fixtures.
+COMMIT is any release. By default all are compared, except for the items of 6af20ac that conflict with a later release
+(docs/upgrading.md). The releases are the commits that have fixtures.
 Items that are hidden from the docs count too, except those in the `internal` modules.
 A break is a removed or changed item, a new required trait item, or a new field or variant in an exhaustive type.
 The catalogues and returned records in may-grow.txt may gain fields and variants.
@@ -18,6 +19,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections import defaultdict
 from pathlib import Path
 from typing import Any, TypedDict
 
@@ -27,6 +29,8 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 CRATES = ["growler", *(f"growler_{name}" for name in ("checker", "workloads", "nemesis", "results", "store"))]
+# The first release, and the one that restored as much of its API as can coexist with b6563cb's.
+FIRST, RESTORED = "6af20ac", "32d22bc"
 # JSON output is unstable. Enabling it for rustdoc alone lets cargo reuse what `cargo check` has built.
 RUSTDOC = """#!/bin/sh
 RUSTC_BOOTSTRAP=1 exec rustdoc -Z unstable-options --output-format json --document-hidden-items --cap-lints allow "$@"
@@ -128,9 +132,13 @@ def breaks(old: Api, new: Api, may_grow: set[str]) -> list[str]:
     kept |= {item.replace("pub const fn", "pub fn") for item in kept}
     gone = [item for item in old["items"] if signature(item) not in kept and not IGNORED.match(item)]
     found = [f"removed or changed: {item}" for item in dict.fromkeys(gone)]
-    moved = {unqualified(path): names for path, names in new["members"].items() if path not in old["members"]}
+    moved = defaultdict(list)
+    for path in new["members"].keys() - old["members"].keys():
+        moved[unqualified(path)].append(new["members"][path])
     for path, before in old["members"].items():
-        after = new["members"].get(path, moved.get(unqualified(path), []))
+        # Several types may share a name. The one that moved still has its members, or their removal is reported above.
+        namesakes = [names for names in moved[unqualified(path)] if set(before) <= set(names)]
+        after = new["members"].get(path, min(namesakes, key=len, default=[]))
         added = [name for name in after if name not in before]
         if added and ".." not in before and (".." in added or unqualified(path) not in may_grow):
             found.append(f"new field, variant or required item: {unqualified(path)}: {', '.join(added)}")
@@ -150,6 +158,10 @@ def main() -> None:
     for commit in [chosen] if chosen else sorted(directory.name for directory in FIXTURES.iterdir()):
         old = released(commit)
         found = [line for crate in CRATES for line in breaks(old[crate], new[crate], may_grow)]
+        if not chosen and commit == FIRST:
+            restored = released(RESTORED)
+            conflicts = {line for crate in CRATES for line in breaks(old[crate], restored[crate], may_grow)}
+            found = [line for line in found if line not in conflicts]
         print(*found, f"{len(found)} breaks in {sum(len(api['items']) for api in old.values())} items of {commit}", sep="\n")
         is_broken |= bool(found)
     sys.exit(is_broken)
