@@ -15,7 +15,7 @@ mod operation;
 mod overlaps;
 mod paired;
 mod pairing;
-mod payload;
+pub(crate) mod payload;
 pub(crate) mod version_index;
 
 pub use builder::HistoryBuilder;

@@ -11,7 +11,7 @@ mod mark;
 mod merge;
 mod packaging;
 mod replay;
-mod results;
+pub(crate) mod results;
 mod shrink;
 mod store;
 mod suite;

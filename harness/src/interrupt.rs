@@ -12,8 +12,8 @@ use std::sync::{Arc, OnceLock};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
-/// How often the user has interrupted.
-#[derive(Debug, Clone)]
+/// How often the user has interrupted. The default ignores signals.
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Interrupt {
     count: Arc<watch::Sender<u8>>,
     /// Why, where it was not the user.

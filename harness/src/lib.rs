@@ -1,10 +1,34 @@
-//! The runs and the command line of growler, as a library so that benchmarks can reach the workers' loop, and
-//! random texts the reader of suites.
+//! Jepsen-style consistency and chaos tests: the `growler` command, and a library for tests with your own client.
 //!
-//! [`main`] does three things: it reads the command line, runs the command, and turns what came of it into
-//! one of the exit codes of [`growler_results::verdict::Verdict`]. Everything else is in `cli` (one file a
-//! command), `spec` (what a run is), `target` (the system under test), `run` (its phases), `judge` (the checks) and `suite`
-//! (many runs as one).
+//! ```no_run
+//! use growler::{Client, ClientError, Node, Request, Response, Test, Verdict, json};
+//! use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+//! use tokio::net::TcpStream;
+//!
+//! /// Sends `read` and `write` as lines of JSON.
+//! struct Registers;
+//!
+//! impl Client for Registers {
+//!     type Connection = BufReader<TcpStream>;
+//!
+//!     async fn connect(&self, node: &Node) -> Result<Self::Connection, ClientError> {
+//!         Ok(BufReader::new(TcpStream::connect(&node.address).await?))
+//!     }
+//!
+//!     async fn invoke(&self, server: &mut Self::Connection, op: &Request) -> Result<Response, ClientError> {
+//!         server.write_all(format!("{}\n", json!([op.function, op.key, op.value])).as_bytes()).await?;
+//!         let mut line = String::new();
+//!         server.read_line(&mut line).await?;
+//!         Ok(Response::Ok(line.parse()?))
+//!     }
+//! }
+//!
+//! let outcome = Test::new(Registers).run(["--cluster", "cluster.toml", "--faults", "kill,partition"])?;
+//! assert_eq!(outcome.verdict(), Verdict::Pass, "{outcome}");
+//! # Ok::<(), growler::Error>(())
+//! ```
+//!
+//! Start at [`Test`]. A [`Model`] describes objects other than the built-in ones. The manual's page is `docs/library.md`.
 
 mod campaign;
 mod clean;
@@ -14,6 +38,8 @@ mod compat;
 mod error;
 mod interrupt;
 mod judge;
+mod library;
+mod linked;
 mod mechanism;
 mod memory;
 mod panics;
@@ -27,12 +53,22 @@ mod terminal;
 use std::process::ExitCode;
 
 use clap::Parser;
-use growler_results::verdict::Verdict;
 
-pub use campaign::suite::rows_of_suite;
-pub use clock::RunClock;
-pub use memory::Allocator;
-pub use run::{Counters, Load, Mode};
+pub use growler_checker::finding::Finding;
+pub use growler_results::verdict::{Results, Verdict};
+pub use library::{Error, Outcome, Test};
+pub use linked::client::{Client, ClientError, Node, Request, Response};
+pub use linked::model::Model;
+pub use serde_json::{Value, json};
+
+// Released internals, which the binary, the benchmarks and the fuzzer use.
+#[doc(hidden)]
+pub use {
+    campaign::suite::rows_of_suite,
+    clock::RunClock,
+    memory::Allocator,
+    run::{Counters, Load, Mode},
+};
 
 /// Runs the `growler` command with the process's own arguments.
 #[must_use]
@@ -57,10 +93,7 @@ pub fn main() -> ExitCode {
         return exit(Verdict::Environment);
     }
     start_logging(arguments.verbose, arguments.quiet, arguments.status_file.is_some());
-    panics::watch();
-    run::raise_descriptors();
-    // Fails only where a provider is installed already, which is as good.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    run::prepare_process();
     match std::panic::catch_unwind(|| cli::run(arguments)) {
         Ok(Ok(verdict)) => exit(verdict),
         Ok(Err(e)) => {

@@ -42,7 +42,6 @@ use growler_results::test_file::{Phase, TestFile};
 use growler_results::verdict::Crash;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use descriptors::raise as raise_descriptors;
 pub(crate) use dry_run::{hourly_outlook, memory_warning, outlook, outlook_of_all};
 pub(crate) use end::Finished;
 pub(crate) use health::Listener;
@@ -135,6 +134,14 @@ pub(crate) fn can_monitor(spec: &TestSpec) -> bool {
     fail_fast::check(spec).is_ok()
 }
 
+/// Sets up what all runs of a process share. It may be called again.
+pub(crate) fn prepare_process() {
+    crate::panics::watch();
+    descriptors::raise();
+    // Fails only where a provider is installed already, which is as good.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+}
+
 /// Checks the spec and the machine, and enters the namespaces that the faults need. No thread may have started.
 pub(crate) fn prepare(spec: &TestSpec) -> Result<(), CommandError> {
     let plan = check(spec)?;
@@ -148,7 +155,10 @@ pub(crate) fn prepare(spec: &TestSpec) -> Result<(), CommandError> {
 /// Runs one test. An error is one that came before there was anything to judge.
 pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
     prepare(&spec)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().environment()?;
+    let panics = crate::panics::Panics::current();
+    let mut runtime = tokio::runtime::Builder::new_multi_thread();
+    let runtime =
+        runtime.enable_all().on_thread_start(move || panics.adopt_thread()).build().environment()?;
     let finished = runtime.block_on(async {
         let mut access = spec.target.access().cloned().unwrap_or_default();
         access.regions = spec.target.regions();
@@ -156,7 +166,10 @@ pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
             Some(_) => None,
             None => Some(Arc::new(Connector::new(&access).await.usage()?)),
         };
-        let interrupt = Interrupt::install().environment()?;
+        let interrupt = match spec.linked() {
+            Some(linked) if !linked.is_command => Interrupt::default(),
+            _ => Interrupt::install().environment()?,
+        };
         Ok(Run::begin(spec, connector, interrupt, Progress::new())?.finish().await)
     });
     // Tasks that are still waiting for an answer have nothing left to say.

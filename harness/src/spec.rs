@@ -31,10 +31,13 @@ use std::time::Duration;
 use growler_nemesis::{Plan, Recipe};
 use growler_workloads::workload::Description;
 
+use crate::linked::Linked;
+use crate::linked::model::CustomModel;
+
 pub(crate) use arguments::{Arguments, stored, stored_text};
 pub(crate) use aws::AwsOptions;
 pub(crate) use bounds::Bounds;
-pub(crate) use client::ClientCommand;
+pub(crate) use client::{ClientCommand, UserClient};
 pub(crate) use cluster::{
     Addresses, ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Member, Node, Variables, needs,
 };
@@ -58,8 +61,8 @@ pub(crate) struct TestSpec {
     pub(crate) target: Target,
     /// What is done to it.
     pub(crate) workload: &'static Description,
-    /// The external client that does it. None: growler's own.
-    pub(crate) client: Option<ClientCommand>,
+    /// None: growler's DynamoDB client.
+    pub(crate) client: Option<UserClient>,
     /// What it is held to.
     pub(crate) promise: String,
     /// What is broken.
@@ -125,6 +128,16 @@ pub(crate) struct Load {
 }
 
 impl TestSpec {
+    /// The program's own client and model, if it has them.
+    pub(crate) fn linked(&self) -> Option<&Linked> {
+        self.client.as_ref()?.linked()
+    }
+
+    /// The program's own model, if the run tests it.
+    pub(crate) fn custom_model(&self) -> Option<&CustomModel> {
+        self.linked()?.model_named(self.workload.name)
+    }
+
     /// The name of the test: the first level of the folder of runs.
     pub(crate) fn name(&self) -> String {
         let (system, bugs) = match &self.target {

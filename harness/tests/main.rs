@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod interruption;
+mod library;
 mod releases;
 mod runs;
 mod structure;

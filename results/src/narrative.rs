@@ -9,6 +9,7 @@ mod purpose;
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::dynamodb::restore::{BACKUP, RESTORE, Request, Source};
 use growler_checker::history::{Event, INDEX_READ, Operation, Outcome, POLL, REPLICA_READ};
+use growler_checker::internal::CustomCall;
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
@@ -95,6 +96,11 @@ impl Step<'_> {
 
 /// `write 17`, `read → 12`, `cas 3 → 5`: the label of a bar in a diagram.
 pub(crate) fn label(op: &Operation<'_>) -> String {
+    if let Some(CustomCall { argument, result }) = CustomCall::of_operation(op) {
+        let argument = if argument.is_null() { String::new() } else { format!(" {}", brief(argument)) };
+        let result = result.map(|result| format!(" → {}", brief(result))).unwrap_or_default();
+        return format!("{}{argument}{result}", clipped(op.f()));
+    }
     let argument = &*op.invocation.value;
     let pair = argument.as_array().filter(|pair| pair.len() == 2);
     match (op.invocation.f.as_str(), pair) {
@@ -171,8 +177,14 @@ impl Phrases {
     fn action(self, op: &Operation<'_>) -> String {
         let key = op.invocation.key.as_ref().map(|key| clip(&key.to_string(), self.chars_max));
         let on = |preposition: &str| key.as_ref().map(|k| format!("{preposition}{k}")).unwrap_or_default();
-        let argument = &*op.invocation.value;
-        match (op.invocation.f.as_str(), argument) {
+        let custom = CustomCall::of_operation(op);
+        match (op.f(), custom.map_or(&*op.invocation.value, |call| call.argument)) {
+            (f, Value::Null) if custom.is_some() => {
+                format!("called {}{}", clip(f, self.chars_max), on(" on "))
+            }
+            (f, value) if custom.is_some() => {
+                format!("called {} {}{}", clip(f, self.chars_max), self.value(value), on(" on "))
+            }
             ("write", Value::Null) => format!("deleted{}", on(" ")),
             ("write", value) => format!("wrote {}{}", self.value(value), on(" to ")),
             ("read" | FINAL_READ, _) => format!("read{}", on(" ")),
@@ -220,6 +232,9 @@ impl Phrases {
     }
 
     fn result(self, op: &Operation<'_>, end: &Event) -> String {
+        if let Some(result) = CustomCall::of_operation(op).and_then(|call| call.result) {
+            return format!("returned {}", self.present(result));
+        }
         match op.invocation.f.as_str() {
             "read" | FINAL_READ | REPLICA_READ => match total_read(op, end) {
                 Some(total) => format!("found a total of {total}"),

@@ -27,9 +27,7 @@ pub use coverage::{Coverage, Cut, FaultCoverage};
 pub use end::{Crash, RecoveryMiss, RunEnd, WHOLE};
 pub use expectations::Expectations;
 pub use final_reads::Ending;
-#[doc(hidden)]
-pub use input::VerdictInput;
-pub(crate) use input::{run_finding, run_report};
+pub(crate) use input::{VerdictInput, run_finding, run_report};
 pub use outcomes::{FailureReason, OpCounts, Refused, failure_lines};
 pub use placement::{CellPlacement, FinalPlacement, PartitionPlacement};
 pub use reasons::Reason;

@@ -47,6 +47,40 @@ pub fn is_transaction(value: &Value) -> bool {
     value.as_array().is_some_and(|steps| !steps.is_empty() && steps.iter().all(is_step))
 }
 
+/// The value of an operation of a library user's model, whose functions have both an argument and a result:
+/// `{"argument": …}`, with `"result"` added in an `ok`.
+#[derive(Debug, Clone, Copy)]
+pub struct CustomCall<'v> {
+    /// Null if the function has none.
+    pub argument: &'v Value,
+    /// None unless the operation is `ok`.
+    pub result: Option<&'v Value>,
+}
+
+impl<'v> CustomCall<'v> {
+    /// Reads an event's value. None if it has another shape.
+    #[must_use]
+    pub fn of(value: &'v Value) -> Option<Self> {
+        let fields = value.as_object()?;
+        let call = Self { argument: fields.get("argument")?, result: fields.get("result") };
+        (fields.len() == 1 + usize::from(call.result.is_some())).then_some(call)
+    }
+
+    /// Reads an operation, with its result if it is `ok`.
+    #[must_use]
+    pub fn of_operation(operation: &super::Operation<'v>) -> Option<Self> {
+        let invoked = Self::of(&operation.invocation.value).filter(|call| call.result.is_none())?;
+        Some(Self { result: operation.result().and_then(Self::of).and_then(|call| call.result), ..invoked })
+    }
+
+    /// The value of its event.
+    #[must_use]
+    pub fn to_value(self) -> Value {
+        let fields = [("argument", Some(self.argument)), ("result", self.result)];
+        fields.into_iter().filter_map(|(name, value)| Some((name, value?.clone()))).collect()
+    }
+}
+
 /// Whether an `ok` of `f` contradicts its invocation. Null on either side matches anything, also inside a read step.
 #[must_use]
 pub fn contradicts(f: &str, invoked: &Value, completed: &Value) -> bool {
@@ -57,6 +91,12 @@ pub fn contradicts(f: &str, invoked: &Value, completed: &Value) -> bool {
             let steps = invoked.iter().zip(completed);
             invoked.len() != completed.len()
                 || steps.into_iter().any(|(one, other)| contradicts_step(one, other))
+        }
+        _ if CustomCall::of(invoked).zip(CustomCall::of(completed)).is_some_and(
+            |(invoked, completed)| invoked.result.is_none() && invoked.argument == completed.argument,
+        ) =>
+        {
+            false
         }
         _ if is_argument(f) => true,
         // Any list may be the result for any list: it may or may not repeat the request.

@@ -82,7 +82,8 @@ impl AuditCommand {
         self.selection.check().usage()?;
         let earlier = self.expect_file.as_deref().map(earlier).transpose().usage()?;
         let cluster = self.cluster.as_deref().map(ClusterFile::read).transpose().usage()?;
-        if self.client.is_some() || cluster.as_ref().is_some_and(|cluster| cluster.client.is_some()) {
+        let has_client = self.client.is_some() || crate::linked::INSTALLED.get().is_some();
+        if has_client || cluster.as_ref().is_some_and(|cluster| cluster.client.is_some()) {
             let why = "an audit checks DynamoDB's API, which an external client hides; use `growler test` or `growler suite`";
             return Err(anyhow::anyhow!(why)).usage();
         }

@@ -23,9 +23,10 @@ use growler_checker::verdict::{CheckResult, Validity};
 use growler_checker::{Evaluation, Options, dynamodb};
 use growler_results::formats::{self, Format};
 use growler_results::history::Order;
+use growler_results::internal::VerdictInput;
 use growler_results::objective::{Assessment, Objective};
 use growler_results::schema::Versioned;
-use growler_results::verdict::{Expectations, FailureReason, OpCounts, Results, Verdict, VerdictInput};
+use growler_results::verdict::{Expectations, FailureReason, OpCounts, Results, Verdict};
 use growler_results::{RecordedRun, TestFile};
 use growler_workloads::dynamodb::outcome::is_refusal;
 use serde_json::Value;
@@ -33,6 +34,7 @@ use tracing::info;
 
 use crate::error::{Blame, CommandError};
 use crate::judge::{Checks, recorded_terms};
+use crate::linked;
 use crate::memory::MemoryLimit;
 use crate::spec::{Bounds, What, check_anomalies};
 use crate::terminal::say;
@@ -117,7 +119,8 @@ struct Prepared {
 impl CheckCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
         check_anomalies(&self.allow, &self.expect).usage()?;
-        self.model.iter().try_for_each(|name| What::Models.check(name)).usage()?;
+        let is_built_in = |name: &&String| matches!(linked::model_of(name, None), Ok(None));
+        self.model.iter().filter(is_built_in).try_for_each(|name| What::Models.check(name)).usage()?;
         self.promise.iter().try_for_each(|name| What::Promises.check(name)).usage()?;
         // First, so that a run of a newer release is reported as such.
         let run = RecordedRun::of(&self.history).usage()?;
@@ -211,7 +214,11 @@ impl CheckCommand {
         options.terms = recorded_terms(test, self.bounds);
         options.strict_indexes =
             test.map_or(self.bounds, |test| self.bounds.or_recorded(test)).strict_indexes;
-        let plan = Plan::new(history, &options).usage()?;
+        let custom = linked::model_of(&model, test).usage()?;
+        let plan = match custom {
+            Some(custom) => custom.plan(history, promise, self.initial.is_some()).usage()?,
+            None => Plan::new(history, &options).usage()?,
+        };
         if test.is_some_and(|test| !test.has_external_client())
             && input.stats.ok > 0
             && !dynamodb::has_calls(history)
@@ -219,7 +226,7 @@ impl CheckCommand {
             input.evaluation.remarks.push(Note::remark(dynamodb::NOT_APPLICABLE));
         }
         // What a recorded run's server returned is a finding, not a mistake in the file.
-        if test.is_none() || self.model.is_some() {
+        if custom.is_none() && (test.is_none() || self.model.is_some()) {
             self.at_line(
                 &model,
                 growler_checker::accounting::understand(&model, history).map_err(Into::into),
@@ -291,6 +298,7 @@ impl CheckCommand {
         evaluation.remarks.splice(..0, input.evaluation.remarks);
         // A malformed history makes a check unknown. In a file, that is a usage error.
         if evaluation.reports.values().any(|report| report.valid == Validity::Unknown)
+            && growler_checker::model::find(model).is_some()
             && let Ok(valid) = memory.run(move || growler_checker::validate(model, history))
         {
             self.at_line(model, valid)?;

@@ -18,7 +18,8 @@ pub(crate) fn print(results: &Results, checked_as: Option<String>) {
     print_lines(lines(results, checked_as, is_verbose()));
 }
 
-fn lines(results: &Results, checked_as: Option<String>, verbose: bool) -> Vec<String> {
+/// The lines that follow the verdict.
+pub(crate) fn lines(results: &Results, checked_as: Option<String>, verbose: bool) -> Vec<String> {
     let s = &results.stats;
     let mut lines = findings(results);
     lines.extend(results.other_reasons().iter().map(|reason| format!("  {reason}")));

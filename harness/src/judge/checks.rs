@@ -120,7 +120,7 @@ impl Checks {
             };
             evaluation.finished(name, outcome);
         }
-        evaluation.defects.iter_mut().for_each(|what| *what = with_advice(what, &file));
+        evaluation.defects.iter_mut().for_each(|what| *what = with_advice(what, &evaluation.model, &file));
         evaluation
     }
 }
@@ -134,7 +134,12 @@ fn unfinished(name: &str, found: Option<Report>, why: &str) -> Finished {
     Finished { remarks: vec![note], ..report.into() }
 }
 
-fn with_advice(defect: &str, file: &Path) -> String {
+fn with_advice(defect: &str, model: &str, file: &Path) -> String {
+    if growler_checker::model::find(model).is_none() {
+        return format!(
+            "{defect}. This is a bug in the model {model} or in growler, not in the system under test"
+        );
+    }
     format!(
         "{defect}. This is a bug in growler, not in the system under test: please report it with the \
          history, which is kept in {}",

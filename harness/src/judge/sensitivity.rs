@@ -15,7 +15,8 @@ use growler_checker::history::History;
 use growler_checker::sensitivity::{AMID_WRITES, Sensitivity, SensitivityPlan};
 use growler_checker::transactions::{self, Isolation, Level, Phenomenon, Within};
 use growler_checker::verdict::{Anomaly, Check};
-use growler_results::verdict::{Results, Verdict, VerdictInput};
+use growler_results::internal::VerdictInput;
+use growler_results::verdict::{Results, Verdict};
 
 use super::time_budget::stopped_after;
 

@@ -39,7 +39,11 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
         ),
         format!("checked against: {}", spec.promise),
     ];
-    lines.extend(spec.client.as_ref().map(|client| format!("client: {}", redacted(&client.command))));
+    lines.extend(
+        spec.client.as_ref().map(|client| {
+            format!("client: {}", client.command().map_or("this program's".to_owned(), redacted))
+        }),
+    );
     match &spec.target {
         Target::Bundled(store) => {
             let (style, shape) = (store.style, store.shape());

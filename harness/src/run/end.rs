@@ -7,11 +7,12 @@ use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::{History, Operation};
 use growler_checker::internal::Plan;
 use growler_results::exchanges;
+use growler_results::internal::VerdictInput;
 use growler_results::objective::Assessment;
 use growler_results::plan::PlanFile;
 use growler_results::verdict::{
     Coverage, Cut, Ending, Exposure, FailureReason, OPEN_MIN, OpCounts, RecoveryMiss, Refused, Results,
-    RunEnd, Verdict, VerdictInput,
+    RunEnd, Verdict,
 };
 use growler_results::visible::without_secrets;
 use growler_workloads::dynamodb::outcome::is_refusal;
@@ -114,12 +115,14 @@ async fn check(run: &Run, history: &'static History<'static>, pace: &Pace) -> Ev
     let over = async {
         tokio::select! {
             () = run.interrupt.wait_insisted() => "interrupted twice: not checked".to_owned(),
-            () = pace.over() => format!(
-                "it did not finish within {:.1} s, the time limit for this run; `growler check {}` \
-                 runs it without that limit",
-                pace.allowed().as_secs_f64(),
-                run.folder.path().display()
-            ),
+            () = pace.over() => {
+                let remedy = match run.spec.custom_model() {
+                    Some(_) => "raise --check-time, or lower --ops-per-key".to_owned(),
+                    None => format!("`growler check {}` runs it without that limit", run.folder.path().display()),
+                };
+                let allowed = pace.allowed().as_secs_f64();
+                format!("it did not finish within {allowed:.1} s, the time limit for this run; {remedy}")
+            }
         }
     };
     checks.run(over, |_, _| ()).await
@@ -223,7 +226,10 @@ fn coverage(run: &Run, history: &History<'_>, evaluation: &Evaluation) -> Covera
     let options = &run.spec.options;
     let mut covered = Coverage::of(events, &plan(run), &functions, &run.spec.faults.kinds, options.min_ok);
     let anomalies = evaluation.findings().map(|finding| &finding.anomaly);
-    covered.exposure = Some(Exposure::of(of_load, anomalies.flat_map(|anomaly| &anomaly.dropped)));
+    // Contention is recognised by the built-in models' functions.
+    let is_builtin = run.spec.custom_model().is_none();
+    covered.exposure =
+        is_builtin.then(|| Exposure::of(of_load, anomalies.flat_map(|anomaly| &anomaly.dropped)));
     let min_exposure = can_race(run, &covered).then_some(options.min_exposure);
     Coverage {
         min_exposure,
@@ -265,7 +271,10 @@ fn ending(run: &Run, operations: &[Operation<'_>]) -> Option<Ending> {
     let from_ns = run.test.timings.phases.iter().find(|phase| phase.name == FINAL_READS)?.start_ns;
     let unhindered = run.test.timings.stopped_early.is_none() && run.notes.shortage.is_none();
     let ours = run.spec.target.store().is_some() && run.spec.client.is_none() && unhindered;
-    Some(Ending::of(operations, from_ns, ours))
+    Some(match run.spec.custom_model() {
+        Some(model) => Ending::with_reads(operations, from_ns, ours, model.reads),
+        None => Ending::of(operations, from_ns, ours),
+    })
 }
 
 /// Parts of the system that did not serve again in time.

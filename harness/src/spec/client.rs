@@ -1,4 +1,4 @@
-//! `--client`: the command of an external client, and what a run with one cannot do.
+//! The user's own client, external (`--client`) or linked, and what a run with one cannot do.
 
 use std::path::PathBuf;
 
@@ -8,6 +8,7 @@ use growler_workloads::workload::Description;
 
 use super::cluster::ClusterFile;
 use super::options::TestOptions;
+use crate::linked::Linked;
 
 /// How to start an external client.
 #[derive(Debug, Clone)]
@@ -18,17 +19,68 @@ pub(crate) struct ClientCommand {
     pub(crate) folder: PathBuf,
 }
 
-impl ClientCommand {
-    /// The client of the option, or else of the cluster file.
-    pub(super) fn of(options: &TestOptions, file: Option<&ClusterFile>) -> anyhow::Result<Option<Self>> {
-        let given = options.client.clone().map(|command| Self { command, folder: ".".into() });
-        let of_file = || Some(Self { command: file?.client.clone()?, folder: file?.folder().to_owned() });
-        let Some(client) = given.or_else(of_file) else { return Ok(None) };
-        if client.command.trim().is_empty() {
-            bail!("the client's command is empty");
-        }
+/// A client other than growler's DynamoDB client.
+#[derive(Debug, Clone)]
+pub(crate) enum UserClient {
+    Command(ClientCommand),
+    Linked(Linked),
+}
+
+impl UserClient {
+    /// The program's client, else that of the option, else that of the cluster file.
+    pub(super) fn of(
+        options: &TestOptions,
+        file: Option<&ClusterFile>,
+        linked: Option<&Linked>,
+    ) -> anyhow::Result<Option<Self>> {
+        let given = options.client.clone().map(|command| ClientCommand { command, folder: ".".into() });
+        let of_file =
+            || Some(ClientCommand { command: file?.client.clone()?, folder: file?.folder().to_owned() });
+        let client = match (linked, given.or_else(of_file)) {
+            (Some(_), _) if options.client.is_some() => {
+                bail!("--client cannot replace this program's own client")
+            }
+            (Some(linked), _) => {
+                check_linked(linked, options, file)?;
+                Self::Linked(linked.clone())
+            }
+            (None, Some(client)) if client.command.trim().is_empty() => {
+                bail!("the client's command is empty")
+            }
+            (None, Some(client)) => Self::Command(client),
+            (None, None) => return Ok(None),
+        };
         check_options(options)?;
         Ok(Some(client))
+    }
+
+    pub(crate) fn command(&self) -> Option<&str> {
+        match self {
+            Self::Command(client) => Some(&client.command),
+            Self::Linked(_) => None,
+        }
+    }
+
+    pub(crate) fn linked(&self) -> Option<&Linked> {
+        match self {
+            Self::Command(_) => None,
+            Self::Linked(linked) => Some(linked),
+        }
+    }
+}
+
+/// Rejects a malformed model, and what would start the program again although it is no `growler` command.
+fn check_linked(linked: &Linked, options: &TestOptions, file: Option<&ClusterFile>) -> anyhow::Result<()> {
+    linked.model.iter().try_for_each(|model| model.validate())?;
+    if linked.is_command {
+        return Ok(());
+    }
+    match file.map(|file| (file.path.display(), file.mechanisms.first())) {
+        None if options.endpoint.is_empty() => {
+            bail!("give --endpoint or --cluster: the bundled store needs Test::main")
+        }
+        Some((path, Some(mechanism))) => bail!("{path}: `{}` needs Test::main", mechanism.setting()),
+        _ => Ok(()),
     }
 }
 

@@ -59,6 +59,8 @@ pub(crate) struct ClusterFile {
     pub(crate) membership: MembershipCommands,
     /// How its clients reach it, as the command line says.
     pub(crate) access: Endpoints,
+    /// Whether this executable takes growler's commands, and so can stand for the placeholder `growler`.
+    pub(crate) is_run_by_growler: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -301,6 +303,7 @@ impl ClusterFile {
             halt_when: text.condition("halt-when", written.halt_when, &first, false)?,
             mechanisms,
             client: written.client,
+            is_run_by_growler: true,
             nodes,
             faults: written.faults.into_iter().map(|(name, fault)| (name, fault.into_inner())).collect(),
             membership: written.membership.map(Spanned::into_inner).unwrap_or_default(),

@@ -13,7 +13,10 @@ use super::names::proposal;
 pub(super) fn check(objectives: &[Objective], workload: &Description) -> anyhow::Result<()> {
     let models = growler_checker::model::catalogue().iter().filter(|model| model.name == workload.model);
     let mut functions: Vec<&str> = models.flat_map(|model| model.functions).copied().collect();
-    if workload.stores.contains(&"quorum") {
+    if functions.is_empty() {
+        // A program's own model.
+        functions.extend(workload.needs);
+    } else if workload.stores.contains(&"quorum") {
         functions.push(REPLICA_READ);
     }
     if workload.lags {

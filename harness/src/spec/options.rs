@@ -18,6 +18,7 @@ use super::values::{
     KeyPopularity, a_share, as_optional_path, as_path, as_table, as_text, as_texts, duration, key_value,
 };
 use super::waits::Waits;
+use crate::linked::{self, Linked};
 
 const TARGET: &str = "Target (default: the bundled store)";
 const LOAD: &str = "Load";
@@ -135,7 +136,7 @@ pub(crate) struct TestOptions {
     pub(crate) bug: Vec<String>,
 
     /// Workload: see `growler list workloads`
-    #[arg(long, default_value = "register", value_name = "NAME")]
+    #[arg(long, default_value = Linked::default_workload(linked::INSTALLED.get()), value_name = "NAME")]
     #[arg(help_heading = LOAD)]
     pub(crate) workload: String,
 

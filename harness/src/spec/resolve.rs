@@ -12,12 +12,13 @@ use growler_nemesis::{DEFAULT_FAULTS, Plan, Recipe, TOLD, recipes};
 use growler_store::node::Style;
 use growler_workloads::workload::Description;
 
-use super::client::{self, ClientCommand};
+use super::client::{self, UserClient};
 use super::{
     ClusterFile, Endpoints, Faults, Load, Restores, Seeds, Store, Target, TestOptions, TestSpec, What,
     any_seed, needs, objectives, regions,
 };
 use crate::error::CommandError;
+use crate::linked::{self, Linked};
 
 /// The least time for which a fault of an endpoint is in force.
 const ENDPOINT_WINDOW: Duration = Duration::from_millis(1_500);
@@ -37,21 +38,32 @@ impl TestSpec {
     /// # Errors
     /// Usage: the first option that cannot be, alone or beside the others. Environment: a fault that this machine cannot inject.
     pub(crate) fn of(options: &TestOptions) -> Result<Self, CommandError> {
-        resolve(options).map_err(|e| match e.is::<Unavailable>() {
+        Self::linked_to(options, linked::INSTALLED.get())
+    }
+
+    /// The same for a program with this client and model.
+    pub(crate) fn linked_to(options: &TestOptions, linked: Option<&Linked>) -> Result<Self, CommandError> {
+        resolve(options, linked).map_err(|e| match e.is::<Unavailable>() {
             true => CommandError::Environment(e),
             false => CommandError::Usage(e),
         })
     }
 }
 
-fn resolve(options: &TestOptions) -> anyhow::Result<TestSpec> {
+fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<TestSpec> {
     check_values(options)?;
-    let file = options.cluster.as_deref().map(ClusterFile::read).transpose()?;
-    let client = ClientCommand::of(options, file.as_ref())?;
+    let mut file = options.cluster.as_deref().map(ClusterFile::read).transpose()?;
+    let client = UserClient::of(options, file.as_ref(), linked)?;
+    if let (Some(file), Some(linked)) = (&mut file, linked) {
+        file.is_run_by_growler = linked.is_command;
+    }
     let has_client = client.is_some();
     let target = find_target(options, file, has_client)?;
-    let workload = find_workload(options, &target)?;
-    let workload = if has_client { client::find_workload(workload.name)? } else { workload };
+    let workload = match linked.and_then(|linked| linked.model_named(&options.workload)) {
+        Some(model) => model.description,
+        None if has_client => client::find_workload(find_workload(options, &target)?.name)?,
+        None => find_workload(options, &target)?,
+    };
     let recipe = options.plan.as_deref().and_then(find_recipe);
     let plan = options.plan.as_deref().filter(|_| recipe.is_none()).map(read_plan).transpose()?;
     let (plan, main_start_ns) = plan.map_or((None, None), |(plan, start)| (Some(plan), start));
@@ -334,10 +346,11 @@ fn find_promise(
 ) -> anyhow::Result<String> {
     options.promise.iter().try_for_each(|name| What::Promises.check(name))?;
     let promised = target.promises(&with_implied(faults)).promise(workload.name);
+    let is_custom = What::Workloads.check(workload.name).is_err();
     let promise = match (&options.promise, promised.promise) {
         (Some(name), _) => name.clone(),
         // DynamoDB's guarantees say nothing of what is behind an external client.
-        (None, _) if has_client && target.store().is_none() => workload.promises[0].to_owned(),
+        (None, _) if has_client && (target.store().is_none() || is_custom) => workload.promises[0].to_owned(),
         (None, Some(name)) => name.to_owned(),
         (None, None) => bail!(
             "with these settings and faults nothing is guaranteed for the {} workload: {}; choose a \

@@ -61,6 +61,26 @@ pub struct TestFile {
     /// The tables and the noise of the workload `noisy-neighbour`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub neighbours: Option<Neighbours>,
+    /// The Rust program whose own client carried out the operations.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub program: Option<Program>,
+}
+
+/// A Rust program that uses growler as a library.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct Program {
+    /// What starts it, if it takes growler's commands (`Test::main`). None for `Test::run`.
+    pub command: Option<String>,
+}
+
+impl Program {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(command: Option<String>) -> Self {
+        Self { command }
+    }
 }
 
 /// The facts of a run of `noisy-neighbour` that are not in its history.
@@ -253,19 +273,28 @@ impl SystemUnderTest {
 }
 
 impl TestFile {
-    /// The command that runs this test again, quoted for a POSIX shell.
+    /// The command that runs this test again, quoted for a POSIX shell. For a run of `Test::run` it is that call.
     #[must_use]
     pub fn command_line(&self) -> String {
         if self.command.is_empty() {
             return format!("growler test --seed {}", self.seed);
         }
-        rerun_line(&self.command)
+        let arguments = without_output(&self.command);
+        match self.program() {
+            Some(program) => shell_line(program, &arguments),
+            None => format!("test.run({:?})", arguments.get(1..).unwrap_or_default()),
+        }
+    }
+
+    /// What takes growler's commands for this run, if anything does.
+    fn program(&self) -> Option<&str> {
+        self.program.as_ref().map_or(Some("growler"), |program| program.command.as_deref())
     }
 
     /// Whether an external client executed the operations, so that growler saw no requests or responses.
     #[must_use]
     pub fn has_external_client(&self) -> bool {
-        self.options.get("client").is_some_and(Value::is_string)
+        self.program.is_some() || self.options.get("client").is_some_and(Value::is_string)
     }
 
     /// The run's `--allow` and `--expect`.
@@ -309,7 +338,23 @@ pub(crate) fn rerun_line(arguments: &[String]) -> String {
 /// `growler` with these arguments, quoted for a POSIX shell.
 #[must_use]
 pub fn command_line(arguments: &[String]) -> String {
-    let mut line = String::from("growler");
+    shell_line(PROGRAM.get().map_or("growler", String::as_str), arguments)
+}
+
+/// What starts this process, if it is a user's program that takes growler's commands.
+#[doc(hidden)]
+pub static PROGRAM: std::sync::OnceLock<String> = std::sync::OnceLock::new();
+
+/// The command that checks a run again. None if no command has its model.
+pub(crate) fn check_line(test: Option<&TestFile>, folder: &str) -> Option<String> {
+    let of_program =
+        test.filter(|test| test.program.is_some() && growler_checker::model::find(&test.model).is_none());
+    let program = of_program.map_or(Some("growler"), TestFile::program)?;
+    Some(shell_line(program, &["check".to_owned(), folder.to_owned()]))
+}
+
+fn shell_line(program: &str, arguments: &[String]) -> String {
+    let mut line = shell_quoted(program);
     for argument in arguments {
         line.push(' ');
         line.push_str(&shell_quoted(argument));

@@ -13,7 +13,7 @@ use growler_checker::verdict::{Anomaly, Validity};
 use crate::analysis::performance::headlines;
 use crate::files::contents::{Contents, ReportError, open, results_of};
 use crate::files::run::{RunError, RunFolder};
-use crate::files::test_file::shell_quoted;
+use crate::files::test_file::check_line;
 use crate::narrative::{fault_sentence, tell};
 use crate::text::visible::visible;
 use crate::text::words::{clip, count, counted, join_and, share};
@@ -71,7 +71,9 @@ fn render(contents: &Contents<'_>, folder: &str) -> String {
     if let Some(test) = &contents.test {
         text += &code_block("sh", &test.command_line());
     }
-    text += &code_block("sh", &format!("growler check {}", shell_quoted(folder)));
+    if let Some(line) = check_line(contents.test.as_ref(), folder) {
+        text += &code_block("sh", &line);
+    }
     if results.verdict == Verdict::Violation {
         text.push_str(
             "\nA seed repeats the fault plan and the random streams, but not the timing: a rare anomaly \

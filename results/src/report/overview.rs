@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::findings::anomalies;
 use super::meaning::is_of_the_promise;
 use crate::files::contents::Contents;
-use crate::files::test_file::shell_quoted;
+use crate::files::test_file::check_line;
 use crate::text::words::{count, duration, join_and, moment};
 use crate::verdict::figures::{Metric, Performance, Scope};
 use crate::verdict::{OpCounts, Results, Verdict};
@@ -194,9 +194,7 @@ fn commands(contents: &Contents<'_>, folder: &str) -> Vec<Command> {
         about: "Run the test again with the same options, seed and fault plan",
         line: test.command_line(),
     });
-    let check = Command {
-        about: "Check this history again, without running anything",
-        line: format!("growler check {}", shell_quoted(folder)),
-    };
-    again.into_iter().chain([check]).collect()
+    let check = check_line(contents.test.as_ref(), folder)
+        .map(|line| Command { about: "Check this history again, without running anything", line });
+    again.into_iter().chain(check).collect()
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Key, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION, objects_of};
+use growler_checker::internal::CustomCall;
 use serde::{Deserialize, Serialize};
 
 use crate::text::words::count;
@@ -49,14 +50,14 @@ enum Object<'h> {
 }
 
 /// The objects that an operation accesses, and whether it writes each.
-fn touched<'h>(operation: &Operation<'h>) -> Vec<(Object<'h>, bool)> {
+fn touched<'h>(operation: &Operation<'h>, reads: &[&str]) -> Vec<(Object<'h>, bool)> {
     match operation.f() {
         TRANSACTION => {
             let objects = objects_of(operation.argument());
             objects.map(|(name, is_written)| (Object::OfSteps(name), is_written)).collect()
         }
         _ if operation.is_on_index() => Vec::new(),
-        f => vec![(Object::Key(operation.key()), !matches!(f, "read" | FINAL_READ | REPLICA_READ | POLL))],
+        f => vec![(Object::Key(operation.key()), !reads.contains(&f))],
     }
 }
 
@@ -64,9 +65,16 @@ impl Ending {
     /// The coverage of a history whose final reads began at `from_ns`.
     #[must_use]
     pub fn of(operations: &[Operation<'_>], from_ns: u64, ours: bool) -> Self {
+        Self::with_reads(operations, from_ns, ours, &["read", FINAL_READ, REPLICA_READ, POLL])
+    }
+
+    /// The same for a model whose read-only functions are `reads`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_reads(operations: &[Operation<'_>], from_ns: u64, ours: bool, reads: &[&str]) -> Self {
         let mut keys: BTreeMap<Object<'_>, ReadOutcome> = BTreeMap::new();
         for operation in operations.iter().filter(|operation| operation.outcome() != Outcome::Fail) {
-            let written = touched(operation).into_iter().filter(|(_, is_written)| *is_written);
+            let written = touched(operation, reads).into_iter().filter(|(_, is_written)| *is_written);
             keys.extend(written.map(|(object, _)| (object, ReadOutcome::NotAttempted)));
         }
         for operation in operations.iter().filter(|operation| operation.invocation.time >= from_ns) {
@@ -79,16 +87,16 @@ impl Ending {
                 };
             };
             // A poll reads the changes of every key.
-            if operation.f() == POLL {
+            if operation.f() == POLL && CustomCall::of_operation(operation).is_none() {
                 keys.values_mut().for_each(mark);
             }
-            for (object, _) in touched(operation).into_iter().filter(|(_, is_written)| !is_written) {
+            for (object, _) in touched(operation, reads).into_iter().filter(|(_, is_written)| !is_written) {
                 keys.get_mut(&object).into_iter().for_each(mark);
             }
         }
         // Some workloads, such as locks, have no reads.
         let is_read =
-            |operation: &Operation<'_>| touched(operation).iter().any(|(_, is_written)| !is_written);
+            |operation: &Operation<'_>| touched(operation, reads).iter().any(|(_, is_written)| !is_written);
         if !operations.iter().any(is_read) {
             keys.clear();
         }

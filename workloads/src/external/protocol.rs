@@ -46,6 +46,7 @@ pub fn ready(line: &[u8]) -> Result<Vec<String>, NotReady> {
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Returns {
     Nothing,
+    Anything,
     Integer,
     Members,
     Balances,
@@ -81,6 +82,20 @@ impl Call {
     #[must_use]
     pub fn bare(f: &'static str) -> Self {
         Self::new(f, None, Value::Null, Returns::Nothing)
+    }
+
+    /// A call of a function of the user's own model.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn custom(f: &'static str, key: Option<String>, value: Value) -> Self {
+        Self::new(f, key, value, Returns::Anything)
+    }
+
+    /// Its key and its argument.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn arguments(&self) -> (Option<String>, Value) {
+        (self.key.clone(), self.value.clone())
     }
 
     /// The name of its function.
@@ -119,9 +134,11 @@ impl Call {
     }
 
     /// A result as the history records it.
-    fn result(&self, value: Option<Value>) -> Result<Option<Value>, String> {
+    #[doc(hidden)]
+    pub fn result(&self, value: Option<Value>) -> Result<Option<Value>, String> {
         let (result, expected) = match self.returns {
             Returns::Nothing => return Ok(None),
+            Returns::Anything => return Ok(value),
             Returns::Integer => (value.as_ref().and_then(integer), "an integer or null"),
             Returns::Members => (value.as_ref().and_then(members), "a list of integers"),
             Returns::Balances => {

@@ -89,6 +89,7 @@ impl Original {
         let folder = open(&source.run).usage()?;
         let test: Option<TestFile> = folder.read_json(&folder.test_json()).usage()?;
         let test = test.context("the run has no test.json, so its settings are unknown").usage()?;
+        crate::linked::check_repeatable(&test).usage()?;
         let results: Option<Results> = folder.read_json(&folder.results_json()).usage()?;
         let plan: Option<Plan> = folder.read_json(&folder.plan_json()).usage()?;
         source.anomaly.iter().try_for_each(|name| What::Anomalies.check(name)).usage()?;

@@ -1,9 +1,11 @@
-//! The driver of `--client`: processes of the user's own carry out the operations (`docs/clients.md`).
+//! The driver of the user's own clients: processes (`docs/clients.md`), or Rust code in this one (`docs/library.md`).
 //!
 //! Each worker has a [`client`] from the [`pool`], and each node one more for set-up and recovery probes. All are started
 //! before the load, so that no operation waits for an interpreter.
 
+mod binding;
 mod client;
+mod linked;
 mod log;
 mod pool;
 mod process;
@@ -28,13 +30,14 @@ use parking_lot::Mutex;
 use reqwest::Url;
 use tokio::time::Instant;
 
+use self::binding::Binding;
 use self::client::{Client, ClientError, Launcher, Trouble};
 use self::pool::{Pool, Shared, Worker};
 use super::{Criteria, Driver, Prepared, SetUpFailure};
 use crate::clock::RunClock;
 use crate::run::Run;
 use crate::run::shape::shape;
-use crate::spec::{ClientCommand, Secrets};
+use crate::spec::{Secrets, UserClient};
 use crate::target::System;
 
 /// Starting a client, `set-up` and `tear-down` may each take so many times `--recovery`.
@@ -68,11 +71,11 @@ pub(crate) struct External {
 
 impl External {
     /// The driver of this run. Nothing is started yet.
-    pub(crate) fn new(run: &Run, system: &System, command: &ClientCommand) -> anyhow::Result<Self> {
+    pub(crate) fn new(run: &Run, system: &System, source: &UserClient) -> anyhow::Result<Self> {
         let (spec, endpoints) = (&run.spec, system.endpoints());
-        let texts = endpoints.iter().map(|endpoint| endpoint.url.as_str()).chain([command.command.as_str()]);
+        let texts = endpoints.iter().map(|endpoint| endpoint.url.as_str()).chain(source.command());
         let launcher = Arc::new(Launcher {
-            command: command.clone(),
+            source: source.clone(),
             workload: spec.workload,
             // Not from the seed: two runs with one seed must not share keys.
             name: format!("growler_{:012x}", RandomState::new().hash_one(run.folder.path()) >> 16),
@@ -85,8 +88,12 @@ impl External {
             troubles: Mutex::default(),
         });
         let prober = |node| Arc::new(tokio::sync::Mutex::new(Client::new(&launcher, node)));
+        let shape = shape(spec, Tables::own(""));
         let pool = Pool {
-            workload: ExternalWorkload::new(spec.workload.name, &shape(spec, Tables::own("")))?,
+            workload: match spec.custom_model() {
+                Some(model) => Binding::Custom(model.clone(), Box::new(shape)),
+                None => Binding::Builtin(Box::new(ExternalWorkload::new(spec.workload.name, &shape)?)),
+            },
             interrupt: run.interrupt.clone(),
             probers: (0..endpoints.len()).map(prober).collect(),
             workers: Mutex::default(),
@@ -165,7 +172,7 @@ impl From<ClientError> for SetUpFailure {
     fn from(e: ClientError) -> Self {
         match e.trouble {
             Trouble::Incompatible => Self::Usage(format!("the client {}", e.what)),
-            Trouble::NotRunning | Trouble::Breach(_) => Self::Environment(e.report),
+            Trouble::NotRunning | Trouble::Breach(_) | Trouble::Bug => Self::Environment(e.report),
         }
     }
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use growler_results::test_file::{TestFile, Timings, without_output};
+use growler_results::test_file::{PROGRAM, Program, TestFile, Timings, without_output};
 use serde_json::{Map, Value, json};
 
-use crate::spec::{TestSpec, stored, stored_text};
+use crate::spec::{TestSpec, UserClient, stored, stored_text};
 
 /// Options that concern one invocation, not the test. `plan.json` holds the faults of `--plan`.
 const NOT_SETTINGS: [&str; 6] = ["wait", "allow-remote", "cacert", "plan", "out", "json"];
@@ -24,6 +24,9 @@ pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
         promise: spec.promise.clone(),
         nodes: spec.target.nodes(),
         host: host(spec),
+        program: spec
+            .linked()
+            .map(|linked| Program::new(PROGRAM.get().cloned().filter(|_| linked.is_command))),
         timings: Timings { started: started.to_string(), ..Timings::default() },
         ..TestFile::default()
     }
@@ -53,7 +56,7 @@ fn resolved(spec: &TestSpec) -> Vec<(&'static str, Value)> {
     let [max_requests, max_write_units, max_read_units] = spec.load.caps;
     vec![
         ("workload", json!(spec.workload.name)),
-        ("client", json!(spec.client.as_ref().map(|client| &client.command))),
+        ("client", json!(spec.client.as_ref().and_then(UserClient::command))),
         ("table", json!(spec.target.access().and_then(|access| access.table.as_ref()))),
         ("store", json!(store.map(|store| store.style.name()))),
         ("nodes", json!(store.map(|store| store.nodes))),

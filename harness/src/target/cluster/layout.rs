@@ -52,7 +52,10 @@ pub(super) fn places(
     data: &Path,
     paths: &mut PlainPaths,
 ) -> anyhow::Result<BTreeMap<NodeName, Variables>> {
-    let program = std::env::current_exe().context("growler cannot find its own executable")?;
+    let program = match file.is_run_by_growler {
+        true => paths.of(&std::env::current_exe().context("growler cannot find its own executable")?)?,
+        false => "growler".to_owned(),
+    };
     let mut places = BTreeMap::new();
     for (index, own) in file.nodes.keys().enumerate() {
         let seen = |(node, place): (&NodeName, usize)| {
@@ -64,7 +67,7 @@ pub(super) fn places(
         };
         let folder = data.join(own);
         std::fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
-        let folders = [paths.of(&folder)?, paths.of(&logs[own])?, paths.of(data)?, paths.of(&program)?];
+        let folders = [paths.of(&folder)?, paths.of(&logs[own])?, paths.of(data)?, program.clone()];
         let members = file.nodes.keys().zip(1..).map(seen).collect();
         places.insert(own.clone(), Variables::of(members, index, folders));
     }

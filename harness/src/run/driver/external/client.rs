@@ -11,9 +11,10 @@ use growler_workloads::workload::Description;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::linked::LinkedConnection;
 use super::log::Log;
 use super::process::{Breach, Process};
-use crate::spec::{ClientCommand, Secrets};
+use crate::spec::{Secrets, UserClient};
 
 /// The first pause before a restart, which doubles while the client keeps failing, and the longest.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
@@ -25,6 +26,8 @@ const QUOTED: usize = 120;
 pub(super) enum Trouble {
     /// The call was sent, and its outcome is unknown.
     Breach(Breach),
+    /// The same for a linked client, which panicked or returned a result of the wrong type.
+    Bug,
     /// No process could be started, and nothing was sent.
     NotRunning,
     /// As `NotRunning`, because the client cannot serve this run.
@@ -38,6 +41,7 @@ impl Trouble {
             Self::Breach(Breach::Silence) => "client-timeout",
             Self::Breach(Breach::Exit) => "client-exit",
             Self::Breach(Breach::Garbage) => "client-garbage",
+            Self::Bug => "client-bug",
             Self::NotRunning => "client-not-running",
             Self::Incompatible => "client-incompatible",
         }
@@ -56,7 +60,7 @@ pub(super) struct ClientError {
 
 /// What all clients of a run share.
 pub(super) struct Launcher {
-    pub(super) command: ClientCommand,
+    pub(super) source: UserClient,
     pub(super) workload: &'static Description,
     /// The run's unique name.
     pub(super) name: String,
@@ -84,6 +88,7 @@ impl Launcher {
         let note = |(trouble, (count, first)): (&Trouble, &(u64, String))| {
             let effect = match trouble {
                 Trouble::Breach(_) => "the request is indeterminate, and the client was killed",
+                Trouble::Bug => "the request is indeterminate",
                 Trouble::NotRunning | Trouble::Incompatible => "the client did not start",
             };
             format!("{count} × {} ({effect}); the first time, {first}", trouble.name())
@@ -92,12 +97,14 @@ impl Launcher {
     }
 }
 
-/// A client of one node. It has a process from [`Client::start`] until it breaks the protocol or a call is cancelled.
+/// A client of one node. Unless it is linked, it has a process from [`Client::start`] until it breaks the protocol or a
+/// call is cancelled.
 pub(super) struct Client {
     launcher: Arc<Launcher>,
     node: usize,
     log: Arc<Log>,
     process: Option<Process>,
+    linked: Option<LinkedConnection>,
     /// What it said that it offers.
     functions: Vec<String>,
     last_id: u64,
@@ -115,6 +122,13 @@ impl Client {
             node,
             log: Arc::new(Log::new(path, Arc::clone(&launcher.secrets))),
             process: None,
+            linked: launcher.source.linked().map(|linked| {
+                LinkedConnection::new(
+                    Arc::clone(&linked.client),
+                    launcher.nodes[node].clone(),
+                    launcher.name.clone(),
+                )
+            }),
             functions: Vec::new(),
             last_id: 0,
             back_off: BACK_OFF.0,
@@ -123,17 +137,15 @@ impl Client {
     }
 
     pub(super) fn is_running(&self) -> bool {
-        self.process.is_some()
+        self.process.is_some() || self.linked.is_some()
     }
 
     /// Starts a process after the back-off, unless one is running.
     pub(super) async fn start(&mut self) -> Result<(), ClientError> {
-        if self.is_running() {
-            return Ok(());
-        }
-        tokio::time::sleep_until(self.rests_until).await;
         let launcher = Arc::clone(&self.launcher);
-        let mut process = match Process::spawn(&launcher.command, &self.log) {
+        let (UserClient::Command(command), None) = (&launcher.source, &self.process) else { return Ok(()) };
+        tokio::time::sleep_until(self.rests_until).await;
+        let mut process = match Process::spawn(command, &self.log) {
             Ok(process) => process,
             Err(e) => return Err(self.failed(Trouble::NotRunning, format!("could not be run: {e}"))),
         };
@@ -178,11 +190,27 @@ impl Client {
     }
 
     pub(super) fn offers(&self, f: &str) -> bool {
-        self.functions.iter().any(|offered| offered == f)
+        self.linked.is_some() || self.functions.iter().any(|offered| offered == f)
     }
 
-    /// Sends one call, once. Starts a process first if there is none.
+    /// Sends one call, once.
     pub(super) async fn call(&mut self, call: &Call, within: Duration) -> Result<Reply, ClientError> {
+        let reply = match &mut self.linked {
+            Some(linked) => {
+                let reply = linked.call(call, self.launcher.timeout, self.launcher.patience).await;
+                reply.map_err(|what| self.failed(Trouble::Bug, self.launcher.secrets.redact(&what)))?
+            }
+            None => self.call_process(call, within).await?,
+        };
+        Ok(match reply {
+            Reply::Fail(error) => Reply::Fail(self.redact(&error)),
+            Reply::Info(error) => Reply::Info(self.redact(&error)),
+            ok @ Reply::Ok(_) => ok,
+        })
+    }
+
+    /// Starts a process first if there is none.
+    async fn call_process(&mut self, call: &Call, within: Duration) -> Result<Reply, ClientError> {
         self.start().await?;
         // While the process is out of its place, a cancelled call kills it.
         let mut process = self.process.take().expect("it was started");
@@ -199,15 +227,12 @@ impl Client {
             }
         };
         (self.process, self.back_off) = (Some(process), BACK_OFF.0);
-        Ok(match reply {
-            Reply::Fail(error) => Reply::Fail(self.redact(&error)),
-            Reply::Info(error) => Reply::Info(self.redact(&error)),
-            ok @ Reply::Ok(_) => ok,
-        })
+        Ok(reply)
     }
 
-    /// Ends its process.
+    /// Ends its process or connection.
     pub(super) async fn close(&mut self) {
+        self.linked.iter_mut().for_each(LinkedConnection::close);
         if let Some(process) = self.process.take() {
             process.close().await;
         }
@@ -230,8 +255,8 @@ impl Client {
     fn failed(&mut self, trouble: Trouble, what: String) -> ClientError {
         self.rests_until = Instant::now() + self.back_off;
         self.back_off = (self.back_off * 2).min(BACK_OFF.1);
-        let report =
-            format!("the client of {} {what}; {}", self.launcher.nodes[self.node].0, self.log.tail());
+        let stderr = if self.linked.is_some() { String::new() } else { format!("; {}", self.log.tail()) };
+        let report = format!("the client of {} {what}{stderr}", self.launcher.nodes[self.node].0);
         self.log.write(&format!("growler: the client {what}"));
         self.launcher.troubles.lock().entry(trouble).or_insert_with(|| (0, report.clone())).0 += 1;
         ClientError { trouble, what, report }

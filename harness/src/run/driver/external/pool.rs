@@ -8,11 +8,12 @@ use std::sync::{Arc, Weak};
 use async_trait::async_trait;
 use futures_util::future::select_all;
 use growler_checker::history::EventType;
-use growler_workloads::external::{ExternalWorkload, unsuccessful};
+use growler_workloads::external::unsuccessful;
 use growler_workloads::workload::{Completion, Executor, Invocation};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{Instant, timeout};
 
+use super::binding::Binding;
 use super::client::{Client, Launcher, Trouble};
 use crate::interrupt::Interrupt;
 
@@ -22,7 +23,7 @@ pub(super) type Shared = Arc<Mutex<Client>>;
 /// All clients of a run.
 pub(super) struct Pool {
     pub(super) launcher: Arc<Launcher>,
-    pub(super) workload: ExternalWorkload,
+    pub(super) workload: Binding,
     pub(super) interrupt: Interrupt,
     /// For each node, the client of its recovery probes.
     pub(super) probers: Vec<Shared>,
@@ -103,7 +104,7 @@ impl Executor for Worker {
         match client.call(&call, launcher.deadline()).await {
             Ok(reply) => workload.completion(op, reply),
             Err(e) => {
-                let was_sent = matches!(e.trouble, Trouble::Breach(_));
+                let was_sent = matches!(e.trouble, Trouble::Breach(_) | Trouble::Bug);
                 unsuccessful(
                     op,
                     if was_sent { EventType::Info } else { EventType::Fail },

@@ -1,0 +1,84 @@
+//! One connection of a client that is linked into the program, over its reconnects.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use growler_workloads::external::protocol::{Call, Reply};
+use serde_json::Value;
+use tokio::time::{Instant, timeout_at};
+
+use crate::linked::client::{AnyClient, AnyConnection, ClientError, Node, Request, Response};
+use crate::panics;
+
+/// A connection that is opened when a call needs it.
+pub(super) struct LinkedConnection {
+    client: Arc<dyn AnyClient>,
+    node: Node,
+    open: Option<Box<dyn AnyConnection>>,
+}
+
+impl LinkedConnection {
+    pub(super) fn new(client: Arc<dyn AnyClient>, (name, url): (String, String), namespace: String) -> Self {
+        let address = reqwest::Url::parse(&url)
+            .ok()
+            .and_then(|url| Some(format!("{}:{}", url.host_str()?, url.port_or_known_default()?)));
+        let node = Node { name, url, address: address.unwrap_or_default(), namespace };
+        Self { client, node, open: None }
+    }
+
+    /// Sends one call, once. An operation may take `timeout`, and `set-up` or `tear-down` may take `patience`.
+    ///
+    /// # Errors
+    /// The client's own bug, as a predicate: a panic, or a result of the wrong type.
+    pub(super) async fn call(
+        &mut self,
+        call: &Call,
+        timeout: Duration,
+        patience: Duration,
+    ) -> Result<Reply, String> {
+        let is_operation = !matches!(call.function(), "set-up" | "tear-down");
+        let deadline = Instant::now() + if is_operation { timeout } else { patience };
+        panics::catch(self.exchange(call, deadline)).await?
+    }
+
+    async fn exchange(&mut self, call: &Call, deadline: Instant) -> Result<Reply, String> {
+        // The connection returns to its place only after a response, so that no call reads an earlier one's.
+        let mut connection = match self.open.take() {
+            Some(connection) => connection,
+            None => match until(deadline, Arc::clone(&self.client).connect(&self.node)).await {
+                Ok(connection) => connection,
+                Err(why) => return Ok(Reply::Fail(format!("connect: {why}"))),
+            },
+        };
+        let function = call.function();
+        let (key, value) = call.arguments();
+        let request = Request { function, key, value };
+        let response = until(deadline, async {
+            match function {
+                "set-up" => connection.set_up().await.map(|()| Response::Ok(Value::Null)),
+                "tear-down" => connection.tear_down().await.map(|()| Response::Ok(Value::Null)),
+                _ => connection.invoke(&request).await,
+            }
+        });
+        let reply = match response.await {
+            Ok(Response::Ok(value)) => {
+                Reply::Ok(call.result(Some(value)).map_err(|why| format!("returned a wrong result ({why})"))?)
+            }
+            Ok(Response::Fail(why)) => Reply::Fail(why),
+            Err(why) => return Ok(Reply::Info(why)),
+        };
+        self.open = Some(connection);
+        Ok(reply)
+    }
+
+    pub(super) fn close(&mut self) {
+        self.open = None;
+    }
+}
+
+async fn until<T>(
+    deadline: Instant,
+    work: impl Future<Output = Result<T, ClientError>>,
+) -> Result<T, String> {
+    timeout_at(deadline, work).await.map_err(|_| "timeout".to_owned())?.map_err(|e| e.to_string())
+}
