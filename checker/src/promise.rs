@@ -343,8 +343,8 @@ mod tests {
             let is_checked = crate::model::find(model).unwrap().checked;
             assert_eq!(promises.contains(default), is_checked, "{model} as {default}");
         }
-        let known: Vec<_> = crate::model::catalogue().iter().map(|model| model.name).collect();
-        assert_eq!(MODELS.iter().map(|model| model.name).collect::<Vec<_>>(), known);
+        let names: std::collections::BTreeSet<_> = MODELS.iter().map(|model| model.name).collect();
+        assert_eq!(names.len(), MODELS.len());
         for promise in CATALOGUE.iter().filter(|promise| promise.checked) {
             assert!(MODELS.iter().any(|model| model.promises.contains(&promise.name)));
         }

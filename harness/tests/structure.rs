@@ -127,7 +127,7 @@ fn no_modules_import_each_other_in_a_circle() {
 }
 
 /// What evidence is made of, and nothing that looks for it.
-const PLAIN: [&str; 6] = ["anomaly", "collections", "evidence", "history", "model", "verdict"];
+const PLAIN: [&str; 6] = ["anomaly", "collections", "evidence", "history", "specification", "verdict"];
 
 /// The parts of those modules that only checks may use.
 fn is_for_checks(path: &Module) -> bool {

@@ -1,4 +1,4 @@
-//! Released names that growler no longer uses, re-exported at their old paths, and conversions to released types.
+//! Released names, re-exported at their old paths, and conversions to released types.
 //! See docs/upgrading.md.
 
 use crate::dynamodb::Client;

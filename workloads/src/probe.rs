@@ -51,7 +51,7 @@ impl Canary {
     /// The canary of the run whose items go there.
     #[must_use]
     pub fn new(tables: &Tables) -> Self {
-        Self { table: tables.table(NAME, false) }
+        Self { table: tables.table(NAME, false, None) }
     }
 
     /// Makes its table.

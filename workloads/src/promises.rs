@@ -1,6 +1,6 @@
 //! Maps a store's replication mode, settings and faults to the strongest consistency model that it promises each workload.
 //!
-//! Violating a model that a system never promised proves nothing, so that is the default of `--promise`. The first row of
+//! Violating a model that a system never promised proves nothing, so `--promise` defaults to the model that it does promise. The first row of
 //! [`PROMISES`] that applies decides; if it promises nothing, the user must name a model. [`guarantees()`] says which of
 //! the four session guarantees the quorum mode gives, and why it lacks the others.
 //!

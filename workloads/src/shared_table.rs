@@ -23,7 +23,7 @@ impl SharedTable {
     #[must_use]
     pub fn new(tables: &Tables) -> Self {
         let prefix = format!("{}{NAME}/", tables.prefix);
-        Self { table: tables.table(NAME, tables.existing.is_none()), prefix }
+        Self { table: tables.table(NAME, tables.existing.is_none(), None), prefix }
     }
 
     /// The table's name.

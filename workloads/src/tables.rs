@@ -61,14 +61,15 @@ impl Tables {
         Self { prefix: prefix.into(), existing: None }
     }
 
-    /// The table for `owner`; `sorted`: its items have a sort key.
-    pub(crate) fn table(&self, owner: &'static str, sorted: bool) -> Table {
+    /// The table for `owner`; `sorted`: its items have a sort key. Responses are checked field by field only if there is
+    /// a `layout`.
+    pub(crate) fn table(&self, owner: &'static str, sorted: bool, layout: Option<Layout>) -> Table {
         let name = format!("{}{owner}", self.prefix);
         let place = match &self.existing {
             None => Place::Own(Own::new(name, owner, sorted)),
             Some(table) => Place::Existing(Existing::new(table.clone(), &name, owner, sorted)),
         };
-        Table { place, layout: None }
+        Table { place, layout }
     }
 }
 
@@ -152,11 +153,6 @@ impl Table {
             Place::Own(own) => own.name.clone(),
             Place::Existing(existing) => format!("{}/{}", existing.name, existing.prefix),
         }
-    }
-
-    /// The same table, whose items have this layout.
-    pub(crate) fn holding(self, layout: Layout) -> Self {
-        Self { layout: Some(layout), ..self }
     }
 
     /// A GetItem.

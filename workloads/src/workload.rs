@@ -263,7 +263,7 @@ pub struct Completion {
     pub observed: Option<Value>,
     /// Why it is not `ok`.
     pub error: Option<Value>,
-    /// The partition that answered, if the server reports it so.
+    /// The partition that answered, if the server reports it.
     pub partition: Option<String>,
     /// What a server that keeps versions says of them.
     pub versioning: Option<Box<Versioning>>,

@@ -95,8 +95,8 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) {
             }
             membership(inspection, call, position, item);
         }
-        // A repeated item also disturbs the order, counts and cursor, but is one defect. So those rules accept either
-        // reading: with the repeat, or without it.
+        // A repeated item also disturbs the order, counts and cursor, but is one defect. So the order ignores it, and the
+        // counts and cursor may include it or not.
         order(inspection, call, &fresh);
         counts(inspection, call, fresh.len());
         cursor(inspection, call, &fresh);

@@ -117,7 +117,7 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
     #[doc(hidden)]
     const OBJECT_KIND: Option<ObjectKind> = None;
 
-    /// The model's name.
+    /// The model's name. A custom model must not use the name of a built-in one.
     fn name(&self) -> &'static str;
 
     /// Translates an operation. Returns none if it constrains nothing, such as a failed write or a read that never returned.

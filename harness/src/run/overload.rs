@@ -64,7 +64,7 @@ impl Refusals {
         self.are_mostly(&[Cause::Throttled])
     }
 
-    /// The most common cause, as the start of a sentence.
+    /// What more than half of the requests met, if anything, as the start of a sentence.
     pub(crate) fn headline(&self) -> &'static str {
         match () {
             () if self.are_throttling() => "the endpoint throttles growler",

@@ -46,7 +46,8 @@ pub(crate) struct Probes {
 }
 
 impl Probes {
-    /// Measures a recovery after every heal that leaves no fault active, until the nemesis has ended.
+    /// Measures a recovery after every heal that leaves no fault active, until the nemesis has ended and the last
+    /// measurement is over.
     pub(crate) async fn monitor(
         self,
         mut faults: watch::Receiver<Vec<ActiveFault>>,

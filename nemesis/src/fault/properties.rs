@@ -195,6 +195,25 @@ mod tests {
         );
     }
 
+    /// The reports have only the plan. They would call such a fault untested if no operation fell between its start and its heal.
+    #[test]
+    fn the_reports_know_every_fault_that_outlasts_its_heal() {
+        let plan = include_str!("../../../results/src/plan.rs");
+        let listed =
+            plan.split_once("const LASTING").and_then(|(_, rest)| rest.split_once("\n];")).unwrap().0;
+        for kind in faults() {
+            let restarts =
+                kind.effects.processes == OnProcesses::Restarted && kind.effects.data != OnData::Failing;
+            let lasts = restarts || kind.has(Property::Kills) || kind.has(Property::ChangesPlacement);
+            assert_eq!(
+                listed.contains(&format!("{:?}", kind.name)),
+                lasts,
+                "{} in results/src/plan.rs",
+                kind.name
+            );
+        }
+    }
+
     #[test]
     fn composite_faults_imply_kill_and_clock() {
         let implied = |kind: &str| with_implied(&[kind.to_owned()]).join(",");

@@ -61,7 +61,11 @@ impl From<DamagedSettings> for BackendError {
 
 fn read<T: DeserializeOwned>(schema: &TableSchema, key: &str) -> Result<Option<T>, DamagedSettings> {
     let parsed = schema.extras.tags.get(key).map(|text| serde_json::from_str(text));
-    parsed.transpose().map_err(|error| DamagedSettings(schema.name.clone(), error))
+    match parsed.transpose() {
+        // Release b6563cb accepted every key but the empty one as a user's tag, and its data must open.
+        Err(_) if key != LIMITS => Ok(None),
+        parsed => parsed.map_err(|error| DamagedSettings(schema.name.clone(), error)),
+    }
 }
 
 fn write<T: Serialize>(schema: &mut TableSchema, key: &str, setting: Option<T>) {
@@ -199,12 +203,12 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_setting_is_an_error() {
+    fn damaged_limits_are_an_error_and_old_user_tags_are_ignored() {
         for key in [LIMITS, GLOBAL, ARCHIVING, RESTORING, RESTORED] {
             let schema = stored(&[(key, "{")]);
-            assert!(matches!(TableDefinition::of(&schema), Err(BackendError::Unknown(_))));
+            assert_eq!(Settings::of(&schema).ok(), (key != LIMITS).then(Settings::default));
             let entry = TableEntry::new(1, schema, TableState::Active, 0);
-            assert!(decode::<Table>(&encode(&entry).unwrap()).is_err());
+            assert_eq!(decode::<Table>(&encode(&entry).unwrap()).is_err(), key == LIMITS);
         }
     }
 }

@@ -159,7 +159,7 @@ struct ListStep {
 impl Lists {
     fn new(name: &'static str, kept: Storage, shape: &Shape) -> Self {
         let layout = if kept == Storage::Whole { Layout::List } else { Layout::Ring };
-        let table = shape.tables.table(name, false).holding(layout);
+        let table = shape.tables.table(name, false, Some(layout));
         Self { name, kept, tokens: RequestTokens::new(&table), table, returns_lists: false }
     }
 

@@ -121,7 +121,7 @@ impl Bank {
     /// The bank, with as many accounts as the shape has keys, between 2 and 25.
     #[must_use]
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(BANK.name(), true).holding(Layout::Account);
+        let table = shape.tables.table(BANK.name(), true, Some(Layout::Account));
         Self {
             branches: BRANCHES.iter().map(|branch| table.partition(branch).into_owned()).collect(),
             tokens: RequestTokens::new(&table),

@@ -69,7 +69,7 @@ struct Cart<'a> {
 
 impl Carts {
     pub(crate) fn new(shape: &Shape) -> Self {
-        Self { table: shape.tables.table(CART.name(), false).holding(Layout::Cart) }
+        Self { table: shape.tables.table(CART.name(), false, Some(Layout::Cart)) }
     }
 
     async fn get(&self, client: &Client, node: usize, cart: &str, ask: &Ask<'_>) -> Answer<GetOutput> {

@@ -55,7 +55,7 @@ pub(crate) struct Counters {
 
 impl Counters {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(COUNTER.name(), false).holding(Layout::Counter);
+        let table = shape.tables.table(COUNTER.name(), false, Some(Layout::Counter));
         Self { table, returns_images: false }
     }
 

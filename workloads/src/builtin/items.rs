@@ -111,7 +111,7 @@ impl ItemOp<'_> {
 
 impl Items {
     pub(crate) fn new(description: &'static Description, mix: &'static Mix, shape: &Shape) -> Self {
-        let table = shape.tables.table(description.name, true).holding(mix.layout);
+        let table = shape.tables.table(description.name, true, Some(mix.layout));
         let mut reads = mix.reads.to_vec();
         // An existing table may be of any size.
         reads.retain(|(way, _)| *way != SCAN || table.is_own());

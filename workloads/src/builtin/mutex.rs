@@ -54,7 +54,7 @@ pub(crate) struct Locks {
 
 impl Locks {
     pub(crate) fn new(shape: &Shape) -> Self {
-        Self { table: shape.tables.table(MUTEX.name(), false).holding(Layout::Lock) }
+        Self { table: shape.tables.table(MUTEX.name(), false, Some(Layout::Lock)) }
     }
 
     fn acquisition<'a>(

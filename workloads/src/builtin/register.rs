@@ -207,7 +207,7 @@ impl Registers {
     /// Registers with plain reads and writes that never ask for old images, for a workload with its own generator.
     pub(crate) fn blind(name: &'static str, shape: &Shape) -> Self {
         // Without a layout: its responses are not checked field by field.
-        let table = shape.tables.table(name, false);
+        let table = shape.tables.table(name, false, None);
         Self { table, images: OldImages::UNASKED, ..Self::new(name, Pattern::Strong, shape) }
     }
 
@@ -215,7 +215,7 @@ impl Registers {
         Self {
             name,
             pattern,
-            table: shape.tables.table(name, false).holding(Layout::Register),
+            table: shape.tables.table(name, false, Some(Layout::Register)),
             images: OldImages::default(),
             through: Through::Reads,
             tokens: Tokens::default(),

@@ -89,7 +89,7 @@ pub(crate) struct Restores {
 
 impl Restores {
     pub(crate) fn new(shape: &Shape, options: &Options) -> Self {
-        let mut table = shape.tables.table(RESTORE.name(), false);
+        let mut table = shape.tables.table(RESTORE.name(), false, None);
         table.set_indexes(&[INDEX]);
         Self {
             convergence: shape.convergence,

@@ -89,7 +89,7 @@ struct Element<'a> {
 
 impl Sets {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(SET.name(), true).holding(Layout::Element);
+        let table = shape.tables.table(SET.name(), true, Some(Layout::Element));
         Self { table, through: Through::Reads }
     }
 

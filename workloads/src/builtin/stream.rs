@@ -70,7 +70,7 @@ pub(crate) struct Streamed {
 
 impl Streamed {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(STREAM.name(), false).holding(Layout::Register).streamed();
+        let table = shape.tables.table(STREAM.name(), false, Some(Layout::Register)).streamed();
         Self { table, consumer: Mutex::new(Consumer::default()) }
     }
 

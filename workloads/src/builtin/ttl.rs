@@ -92,7 +92,7 @@ struct Register<'a> {
 
 impl Expiring {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(TTL.name(), false).holding(Layout::Expiring);
+        let table = shape.tables.table(TTL.name(), false, Some(Layout::Expiring));
         Self { table, replaced: Replaced::default() }
     }
 

@@ -357,7 +357,7 @@ impl<T> Outcome<T> {
 pub struct Answer<T> {
     /// How the request ended.
     pub outcome: Outcome<T>,
-    /// The partition that answered, if the server reports it so (`x-growler-partition`, an extension of the
+    /// The partition that answered, if the server reports it (`x-growler-partition`, an extension of the
     /// bundled store).
     pub partition: Option<String>,
     /// What a server that keeps versions says of them.

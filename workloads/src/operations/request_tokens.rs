@@ -34,7 +34,7 @@ mod tests {
         let lent = |prefix: &str| Tables { existing: Some("ours".to_owned()), ..Tables::own(prefix) };
         let runs =
             [Tables::own("growler-1-"), Tables::own("growler-2-"), lent("growler-1-"), lent("growler-2-")];
-        let first = |tables: Tables| RequestTokens::new(&tables.table("bank", true)).next();
+        let first = |tables: Tables| RequestTokens::new(&tables.table("bank", true, None)).next();
         let tokens: std::collections::BTreeSet<_> = runs.into_iter().map(first).collect();
         assert_eq!(tokens.len(), 4, "{tokens:?}");
     }

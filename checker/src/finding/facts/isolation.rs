@@ -72,7 +72,8 @@ impl IsolationFacts {
         }
     }
 
-    /// Visits each value that was written or read, with its key.
+    /// Visits each value that was written or read, with its key. Only registers have initial values, so a list's elements
+    /// need no visit.
     pub(crate) fn each_value(&mut self, visit: &mut dyn FnMut(&Value, &mut Value)) {
         self.each(|write: &mut Write| visit(&write.key, &mut write.value));
         self.each(|read: &mut Read| visit(&read.key, &mut read.observed));

@@ -31,7 +31,7 @@ const LOOKS: usize = 8;
 pub(super) struct Checkpoint {
     /// The place of the return in the timeline.
     pub(super) at: usize,
-    pub(super) index: OpenJobs,
+    pub(super) open_jobs: OpenJobs,
     pub(super) frontier: Vec<u64>,
 }
 
@@ -81,12 +81,12 @@ impl Beam {
     }
 
     /// Keeps the most promising rows.
-    pub(super) fn truncate(&self, rows: &mut Vec<u64>, index: &OpenJobs) {
-        let layout = index.layout;
+    pub(super) fn truncate(&self, rows: &mut Vec<u64>, open_jobs: &OpenJobs) {
+        let layout = open_jobs.layout;
         if !self.is_exceeded_by(rows.len() / layout.stride()) {
             return;
         }
-        let roles = &index.roles;
+        let roles = &open_jobs.roles;
         let count = |row: &[u64], role: &[u64]| -> u32 {
             layout.mask(row).iter().zip(role).map(|(mask, role)| (mask & role).count_ones()).sum()
         };
@@ -105,7 +105,7 @@ impl Beam {
     /// The first words of the checkpoint's rows.
     pub(super) fn heads(&mut self) -> impl Iterator<Item = &mut u64> {
         self.checkpoint.iter_mut().flat_map(|back| {
-            back.frontier.chunks_exact_mut(back.index.layout.stride()).map(|row| &mut row[0])
+            back.frontier.chunks_exact_mut(back.open_jobs.layout.stride()).map(|row| &mut row[0])
         })
     }
 

@@ -25,7 +25,7 @@ pub(super) struct Search<'a, M: Model, G> {
     limits: Limits,
     states: States<'a, M>,
     paths: PathArena,
-    index: OpenJobs,
+    open_jobs: OpenJobs,
     slot_of: IdVec<JobId, u32>,
     /// The configurations, one row after another.
     frontier: Vec<u64>,
@@ -70,7 +70,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             frontier,
             seen: ConfigurationSet::default(),
             reached: ConfigurationSet::default(),
-            index: OpenJobs::default(),
+            open_jobs: OpenJobs::default(),
             base: Vec::new(),
             next: Vec::new(),
             placed: Vec::new(),
@@ -95,14 +95,14 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
                     }
                     if self.frontier.is_empty() {
                         let Some(back) = self.beam.widen() else { return self.stuck(job, now) };
-                        (at, self.index, self.frontier) = (back.at, back.index, back.frontier);
+                        (at, self.open_jobs, self.frontier) = (back.at, back.open_jobs, back.frontier);
                         continue;
                     }
                     self.retire(job);
                 }
             }
             at += 1;
-            if self.index.bounded == 0 && now != END && self.beam.is_complete() {
+            if self.open_jobs.bounded == 0 && now != END && self.beam.is_complete() {
                 self.cut = now;
             }
         }
@@ -112,7 +112,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
 
     /// The outcome when no configuration can place `job` by `now`.
     fn stuck(&self, job: JobId, now: Moment) -> Outcome<M::State> {
-        let frontier = self.frontier.chunks_exact(self.index.layout.stride());
+        let frontier = self.frontier.chunks_exact(self.open_jobs.layout.stride());
         let tried =
             self.seen.iter().chain(frontier).map(|row| self.states.get(configuration::state(row)).clone());
         let stuck = Some((job, tried.take(CLUES).collect()));
@@ -148,29 +148,29 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
 
     /// Opens a job. It takes effect at once only where it is free and leaves the state unchanged.
     fn call(&mut self, job: JobId) {
-        let before = self.index.layout;
+        let before = self.open_jobs.layout;
         if let Some(class) = self.timeline.class_of(job, self.jobs) {
-            let lane = self.index.supply(class);
+            let lane = self.open_jobs.supply(class);
             self.fit(before);
             if self.has_plenty(lane) {
                 // The class is no longer counted.
-                for row in self.frontier.chunks_exact_mut(self.index.layout.stride()) {
-                    self.index.layout.set_count(row, lane, 0);
+                for row in self.frontier.chunks_exact_mut(self.open_jobs.layout.stride()) {
+                    self.open_jobs.layout.set_count(row, lane, 0);
                 }
             }
             return;
         }
-        let slot = self.index.take_slot(job);
+        let slot = self.open_jobs.take_slot(job);
         self.fit(before);
         self.slot_of[job] = slot;
         let Job { op, ret, must, .. } = &self.jobs[job.index()];
         let name = self.timeline.op_of[job];
-        self.index.bounded += usize::from(!is_endless(&self.jobs[job.index()]));
+        self.open_jobs.bounded += usize::from(!is_endless(&self.jobs[job.index()]));
         let is_read = self.model.is_read(op);
         if !is_read {
-            self.index.add_write(OpenWrite { job, op: name, slot, ret: *ret, must: *must });
+            self.open_jobs.add_write(OpenWrite { job, op: name, slot, ret: *ret, must: *must });
         }
-        let roles = &mut self.index.roles;
+        let roles = &mut self.open_jobs.roles;
         let free = *must && (is_read || self.guide.is_free(job));
         let role = if !must {
             &mut roles.optional
@@ -181,7 +181,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         };
         role[slot as usize / 64] |= 1 << (slot % 64);
         if free {
-            for row in self.frontier.chunks_exact_mut(self.index.layout.stride()) {
+            for row in self.frontier.chunks_exact_mut(self.open_jobs.layout.stride()) {
                 if self.states.stays(configuration::state(row), op, name) {
                     configuration::insert(row, slot);
                     row[0] =
@@ -193,23 +193,23 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
 
     /// Widens the rows to the current layout.
     fn fit(&mut self, before: Layout) {
-        let layout = self.index.layout;
+        let layout = self.open_jobs.layout;
         if layout != before {
             self.frontier = before.widen(&self.frontier, layout);
         }
     }
 
     fn has_plenty(&self, lane: usize) -> bool {
-        let (class, supply) = self.index.lanes[lane];
+        let (class, supply) = self.open_jobs.lanes[lane];
         supply >= self.timeline.plenty && self.guide.is_constant(self.timeline.classes[class])
     }
 
     /// Frees the slot of a job that has returned.
     fn retire(&mut self, job: JobId) {
         let slot = self.slot_of[job];
-        self.index.bounded -= 1;
-        self.index.leave_slot(slot);
-        let layout = self.index.layout;
+        self.open_jobs.bounded -= 1;
+        self.open_jobs.leave_slot(slot);
+        let layout = self.open_jobs.layout;
         for row in self.frontier.chunks_exact_mut(layout.stride()) {
             configuration::remove(row, slot);
         }
@@ -217,7 +217,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             // Merge configurations that differed only in this job.
             self.reached.reset(layout);
             for row in self.frontier.chunks_exact(layout.stride()) {
-                self.reached.insert(row, &self.index.roles);
+                self.reached.insert(row, &self.open_jobs.roles);
             }
             self.take_reached();
         }
@@ -234,7 +234,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
     /// `target`. If `target` is optional, configurations without it are kept too.
     fn extend_to(&mut self, target: JobId, at: usize, now: Moment) -> Result<(), Exhausted> {
         let (slot, must) = (self.slot_of[target], self.jobs[target.index()].must);
-        let layout = self.index.layout;
+        let layout = self.open_jobs.layout;
         self.seen.reset(layout);
         let mut rows = self.frontier.chunks_exact(layout.stride());
         if must && rows.all(|row| configuration::has(row, slot)) {
@@ -244,10 +244,10 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         for row in self.frontier.chunks_exact(layout.stride()) {
             let has = configuration::has(row, slot);
             if has || !must {
-                self.reached.insert(row, &self.index.roles);
+                self.reached.insert(row, &self.open_jobs.roles);
             }
             if !has {
-                self.seen.insert(row, &self.index.roles);
+                self.seen.insert(row, &self.open_jobs.roles);
             }
         }
         let mut from = 0;
@@ -266,11 +266,11 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
         }
         let left_out = !goes_on || self.beam.is_exceeded_by(self.reached.alive());
         if left_out && self.beam.is_complete() {
-            let (index, frontier) = (self.index.clone(), self.frontier.clone());
-            self.beam.leave_out(Checkpoint { at, index, frontier });
+            let (open_jobs, frontier) = (self.open_jobs.clone(), self.frontier.clone());
+            self.beam.leave_out(Checkpoint { at, open_jobs, frontier });
         }
         self.take_reached();
-        self.beam.truncate(&mut self.frontier, &self.index);
+        self.beam.truncate(&mut self.frontier, &self.open_jobs);
         if !self.frontier.is_empty() {
             self.collect();
         }
@@ -278,9 +278,9 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
     }
 
     fn collect(&mut self) {
-        let stride = self.index.layout.stride();
+        let stride = self.open_jobs.layout.stride();
         // The numbers that it holds are about to change.
-        self.seen.reset(self.index.layout);
+        self.seen.reset(self.open_jobs.layout);
         let rows = self.frontier.chunks_exact_mut(stride).map(|row| &mut row[0]);
         self.states.collect(rows.chain(self.beam.heads()));
         let rows = self.frontier.chunks_exact_mut(stride).map(|row| &mut row[0]);
@@ -305,8 +305,8 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
     fn expand(&mut self, target: u32, now: Moment) -> bool {
         self.rows += 1;
         let this = self.rows;
-        for at in 0..self.index.writes.len() {
-            let OpenWrite { job, op, slot, must, .. } = self.index.writes[at];
+        for at in 0..self.open_jobs.writes.len() {
+            let OpenWrite { job, op, slot, must, .. } = self.open_jobs.writes[at];
             if configuration::has(&self.base, slot) {
                 continue;
             }
@@ -325,18 +325,18 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             configuration::insert(&mut self.next, slot);
             self.place(job, op, now, target);
         }
-        for lane in 0..self.index.lanes.len() {
-            let (class, supply) = self.index.lanes[lane];
+        for lane in 0..self.open_jobs.lanes.len() {
+            let (class, supply) = self.open_jobs.lanes[lane];
             let job = self.timeline.classes[class];
             let op = self.timeline.op_of[job];
             if self.passed[op as usize].1 == this {
                 continue;
             }
-            let used = self.index.layout.count(&self.base, lane);
+            let used = self.open_jobs.layout.count(&self.base, lane);
             let plenty = self.has_plenty(lane);
             if plenty || used < supply {
                 self.next.clone_from(&self.base);
-                self.index.layout.set_count(&mut self.next, lane, if plenty { 0 } else { used + 1 });
+                self.open_jobs.layout.set_count(&mut self.next, lane, if plenty { 0 } else { used + 1 });
                 self.place(job, op, now, target);
             }
         }
@@ -369,7 +369,7 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
             self.next[0] = head(to, path);
             let store =
                 if configuration::has(&self.next, target) { &mut self.reached } else { &mut self.seen };
-            if let Some(new) = store.insert(&self.next, &self.index.roles) {
+            if let Some(new) = store.insert(&self.next, &self.open_jobs.roles) {
                 let path = self.placed.iter().fold(path, |path, &job| self.paths.extend(path, job));
                 store.set_head(new, head(to, path));
             }
@@ -378,8 +378,8 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
 
     /// Applies every closed job and its reads, which costs nothing just before a blind job.
     fn absorb(&mut self, before: u32, now: Moment) {
-        for at in 0..self.index.writes.len() {
-            let OpenWrite { job, op, slot, .. } = self.index.writes[at];
+        for at in 0..self.open_jobs.writes.len() {
+            let OpenWrite { job, op, slot, .. } = self.open_jobs.writes[at];
             if configuration::has(&self.next, slot) || !self.guide.is_closed(job, now) {
                 continue;
             }
@@ -395,12 +395,12 @@ impl<'a, M: Model, G: Guide<M>> Search<'a, M, G> {
 
     /// Applies every open free job that leaves this state unchanged.
     fn settle(&mut self, state: u32) {
-        for word in 0..self.index.layout.mask {
-            let mut left = self.index.roles.free[word] & !self.next[1 + word];
+        for word in 0..self.open_jobs.layout.mask {
+            let mut left = self.open_jobs.roles.free[word] & !self.next[1 + word];
             while left != 0 {
                 let bit = left.trailing_zeros();
                 left &= left - 1;
-                let Some(job) = self.index.job_of[word * 64 + bit as usize] else { continue };
+                let Some(job) = self.open_jobs.job_of[word * 64 + bit as usize] else { continue };
                 let op = self.timeline.op_of[job];
                 if self.states.stays(state, &self.jobs[job.index()].op, op) {
                     self.next[1 + word] |= 1 << bit;

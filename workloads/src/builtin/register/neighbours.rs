@@ -69,8 +69,8 @@ impl Neighbours {
     pub(crate) fn new(shape: &Shape) -> Self {
         let registers = |table| Registers { table, ..Registers::new(NAME, Pattern::Strong, shape) };
         Self {
-            quiet: registers(shape.tables.table(QUIET, false).holding(Layout::Register)),
-            noisy: registers(shape.tables.table(NOISY, false).provisioned(UNITS)),
+            quiet: registers(shape.tables.table(QUIET, false, Some(Layout::Register))),
+            noisy: registers(shape.tables.table(NOISY, false, None).provisioned(UNITS)),
         }
     }
 }

@@ -121,10 +121,13 @@ pub struct DescribeOutput {
 #[serde(rename_all = "PascalCase")]
 pub struct TableDescription {
     /// `CREATING`, `ACTIVE`, `DELETING` and so on, if the server reports it.
+    #[serde(default)]
     pub table_status: Option<String>,
     /// When it was made, if the server reports it: seconds since 1970, or whatever else it takes for a time.
+    #[serde(default)]
     pub creation_date_time: Option<Value>,
     /// The name of its stream, where it has one.
+    #[serde(default)]
     pub latest_stream_arn: Option<String>,
     /// Its key, if the server reports it.
     #[serde(default)]

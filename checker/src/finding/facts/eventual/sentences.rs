@@ -71,7 +71,7 @@ impl Phrases<'_, '_, '_> {
                     self.clause(observed.op)
                 )
             }
-            _ => String::new(),
+            _ => unreachable!("`explain` passes no other rule"),
         }
     }
 
@@ -101,7 +101,7 @@ impl Phrases<'_, '_, '_> {
                 self.state(write),
                 self.state(observed)
             ),
-            _ => String::new(),
+            _ => unreachable!("`explain` passes no other rule"),
         }
     }
 
@@ -155,7 +155,7 @@ impl Phrases<'_, '_, '_> {
                 self.clause(read),
                 shown(Some(element))
             ),
-            _ => String::new(),
+            _ => unreachable!("`explain` passes no other rule"),
         }
     }
 
@@ -228,7 +228,7 @@ impl Phrases<'_, '_, '_> {
                 100.0 * *served as f64 / *requests as f64,
                 100.0 * required
             ),
-            _ => String::new(),
+            _ => unreachable!("`explain` passes no other rule"),
         }
     }
 
