@@ -127,6 +127,12 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_workload_that_is_not_built_in_gets_the_actions_that_it_needs() {
+        let own = Description { name: "own", ..crate::workloads()[0].clone() };
+        assert!(actions(&own, false).contains("dynamodb:CreateTable"));
+    }
+
+    #[test]
     fn a_lent_table_needs_no_right_to_make_or_remove_any() {
         let bank = crate::workloads().iter().find(|workload| workload.name == "bank").unwrap();
         let own = actions(bank, false);

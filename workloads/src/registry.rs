@@ -288,7 +288,6 @@ pub(crate) mod tests {
         let own = Description { name: "own", ..workloads()[0].clone() };
         assert!(descriptor(own.name).is_none() && !own.is_opt_in());
         assert_eq!(own.min_duration(Duration::from_secs(1)), Duration::ZERO);
-        assert!(crate::permissions::actions(&own, false).contains("dynamodb:CreateTable"));
     }
 
     #[test]
