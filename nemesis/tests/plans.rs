@@ -279,11 +279,10 @@ fn what_cannot_be_planned_is_refused_in_words() {
         "the main phase of 3.0 s is too short for the faults partition, kill, pause, clock: they need at \
          least 3.9 s; give the test more --time, or fewer --faults"
     );
+    let names: Vec<_> = growler_nemesis::faults().iter().map(|kind| kind.name).collect();
     assert_eq!(
         refuse(&request(1, &["earthquake"], 3, 30.0)),
-        "unknown fault `earthquake`; available: partition, kill, pause, clock, delay, connection, packet, \
-         restart, stutter, request, upgrade, custom, surge, zone, cell, region, region-partition, \
-         region-delay, region-clock, split, membership, replace, power-loss, disk-full, disk-error, corrupt"
+        format!("unknown fault `earthquake`; available: {}", names.join(", "))
     );
     assert_eq!(refuse(&request(1, &["kill"], 0, 30.0)), "faults were requested, but the cluster has no node");
     let mut covers_all = request(1, &["kill"], 3, 30.0);

@@ -195,6 +195,15 @@ mod tests {
         );
     }
 
+    /// The checker would take another clock fault for an outage.
+    #[test]
+    fn the_checker_knows_every_fault_that_moves_clocks() {
+        let pattern: Vec<_> =
+            names(|kind| kind.has(Property::MovesClocks)).iter().map(|name| format!("{name:?}")).collect();
+        let checker = include_str!("../../../checker/src/convergence/faults.rs");
+        assert!(checker.contains(&pattern.join(" | ")), "`keeps_from_answering` must name {pattern:?}");
+    }
+
     /// The reports have only the plan. They would call such a fault untested if no operation fell between its start and its heal.
     #[test]
     fn the_reports_know_every_fault_that_outlasts_its_heal() {
