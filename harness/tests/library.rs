@@ -63,7 +63,7 @@ impl Client for Memory {
             Bug::Hang => std::future::pending().await,
             Bug::Panic => panic!("the client broke"),
             Bug::None | Bug::LosesIt | Bug::Unreadable => {
-                tokio::time::sleep(std::time::Duration::from_millis(1)).await
+                tokio::time::sleep(std::time::Duration::from_millis(1)).await;
             }
         }
         Ok(Response::Ok(result))

@@ -279,7 +279,7 @@ fn what_cannot_be_planned_is_refused_in_words() {
         "the main phase of 3.0 s is too short for the faults partition, kill, pause, clock: they need at \
          least 3.9 s; give the test more --time, or fewer --faults"
     );
-    let names: Vec<_> = growler_nemesis::faults().iter().map(|kind| kind.name).collect();
+    let names: Vec<_> = faults().iter().map(|kind| kind.name).collect();
     assert_eq!(
         refuse(&request(1, &["earthquake"], 3, 30.0)),
         format!("unknown fault `earthquake`; available: {}", names.join(", "))

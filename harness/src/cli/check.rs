@@ -325,7 +325,7 @@ impl CheckCommand {
             }
         };
         let progress = |name: &str, waited: Duration| {
-            say(&format!("{name}: checking for {:.0} s", waited.as_secs_f64()))
+            say(&format!("{name}: checking for {:.0} s", waited.as_secs_f64()));
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().environment()?;
         Ok(runtime.block_on(Checks { memory: Some(memory), ..checks }.run(over, progress)))

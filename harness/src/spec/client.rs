@@ -9,6 +9,7 @@ use growler_workloads::workload::Description;
 use super::cluster::ClusterFile;
 use super::options::TestOptions;
 use crate::linked::Linked;
+use crate::linked::model::CustomModel;
 
 /// How to start an external client.
 #[derive(Debug, Clone)]
@@ -71,7 +72,7 @@ impl UserClient {
 
 /// Rejects a malformed model, and what would start the program again although it is no `growler` command.
 fn check_linked(linked: &Linked, options: &TestOptions, file: Option<&ClusterFile>) -> anyhow::Result<()> {
-    linked.model.iter().try_for_each(|model| model.validate())?;
+    linked.model.iter().try_for_each(CustomModel::validate)?;
     if linked.is_command {
         return Ok(());
     }

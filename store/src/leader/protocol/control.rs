@@ -15,6 +15,10 @@ use crate::item::global::ReplicaId;
 use crate::mutation::Semantics;
 
 /// What a log entry asks of the state machine.
+#[expect(
+    clippy::large_enum_variant,
+    reason = "nearly every entry is a command, and a box would cost each write an allocation"
+)]
 pub(crate) enum Logged {
     Command(Command, Semantics),
     /// With its size in the log, in bytes.

@@ -280,10 +280,11 @@ impl Splitter {
     async fn seal(&self, member: &RaftGroup, at: u64) -> Result<(), BackendError> {
         let clock = &self.world.clock;
         // A sealed partition serves nothing until the catalogue has its children.
-        if !is_backfilling(&member.state().position()) && self.tables.all().await.is_ok() {
-            if let Some(Ok(())) = self.router.within(DRAIN, self.drain(member, at)).await {
-                return self.publish(member).await;
-            }
+        if !is_backfilling(&member.state().position())
+            && self.tables.all().await.is_ok()
+            && let Some(Ok(())) = self.router.within(DRAIN, self.drain(member, at)).await
+        {
+            return self.publish(member).await;
         }
         if member.state().position().phase == Phase::Open || self.log(member, SplitStep::Resume).await? {
             clock.sleep(POLL).await;
