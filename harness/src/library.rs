@@ -35,7 +35,7 @@ pub struct Outcome {
 }
 
 /// Why a test could not start. Whatever happens later is in the [`Outcome`].
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 #[non_exhaustive]
 pub struct Error {
     /// `Usage`, `Environment` or `Internal`.
@@ -120,6 +120,13 @@ impl std::fmt::Display for Outcome {
 impl std::fmt::Display for Error {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.message)
+    }
+}
+
+/// A `#[test]` that returns the error prints this.
+impl std::fmt::Debug for Error {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}: {self}", self.verdict.name())
     }
 }
 

@@ -44,7 +44,7 @@ pub(crate) fn check_repeatable(test: &TestFile) -> anyhow::Result<()> {
             bail!("the run used a Rust program's own client; repeat it with that program, through Test::main")
         }
         (None, Some(_)) => bail!("the run did not use this program's client; repeat it with growler itself"),
-        _ => Ok(()),
+        _ => model_of(&test.model, Some(test)).map(drop),
     }
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn model_of(name: &str, test: Option<&TestFile>) -> anyhow::Result<Op
         test.is_some_and(|test| test.program.is_some()) && growler_checker::model::find(name).is_none();
     if model.is_none() && is_foreign {
         bail!(
-            "the model {name} belongs to a Rust program; check the run with that program, through Test::main"
+            "the model {name} belongs to the Rust program that made the run; use that program, through Test::main"
         );
     }
     model.iter().try_for_each(|model| model.validate())?;

@@ -113,6 +113,7 @@ fn a_correct_system_passes_with_its_own_model_and_with_a_built_in_workload() {
             (Verdict::Pass, workload),
             "{outcome}"
         );
+        assert_eq!(outcome.to_string().contains("model tickets was not used"), workload == "register");
     }
 }
 
@@ -124,6 +125,7 @@ fn a_violation_of_an_own_model_is_minimised_and_reported() {
     assert!(!outcome.results.findings.is_empty(), "{outcome}");
     for finding in &outcome.results.findings {
         assert_eq!(finding.name(), "nonlinearizable");
+        assert!(finding.anomaly.explanation.contains(r#" with "ignored" and got "#), "{outcome}");
         assert!(finding.anomaly.irreducible && finding.anomaly.ops.len() <= 3, "{outcome}");
     }
     let report = std::fs::read_to_string(outcome.report.as_ref().unwrap()).unwrap();
@@ -166,6 +168,22 @@ fn an_operation_whose_client_fails_may_have_taken_effect() {
         assert!(history.lines().any(|line| line.contains(r#""info""#) && line.contains(name)), "{name}");
         assert_eq!(outcome.to_string().contains("the client broke"), bug == Bug::Panic, "{outcome}");
     }
+}
+
+#[test]
+fn a_write_that_returns_false_is_not_taken_for_applied() {
+    struct Refuses;
+    impl Client for Refuses {
+        type Connection = ();
+        async fn connect(&self, _node: &Node) -> Result<(), ClientError> {
+            Ok(())
+        }
+        async fn invoke(&self, (): &mut (), request: &Request) -> Result<Response, ClientError> {
+            Ok(Response::Ok(if request.function == "write" { json!(false) } else { Value::Null }))
+        }
+    }
+    let outcome = run(&Test::new(Refuses), &[]).0.unwrap();
+    assert!(outcome.results.findings.is_empty() && outcome.to_string().contains("Ok(false)"), "{outcome}");
 }
 
 #[test]

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::op::Op;
 use crate::finding::wording::{self, clipped, shown};
+use crate::history::payload::CustomCall;
 use crate::history::{Operation, Outcome};
 
 const INITIAL: &str = "the initial state";
@@ -155,6 +156,9 @@ fn is_read(operation: &Operation<'_>) -> bool {
 }
 
 fn predicate(operation: &Operation<'_>) -> String {
+    if let Some(call) = CustomCall::of_operation(operation) {
+        return custom_predicate(operation, call);
+    }
     let (outcome, result) = (operation.outcome(), operation.result());
     let is_empty = result.is_none_or(Value::is_null);
     match (operation.f(), outcome) {
@@ -184,6 +188,19 @@ fn predicate(operation: &Operation<'_>) -> String {
         (Outcome::Fail, Some(found)) => format!("failed to {verb} {object}, finding {found}"),
         (Outcome::Fail, None) => format!("failed to {verb} {object}"),
     }
+}
+
+/// The names of a user's own functions mean nothing to growler, so they are quoted.
+fn custom_predicate(operation: &Operation<'_>, call: CustomCall<'_>) -> String {
+    let with =
+        if call.argument.is_null() { String::new() } else { format!(" with {}", shown(Some(call.argument))) };
+    let outcome = match (operation.outcome(), call.result) {
+        (Outcome::Ok, None | Some(Value::Null)) => " and got nothing".to_owned(),
+        (Outcome::Ok, result) => format!(" and got {}", shown(result)),
+        (Outcome::Info, _) => ", with an unknown outcome".to_owned(),
+        (Outcome::Fail, _) => ", which failed".to_owned(),
+    };
+    format!("called `{}`{with}{outcome}", operation.f())
 }
 
 fn noun(operation: &Operation<'_>) -> String {

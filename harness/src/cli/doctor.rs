@@ -66,7 +66,7 @@ impl DoctorCommand {
         if let Some(path) = &self.cluster {
             let file = Arc::new(ClusterFile::read(path).usage()?.without_spares());
             // An external client may speak any protocol, and doctor never starts it.
-            if file.client.is_none() || !file.is_ours() {
+            if !file.has_user_client() || !file.is_ours() {
                 self.access.check(file.urls())?;
             }
             let kinds = growler_nemesis::faults().iter().map(|kind| kind.name);

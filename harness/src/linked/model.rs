@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use anyhow::bail;
 use growler_checker::dynamodb::global_table::FINAL_READ;
+use growler_checker::dynamodb::restore::{BACKUP, RESTORE};
 use growler_checker::history::{
-    History, INDEX_READ, INDEX_STATUS, Operation, Outcome, REPLICA_READ, TRANSACTION,
+    History, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION,
 };
 use growler_checker::internal::{CustomCall, Plan};
 use growler_checker::linearizability::modelled::{Modelled, Names, Said, Vocabulary, VocabularyError, Weak};
@@ -15,8 +16,18 @@ use growler_workloads::workload::Description;
 use serde_json::Value;
 
 /// Functions that have a meaning to growler whatever the model.
-const RESERVED: [&str; 7] =
-    ["set-up", "tear-down", FINAL_READ, REPLICA_READ, INDEX_READ, INDEX_STATUS, TRANSACTION];
+const RESERVED: [&str; 10] = [
+    "set-up",
+    "tear-down",
+    BACKUP,
+    RESTORE,
+    POLL,
+    FINAL_READ,
+    REPLICA_READ,
+    INDEX_READ,
+    INDEX_STATUS,
+    TRANSACTION,
+];
 
 /// How an object behaves when operations run one at a time. Each key is one object, and its history must be linearizable.
 ///

@@ -6,6 +6,7 @@ use growler_checker::Evaluation;
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::{History, Operation};
 use growler_checker::internal::Plan;
+use growler_nemesis::stage::Capability;
 use growler_results::exchanges;
 use growler_results::internal::VerdictInput;
 use growler_results::objective::Assessment;
@@ -22,6 +23,7 @@ use super::overload::Refusals;
 use super::{FINAL_READS, Run, SET_UP, fail_fast};
 use crate::clock::nanoseconds;
 use crate::judge::{Checks, Pace, sensitivity};
+use crate::spec::{TestSpec, needs};
 
 /// What a run came to.
 pub(crate) struct Finished {
@@ -148,6 +150,7 @@ fn end(run: &mut Run, history: &History<'_>, evaluation: &Evaluation) -> RunEnd 
         let refusals = Refusals::of(history.events());
         run.notes.warnings.extend(refusals.of_load(history.operations().len() as u64));
     }
+    run.notes.warnings.extend(untested(&run.spec));
     if run.spec.client.is_some() {
         // Only then may an endpoint's URL hold a password, and messages about the target quote it.
         run.notes.environment.iter_mut().for_each(|why| *why = without_secrets(why));
@@ -275,6 +278,32 @@ fn ending(run: &Run, operations: &[Operation<'_>]) -> Option<Ending> {
         Some(model) => Ending::with_reads(operations, from_ns, ours, model.reads),
         None => Ending::of(operations, from_ns, ours),
     })
+}
+
+/// What the user may believe that the run tested, although it did not.
+fn untested(spec: &TestSpec) -> Vec<String> {
+    let mut notes = Vec::new();
+    let cuts_links = spec.faults.kinds.iter().any(|kind| needs(kind).contains(&Capability::Network));
+    if cuts_links
+        && spec
+            .target
+            .cluster()
+            .is_some_and(|file| file.nodes.len() > 1 && file.is_ours() && !file.has_peer_links())
+    {
+        notes.push(
+            "network faults affected only client links: links between nodes need a second port in `ports`"
+                .to_owned(),
+        );
+    }
+    if let Some(model) =
+        spec.linked().and_then(|linked| linked.model.as_ref()).filter(|_| spec.custom_model().is_none())
+    {
+        let (own, chosen) = (model.description.name, spec.workload.name);
+        notes.push(format!(
+            "the program's model {own} was not used: the workload {chosen} has a built-in one"
+        ));
+    }
+    notes
 }
 
 /// Parts of the system that did not serve again in time.

@@ -330,6 +330,11 @@ impl ClusterFile {
         are_ours(&self.nodes)
     }
 
+    /// Whether tests use the file's `client`, or that of this program.
+    pub(crate) fn has_user_client(&self) -> bool {
+        self.client.is_some() || crate::linked::INSTALLED.get().is_some()
+    }
+
     /// Whether growler controls the links between nodes.
     pub(crate) fn has_peer_links(&self) -> bool {
         self.uses(Mechanism::Namespaces)

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Key, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION, objects_of};
-use growler_checker::internal::CustomCall;
 use serde::{Deserialize, Serialize};
 
 use crate::text::words::count;
@@ -87,7 +86,7 @@ impl Ending {
                 };
             };
             // A poll reads the changes of every key.
-            if operation.f() == POLL && CustomCall::of_operation(operation).is_none() {
+            if operation.f() == POLL {
                 keys.values_mut().for_each(mark);
             }
             for (object, _) in touched(operation, reads).into_iter().filter(|(_, is_written)| !is_written) {

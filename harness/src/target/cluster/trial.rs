@@ -57,10 +57,10 @@ impl OwnCluster {
             let name =
                 detail["name"].as_str().map_or_else(|| kind.to_owned(), |name| format!("{kind} {name}"));
             if needs(kind).contains(&Capability::Requests) {
-                let works = file.client.is_none();
+                let works = !file.has_user_client();
                 let reason = match works {
                     true => "growler's own clients make it, whatever the cluster is",
-                    false => "only growler's own clients can make it, and the file has a `client`",
+                    false => "only growler's own clients can make it, not yours",
                 };
                 trials.push(Trial { fault: name, works, reason: reason.to_owned(), was_tried: false });
                 continue;

@@ -5,6 +5,7 @@ use serde_json::Value;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::Op;
 use crate::finding::wording::quoted;
+use crate::history::payload::CustomCall;
 use crate::history::{Operation, Outcome};
 
 /// Characters of a long string that are quoted on each side of the part that matters.
@@ -12,7 +13,8 @@ const MARGIN: usize = 24;
 
 /// The operation as a clause. Of a list or string that it returned, the parts that `matter` are quoted.
 pub(in super::super) fn clause(text: &Narrator<'_, '_>, op: Op, matter: &[Value]) -> String {
-    let Some(operation) = text.find(op) else { return text.clause(op) };
+    let built_in = text.find(op).filter(|operation| CustomCall::of_operation(operation).is_none());
+    let Some(operation) = built_in else { return text.clause(op) };
     let describe = |result: &Value| match result {
         Value::Array(list) => Narrator::list(list, matter),
         Value::String(string) if matches!(operation.f(), "get" | "replica-read") => excerpt(string, matter),

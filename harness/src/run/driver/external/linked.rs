@@ -61,6 +61,12 @@ impl LinkedConnection {
             }
         });
         let reply = match response.await {
+            // No built-in function returns it, and a write would be taken for applied.
+            Ok(Response::Ok(Value::Bool(false))) if matches!(call.result(Some(Value::Null)), Ok(None)) => {
+                return Err(format!(
+                    "returned Ok(false) for `{function}`; a false condition is Fail(\"condition-failed\")"
+                ));
+            }
             Ok(Response::Ok(value)) => {
                 Reply::Ok(call.result(Some(value)).map_err(|why| format!("returned a wrong result ({why})"))?)
             }
