@@ -16,7 +16,9 @@ pub mod provenance;
 mod register_semantics;
 
 pub use certificate as counterexample;
-pub use certificate::CertificateFault as CounterexampleError;
+
+/// Why a counterexample is not confirmed.
+pub type CounterexampleError = certificate::CertificateFault;
 
 use serde_json::Value;
 

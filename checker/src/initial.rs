@@ -30,7 +30,6 @@ pub(crate) fn is_initial(read: &Operation<'_>) -> bool {
 
 /// A history with its initial values prepended.
 #[derive(Debug, Clone)]
-#[doc(hidden)]
 pub struct Begun {
     /// The initial operations, followed by the history's events.
     pub events: Vec<Event>,

@@ -50,7 +50,6 @@ const DIAL: Duration = Duration::from_millis(300);
 const RETRY: Duration = Duration::from_millis(60);
 
 /// The purpose of a connection. Each lane to a peer has its own.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Lane {
     /// Consensus and forwarded requests.
@@ -60,7 +59,6 @@ pub enum Lane {
 }
 
 /// Why a call failed.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
     /// The peer definitely did not get the request: there was no connection to send it on.

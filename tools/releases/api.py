@@ -121,6 +121,9 @@ def unqualified(text: str) -> str:
 def signature(item: str) -> str:
     """An item without attributes. Only the path that it declares keeps its modules."""
     item = re.sub(r"#\[.*?\] ", "", item)
+    if method := re.match(r"pub fn (\S+)::\w+\(", item):
+        # A derived method spells out the type that a written one calls `Self`.
+        item = re.sub(r"\bSelf$", method[1], item)
     declared = re.match(r"pub (struct|enum|trait|type|const|static) (?:[a-z_0-9]+::)+\w+\b(?!::)", item)
     end = declared.end() if declared else 0
     return item[:end] + unqualified(item[end:])
