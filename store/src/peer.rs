@@ -60,6 +60,7 @@ pub enum Lane {
 
 /// Why a call failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the fields")]
 pub enum CallError {
     /// The peer definitely did not get the request: there was no connection to send it on.
     #[error("node {peer} cannot be reached: {reason}")]
