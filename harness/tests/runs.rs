@@ -43,6 +43,7 @@ mod services;
 mod shards;
 mod shortages;
 mod shrink;
+mod shutdown;
 mod spending;
 mod store;
 mod suite;

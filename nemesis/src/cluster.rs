@@ -156,6 +156,17 @@ pub enum ProcessState {
     Dead,
 }
 
+/// How a graceful stop ended. A field is `None` if it does not apply or is unknown.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct Shutdown {
+    /// The name of the signal that was sent.
+    pub signal: Option<&'static str>,
+    /// The exit code of the process. None if a signal ended it.
+    pub exit_code: Option<i32>,
+    /// Whether it did not exit in time, and got SIGKILL.
+    pub killed: Option<bool>,
+}
+
 /// Control of node processes.
 #[async_trait]
 pub trait Processes: Send + Sync {
@@ -178,6 +189,19 @@ pub trait Processes: Send + Sync {
     fn pid(&self, node: &str) -> Option<u32> {
         let _ = node;
         None
+    }
+
+    /// Whether every node can be stopped gracefully.
+    fn can_shut_down(&self) -> bool {
+        false
+    }
+
+    /// Asks a running node to exit, and waits until it is gone. Kills it if that takes too long.
+    ///
+    /// # Errors
+    /// When it could not be asked, or is still there.
+    async fn shut_down(&self, node: &str) -> Result<Shutdown, ClusterError> {
+        Err(ClusterError::new("shut down", node, "this cluster cannot stop a node gracefully"))
     }
 
     /// Whether every node has a second program to upgrade to.

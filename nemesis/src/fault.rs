@@ -28,6 +28,7 @@ mod process {
     pub(super) mod kill;
     pub(super) mod pause;
     pub(super) mod restart;
+    pub(super) mod shutdown;
     pub(super) mod stutter;
     pub(super) mod upgrade;
 }
@@ -174,6 +175,7 @@ const KINDS: &[FaultKind] = &[
     split::KIND,
     membership::KIND,
     membership::REPLACE,
+    process::shutdown::KIND,
     disk::power_loss::KIND,
     disk::errors::FULL,
     disk::errors::ERROR,

@@ -37,13 +37,15 @@ pub use self::parent_death::die_with_parent;
 use self::process_tree::ProcessTree;
 use self::slot::{Ended, Slot};
 use self::spawner::{Spawner, kill_and_reap};
-use crate::cluster::{ClusterError, NodeName, ProcessState, Processes};
+use crate::cluster::{ClusterError, NodeName, ProcessState, Processes, Shutdown};
 use crate::network::ProxyNetwork;
 #[cfg(target_os = "linux")]
 use crate::network::switch::SwitchNetwork;
 
 /// How long the kernel may take to end, stop or resume a process.
 const SIGNAL_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a graceful stop may take, unless the caller says otherwise.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval between polls of a process or a port.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
@@ -190,7 +192,8 @@ impl LocalProcesses {
         let slot = self.slot(node, "start")?;
         let _one = slot.starting.lock().await;
         if let Some(mut ended) = slot.dying() {
-            // The caller that killed it did not wait for its exit.
+            // The caller that killed or stopped it did not wait for its exit.
+            let _ = slot.signal(Signal::SIGKILL);
             let _ = ended.wait_for(Option::is_some).await;
         }
         let mut ended = match slot.living() {
@@ -224,6 +227,31 @@ impl LocalProcesses {
                 Err(StartError { timed_out, ..error("start", node, &reason).into() })
             }
         }
+    }
+
+    /// [`Processes::shut_down`] with this signal, which goes to the node's process group. All its processes then have
+    /// `limit` to exit.
+    ///
+    /// # Errors
+    /// The process is already dead, or survives SIGKILL.
+    #[doc(hidden)]
+    pub async fn shut_down_with(
+        &self,
+        node: &str,
+        signal: Signal,
+        limit: Duration,
+    ) -> Result<Shutdown, ClusterError> {
+        let failed = |reason: &str| error("shut down", node, reason);
+        let sent = self.slot(node, "shut down")?.terminate(signal).map_err(|e| failed(e.desc()))?;
+        let mut ended = sent.ok_or_else(|| failed("its process is dead"))?;
+        let killed = timeout(limit, ended.wait_for(Option::is_some)).await.is_err();
+        if killed {
+            tracing::warn!("{node} did not exit within {limit:?} of {signal}, so it gets SIGKILL");
+            self.kill(node).await?;
+        }
+        let status = *ended.borrow();
+        let exit_code = status.and_then(|status| status.code());
+        Ok(Shutdown { signal: Some(signal.as_str()), exit_code, killed: Some(killed) })
     }
 
     /// Kills and reaps everything that runs; nothing can be started afterwards.
@@ -349,6 +377,14 @@ impl Processes for LocalProcesses {
 
     fn pid(&self, node: &str) -> Option<u32> {
         self.slots.get(node).and_then(|slot| slot.pid())
+    }
+
+    fn can_shut_down(&self) -> bool {
+        true
+    }
+
+    async fn shut_down(&self, node: &str) -> Result<Shutdown, ClusterError> {
+        self.shut_down_with(node, Signal::SIGTERM, SHUTDOWN_TIMEOUT).await
     }
 }
 

@@ -75,6 +75,8 @@ pub enum Capability {
     Load,
     /// Its nodes are in several regions.
     Regions,
+    /// Node processes can be stopped gracefully.
+    Shutdown,
 }
 
 impl Capability {
@@ -97,6 +99,7 @@ impl Capability {
             Self::Cells => "cells",
             Self::Load => "load",
             Self::Regions => "regions",
+            Self::Shutdown => "shutdown",
         }
     }
 }
@@ -124,6 +127,8 @@ pub struct Stage {
     pub(crate) load: OnceLock<Arc<dyn LoadControl>>,
     /// The targets of each injected fault.
     met: Mutex<BTreeMap<FaultId, Vec<NodeName>>>,
+    /// The nodes that have been asked to exit, and are still there.
+    shutting_down: Mutex<BTreeSet<NodeName>>,
     crashed: Mutex<Vec<ClusterError>>,
 }
 
@@ -150,6 +155,7 @@ impl Stage {
             surging: Arc::default(),
             load: OnceLock::new(),
             met: Mutex::default(),
+            shutting_down: Mutex::default(),
             crashed: Mutex::default(),
         }
     }
@@ -175,6 +181,7 @@ impl Stage {
             Capability::Clocks => self.cluster.clocks().is_none(),
             Capability::Requests => self.cluster.requests().is_none(),
             Capability::Upgrades => !self.cluster.processes().is_some_and(Processes::can_upgrade),
+            Capability::Shutdown => !self.cluster.processes().is_some_and(Processes::can_shut_down),
             Capability::Custom => self.cluster.custom_faults().is_none(),
             Capability::Packets => !self.cluster.network().is_some_and(Network::sees_packets),
             Capability::Disks => self.cluster.disks().is_none(),

@@ -440,3 +440,13 @@ async fn region_faults_hit_one_whole_region_and_spare_its_clients() {
     assert_eq!(outcome(&faults[4]), (Some(Outcome::Skipped), Some("no member is in that region")));
     assert!(fake.is_healed(), "{:?}", fake.done());
 }
+
+#[tokio::test]
+async fn a_shutdown_resumes_a_paused_node_and_never_kills_it() {
+    let fake = Fake::new();
+    fake.states.lock().insert("n1".to_owned(), ProcessState::Stopped);
+    let (report, _) = carry_out(&fake, plan(vec![planned("shutdown", &["n1"], Value::Null, [0, 50])])).await;
+    assert_eq!(outcome(&report.plan.faults[0]), INSTALLED);
+    assert_eq!(fake.done(), ["resume n1", "shut down n1", "start n1"]);
+    assert!(fake.is_healed() && report.crashed.is_empty(), "{report:?}");
+}

@@ -94,6 +94,30 @@ async fn a_node_is_started_killed_and_started_again() {
     assert_eq!(log.matches("listening").count(), 2, "the log is appended to: {log}");
 }
 
+/// The shell dies of the signal at once. Its child saves later, in the second case after leaving the process group.
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_graceful_stop_waits_for_all_processes_and_is_no_crash() {
+    let saves = "sh -c 'trap \"sleep 0.2; touch saved; exit\" TERM; touch up; while :; do sleep 0.05; done'";
+    let detached = "setsid sh -c 'touch up; while [ -e /proc/$0/exe ]; do sleep 0.05; done; \
+                    sleep 0.2; touch saved' $$";
+    for child in [saves, detached] {
+        let folder = tempfile::tempdir().unwrap();
+        let command =
+            shell("n1", folder.path(), &format!("cd '{}'; {child} & wait", folder.path().display()));
+        let _listener = TcpListener::bind(command.ready).unwrap();
+        let (nodes, seen) = processes(vec![command]);
+        nodes.start("n1").await.unwrap();
+        until("the child runs", || folder.path().join("up").exists()).await;
+        let shutdown = nodes.shut_down("n1").await.unwrap();
+        assert_eq!((shutdown.signal, shutdown.killed), (Some("SIGTERM"), Some(false)), "{child}");
+        assert!(folder.path().join("saved").exists(), "{child}");
+        assert_eq!(*seen.lock(), ["+n1", "-n1"]);
+        assert!(nodes.unexpected_exits().is_empty());
+        assert!(nodes.shut_down("n1").await.is_err(), "it is dead");
+    }
+}
+
 #[tokio::test]
 async fn a_node_whose_killer_did_not_wait_is_started_again() {
     let folder = tempfile::tempdir().unwrap();

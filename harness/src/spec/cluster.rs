@@ -9,6 +9,7 @@
 
 mod condition;
 mod membership;
+mod signal;
 mod support;
 mod template_context;
 
@@ -19,6 +20,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use growler_nemesis::network::switch::SwitchNetwork;
+use nix::sys::signal::Signal;
 use serde::{Deserialize, Deserializer};
 use toml::Spanned;
 
@@ -84,6 +86,10 @@ pub(crate) struct Node {
     pub(crate) is_spare: bool,
     /// The command that starts another version, instead of `run` or `start`.
     pub(crate) upgrade: Option<String>,
+    /// Asks a process to exit.
+    pub(crate) shutdown_signal: Signal,
+    /// How long a process then has before SIGKILL; by default the file's `deadline`.
+    pub(crate) shutdown_timeout: Option<Duration>,
 }
 
 /// How a node is started and stopped.
@@ -96,10 +102,18 @@ pub(crate) enum Lifecycle {
     Attached,
 }
 
+impl Lifecycle {
+    pub(crate) fn can_shut_down(&self) -> bool {
+        matches!(self, Self::Process(_) | Self::Commands(Commands { shutdown: Some(_), .. }))
+    }
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct Commands {
     pub(crate) start: String,
     pub(crate) kill: String,
+    /// Stops the node gracefully.
+    pub(crate) shutdown: Option<String>,
     pub(crate) pause: Option<String>,
     pub(crate) resume: Option<String>,
     /// Prints the node's state. Without it, the endpoint is probed.
@@ -166,6 +180,11 @@ struct WrittenNode {
     run: Option<Spanned<String>>,
     start: Option<Spanned<String>>,
     kill: Option<Spanned<String>>,
+    shutdown: Option<Spanned<String>>,
+    #[serde(default, deserialize_with = "signal::deserialize")]
+    shutdown_signal: Option<Signal>,
+    #[serde(default, deserialize_with = "time")]
+    shutdown_timeout: Option<Duration>,
     pause: Option<Spanned<String>>,
     resume: Option<Spanned<String>>,
     status: Option<Spanned<String>>,
@@ -369,6 +388,9 @@ impl WrittenNode {
             run: self.run.or(all.run),
             start: self.start.or(all.start),
             kill: self.kill.or(all.kill),
+            shutdown: self.shutdown.or(all.shutdown),
+            shutdown_signal: self.shutdown_signal.or(all.shutdown_signal),
+            shutdown_timeout: self.shutdown_timeout.or(all.shutdown_timeout),
             pause: self.pause.or(all.pause),
             resume: self.resume.or(all.resume),
             status: self.status.or(all.status),
@@ -391,11 +413,17 @@ impl WrittenNode {
         let of = |what: &str, command| text.template(what, command, place);
         let (run, start, kill) = (of("run", self.run)?, of("start", self.start)?, of("kill", self.kill)?);
         let (pause, resume) = (of("pause", self.pause)?, of("resume", self.resume)?);
-        let status = of("status", self.status)?;
+        let (status, shutdown) = (of("status", self.status)?, of("shutdown", self.shutdown)?);
+        if shutdown.is_some() && start.is_none() {
+            bail!("{at}: the node {node} has `shutdown` but no `start`; with `run`, use `shutdown-signal`");
+        }
+        if (self.shutdown_signal.is_some() || self.shutdown_timeout.is_some()) && run.is_none() {
+            bail!("{at}: the node {node} has `shutdown-signal` or `shutdown-timeout`, which need `run`");
+        }
         let lifecycle = match (run, start, kill) {
             (Some(run), None, None) => Lifecycle::Process(run),
             (None, Some(start), Some(kill)) => {
-                Lifecycle::Commands(Commands { start, kill, pause, resume, status })
+                Lifecycle::Commands(Commands { start, kill, shutdown, pause, resume, status })
             }
             (None, None, None) => Lifecycle::Attached,
             (Some(_), ..) => bail!(
@@ -429,6 +457,8 @@ impl WrittenNode {
             cell: self.cell,
             is_spare: self.spare.unwrap_or(false),
             upgrade,
+            shutdown_signal: self.shutdown_signal.unwrap_or(Signal::SIGTERM),
+            shutdown_timeout: self.shutdown_timeout,
         })
     }
 }

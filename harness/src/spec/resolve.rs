@@ -304,7 +304,7 @@ fn store_lacks(need: Capability, store: &Store) -> Option<&'static str> {
     use Capability::*;
     let topology = &store.topology;
     match need {
-        Processes | Network | Clocks | Requests | Load => None,
+        Processes | Shutdown | Network | Clocks | Requests | Load => None,
         Custom | Upgrades | Packets | Disks => Some("a cluster file (--cluster)"),
         Splits => (store.style != Style::Leader).then_some("the leader store"),
         Zones => topology.zones.is_none().then_some("--zones"),

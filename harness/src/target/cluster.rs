@@ -23,7 +23,7 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{
     CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, DiskEvent, Disks, Membership, Network, NodeName,
-    Placements, ProcessState, Processes, Roles, Splits,
+    Placements, ProcessState, Processes, Roles, Shutdown, Splits,
 };
 use growler_nemesis::{Exit, LocalProcesses, ProxyNetwork};
 use growler_workloads::dynamodb::Endpoint;
@@ -399,6 +399,20 @@ impl Processes for Nodes {
 
     fn note_disk(&self, node: &str, event: DiskEvent) {
         self.excuses.note(node, event);
+    }
+
+    fn can_shut_down(&self) -> bool {
+        self.file.nodes.values().all(|node| node.lifecycle.can_shut_down())
+    }
+
+    async fn shut_down(&self, node: &str) -> Result<Shutdown, ClusterError> {
+        if let Some(own) = self.file.nodes.get(node).filter(|_| self.is_ours(node)) {
+            let limit = own.shutdown_timeout.unwrap_or(self.file.deadline);
+            return self.processes.shut_down_with(node, own.shutdown_signal, limit).await;
+        }
+        // Only the command knows how it ended the node.
+        self.runner.bring(self.place(node)?, "shutdown", ProcessState::Dead).await?;
+        Ok(Shutdown::default())
     }
 
     fn can_upgrade(&self) -> bool {

@@ -67,7 +67,7 @@ impl Recipe {
 #[test]
 fn the_compose_recipe_restores_aliases_and_takes_no_error_as_proof() {
     let recipe = Recipe::new("compose", "docker");
-    assert_eq!(recipe.works(["kill", "pause", "custom cut"]), [true; 3]);
+    assert_eq!(recipe.works(["kill", "shutdown", "pause", "custom cut"]), [true; 4]);
     assert_eq!(fs::read_to_string(recipe.path("aliases")).unwrap(), "n1 n1-peer");
     assert!(!recipe.succeeds("cut", "proof") && recipe.succeeds("cut", "end"));
     fs::write(recipe.path("daemon-down"), "").unwrap();
@@ -88,8 +88,8 @@ fn the_kubernetes_recipe_counts_only_an_injected_partition() {
 }
 
 #[test]
-fn the_systemd_recipe_kills_and_pauses() {
-    assert_eq!(Recipe::new("systemd", "ssh").works(["kill", "pause"]), [true; 2]);
+fn the_systemd_recipe_kills_stops_and_pauses() {
+    assert_eq!(Recipe::new("systemd", "ssh").works(["kill", "shutdown", "pause"]), [true; 3]);
 }
 
 /// Unquoted, `> {{ shared }}/secret` used to overwrite the file named by the first word of `TMPDIR`.

@@ -25,6 +25,8 @@ def docker(command):
         pass
     elif found := re.fullmatch(r"compose (start|kill|pause|unpause) (n\d)", command):
         Path(found[2]).write_text(states[found[1]])
+    elif found := re.fullmatch(r"compose stop --timeout \d+ (n\d)", command):
+        Path(found[1]).write_text("exited")
     elif found := re.fullmatch(r"compose ps -aq (n\d)", command):
         print(f"id-{found[1]}")
     elif found := re.fullmatch(r"inspect -f {{.State.Status}} id-(n\d)", command):
@@ -71,6 +73,8 @@ def ssh(command):
             Path(f"{node}.pid").write_text(str(subprocess.Popen(server, start_new_session=True, **quiet).pid))
         elif found := re.fullmatch(r"sudo systemctl kill -s (KILL|STOP|CONT) my-server", line):
             os.kill(int(read(f"{node}.pid", "")), signal.Signals[f"SIG{found[1]}"])
+        elif line == "sudo systemctl stop my-server":
+            os.kill(int(read(f"{node}.pid", "")), signal.SIGTERM)
         elif line != "sudo systemctl reset-failed my-server":
             sys.exit(f"unknown: ssh {command}")
 

@@ -61,7 +61,7 @@ pub(crate) enum OnData {
 /// A property of a kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Property {
-    /// It kills nodes as `kill` does, and so voids the same guarantees.
+    /// It takes nodes down as `kill` does, and so voids the same guarantees.
     Kills,
     /// It pauses processes.
     Pauses,

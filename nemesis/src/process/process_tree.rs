@@ -25,6 +25,8 @@ pub(super) struct ProcessTree {
     leader: Pid,
     init: Option<Child>,
     killed: Vec<Pid>,
+    /// The ids and start times of the other processes when a graceful stop began. They may lose their parents during it.
+    terminated: Vec<(Pid, u64)>,
     _tripwire: Option<Tripwire>,
 }
 
@@ -33,7 +35,7 @@ impl ProcessTree {
     pub(super) fn new(leader: &Child, init: Option<Child>) -> Self {
         let leader = pid(leader);
         let tripwire = init.is_none().then(|| Tripwire::arm(leader)).flatten();
-        Self { leader, init, killed: Vec::new(), _tripwire: tripwire }
+        Self { leader, init, killed: Vec::new(), terminated: Vec::new(), _tripwire: tripwire }
     }
 
     /// Signals all of them. The leader must not have been reaped.
@@ -51,6 +53,19 @@ impl ProcessTree {
             killpg(self.leader, signal)?;
         }
         Ok(())
+    }
+
+    /// Signals the process group, as a terminal does. A process that left the group is for its parent to stop.
+    pub(super) fn terminate(&mut self, signal: Signal) -> Result<(), Errno> {
+        let others = self.others().into_iter().filter_map(Stat::read);
+        self.terminated = others.map(|process| (process.pid, process.started)).collect();
+        killpg(self.leader, signal)
+    }
+
+    /// Whether any process but the leader and the init is alive.
+    #[cfg(target_os = "linux")]
+    pub(super) fn has_others(&self) -> bool {
+        self.others().into_iter().filter_map(Stat::read).any(|process| !process.exited)
     }
 
     fn stop(&self) -> Result<Vec<Pid>, Errno> {
@@ -75,8 +90,11 @@ impl ProcessTree {
         let roots = found.len();
         rest.retain(|process| !found.contains(&process.pid));
         loop {
-            let related =
-                |process: &mut Stat| process.group == self.leader || found.contains(&process.parent);
+            let related = |process: &mut Stat| {
+                process.group == self.leader
+                    || found.contains(&process.parent)
+                    || self.terminated.contains(&(process.pid, process.started))
+            };
             let more: Vec<Pid> = rest.extract_if(.., related).map(|process| process.pid).collect();
             if more.is_empty() {
                 return found.split_off(roots);
@@ -136,6 +154,8 @@ struct Stat {
     group: Pid,
     /// Only a zombie is left of all its threads.
     exited: bool,
+    /// In clock ticks since boot. It tells the process from a later one with its id.
+    started: u64,
 }
 
 impl Stat {
@@ -143,9 +163,15 @@ impl Stat {
         let line = fs::read(format!("/proc/{pid}/stat")).ok()?;
         // The program's name comes first, in parentheses, and may contain any byte.
         let after_name = line.rsplit(|byte| *byte == b')').next()?;
-        let fields: Vec<&str> = str::from_utf8(after_name).ok()?.split_ascii_whitespace().take(18).collect();
-        let [state, parent, group, .., threads] = fields[..] else { return None };
+        let fields: Vec<&str> = str::from_utf8(after_name).ok()?.split_ascii_whitespace().take(20).collect();
+        let [state, parent, group, .., threads, _, started] = fields[..] else { return None };
         let id = |field: &str| field.parse().ok().map(Pid::from_raw);
-        Some(Self { pid, parent: id(parent)?, group: id(group)?, exited: state == "Z" && threads == "1" })
+        Some(Self {
+            pid,
+            parent: id(parent)?,
+            group: id(group)?,
+            exited: state == "Z" && threads == "1",
+            started: started.parse().ok()?,
+        })
     }
 }

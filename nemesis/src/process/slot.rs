@@ -47,6 +47,8 @@ struct Running {
     up: bool,
     /// Growler killed it.
     killed: bool,
+    /// Growler asked it to exit.
+    terminated: bool,
     /// Used where the kernel cannot be queried.
     stopped: bool,
     ended: Ended,
@@ -70,8 +72,15 @@ impl Slot {
         }
         let pid = Pid::from_raw(child.id().cast_signed());
         let (over, has_ended) = watch::channel(None);
-        life.running =
-            Some(Running { pid, tree, up: false, killed: false, stopped: false, ended: has_ended.clone() });
+        life.running = Some(Running {
+            pid,
+            tree,
+            up: false,
+            killed: false,
+            terminated: false,
+            stopped: false,
+            ended: has_ended.clone(),
+        });
         life.latest = Some(has_ended.clone());
         let slot = Arc::clone(self);
         life.waiter = Some(thread::spawn(move || slot.wait_for(child, pid, &over, &*ended)));
@@ -87,7 +96,7 @@ impl Slot {
     ) {
         let (status, running) = self.reap(&mut child, pid);
         let time = Instant::now();
-        let expected = running.as_ref().is_none_or(|r| r.killed || !r.up);
+        let expected = running.as_ref().is_none_or(|r| r.killed || r.terminated || !r.up);
         ended((!expected).then(|| Exit { node: self.command.node.clone(), status, time }));
         if let Some(running) = running {
             running.tree.wait();
@@ -102,6 +111,10 @@ impl Slot {
         let end = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
         while is_alive(pid, waitid(Id::Pid(pid), end)) {
             thread::sleep(Duration::from_millis(1));
+        }
+        // A shell dies of the signal at once, while the server that it started is still saving its data.
+        while self.life.lock().running.as_ref().is_some_and(|r| r.terminated && r.tree.has_others()) {
+            thread::sleep(Duration::from_millis(20));
         }
         let mut life = self.life.lock();
         // Kill the node's descendants now: its id cannot be reused until it is reaped.
@@ -136,13 +149,13 @@ impl Slot {
         self.life.lock().running.as_ref().map(|r| (r.ended.clone(), r.up))
     }
 
-    /// The future exit of a process that was killed.
+    /// The future exit of a process that was killed, or asked to exit.
     pub(super) fn dying(&self) -> Option<Ended> {
         self.life
             .lock()
             .running
             .as_ref()
-            .filter(|running| running.killed)
+            .filter(|running| running.killed || running.terminated)
             .map(|running| running.ended.clone())
     }
 
@@ -184,6 +197,16 @@ impl Slot {
             _ => (),
         }
         running.tree.signal(signal)?;
+        Ok(Some(running.ended.clone()))
+    }
+
+    /// Asks the process to exit, with a signal that it can handle; `None` if it is dead.
+    pub(super) fn terminate(&self, signal: Signal) -> Result<Option<Ended>, Errno> {
+        let mut life = self.life.lock();
+        // A process that has already exited has crashed.
+        let Some(running) = life.running.as_mut().filter(|r| !has_ended(r.pid)) else { return Ok(None) };
+        running.tree.terminate(signal)?;
+        running.terminated = true;
         Ok(Some(running.ended.clone()))
     }
 

@@ -7,7 +7,7 @@ use tokio::sync::MutexGuard;
 
 use super::disks::Damage;
 use super::{Capability, FaultId, Stage};
-use crate::cluster::{ClusterError, DiskEvent, NodeName, ProcessState, Processes};
+use crate::cluster::{ClusterError, DiskEvent, NodeName, ProcessState, Processes, Shutdown};
 
 /// How a fault holds a process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,6 +63,29 @@ impl Stage {
     /// Holds a process down or paused, until [`Stage::release`].
     pub async fn hold(&self, id: FaultId, node: &str, hold: Hold) -> Result<(), ClusterError> {
         self.change(node, |life| _ = life.holders(hold).insert(id)).await
+    }
+
+    /// Holds a process down like [`Hold::Down`], but stops it gracefully. None if it was not running.
+    pub(crate) async fn shut_down(&self, id: FaultId, node: &str) -> Result<Option<Shutdown>, ClusterError> {
+        let (processes, mut life) = (self.process_control(node)?, self.life(node).await?);
+        life.down.insert(id);
+        let state = processes.state(node);
+        if self.note_death(&mut life, node, state) || state == ProcessState::Dead {
+            return Ok(None);
+        }
+        if state == ProcessState::Stopped {
+            processes.resume(node).await?;
+        }
+        life.killed = true;
+        self.shutting_down.lock().insert(node.to_owned());
+        let shutdown = processes.shut_down(node).await;
+        self.shutting_down.lock().remove(node);
+        shutdown.map(Some)
+    }
+
+    /// Whether a graceful stop of the node is under way. Other holds wait for its end.
+    pub(crate) fn is_shutting_down(&self, node: &str) -> bool {
+        self.shutting_down.lock().contains(node)
     }
 
     /// Releases the hold. The process runs again unless another fault holds it.

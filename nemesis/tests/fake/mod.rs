@@ -11,7 +11,7 @@ use async_trait::async_trait;
 pub(crate) use clock::clock;
 use growler_nemesis::cluster::{
     ClockSetting, Clocks, Cluster, ClusterError, DiskErrors, DiskEvent, Disks, Grudge, Mishap, Mishaps,
-    Network, NodeName, ProcessState, Processes, Requests, Roles,
+    Network, NodeName, ProcessState, Processes, Requests, Roles, Shutdown,
 };
 use parking_lot::Mutex;
 
@@ -156,6 +156,15 @@ impl Processes for Fake {
 
     fn note_disk(&self, _node: &str, event: DiskEvent) {
         self.disk_events.lock().push(event);
+    }
+
+    fn can_shut_down(&self) -> bool {
+        true
+    }
+
+    async fn shut_down(&self, node: &str) -> Result<Shutdown, ClusterError> {
+        self.become_(node, "shut down", ProcessState::Dead);
+        Ok(Shutdown::default())
     }
 
     fn can_upgrade(&self) -> bool {

@@ -96,6 +96,7 @@ impl ClusterFile {
             | Capability::Network
             | Capability::Clocks
             | Capability::Requests
+            | Capability::Shutdown
             | Capability::Upgrades
             | Capability::Custom
             | Capability::Packets

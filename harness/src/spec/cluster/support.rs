@@ -41,6 +41,10 @@ impl ClusterFile {
         }
         match need {
             Capability::Processes => self.lacks_process_control(Property::Pauses.holds_for(kind)),
+            Capability::Shutdown => {
+                let (name, _) = self.nodes.iter().find(|(_, node)| !node.lifecycle.can_shut_down())?;
+                Some(format!("the node {name} has no `shutdown`"))
+            }
             Capability::Upgrades => {
                 let (name, _) = self.nodes.iter().find(|(_, node)| node.upgrade.is_none())?;
                 Some(format!("the node {name} has no `upgrade`"))

@@ -74,6 +74,23 @@ fn of_nodes_elsewhere_a_minority_may_go() {
 }
 
 #[test]
+fn a_process_shuts_down_by_a_signal_and_another_node_by_a_command() {
+    let with = |keys: &str| THREE.replace("[nodes.b]", &format!("[nodes.b]\n{keys}"));
+    let cluster = parse(&with("shutdown-signal = 'INT'\nshutdown-timeout = '5s'")).unwrap();
+    let of = |node: &str| (cluster.nodes[node].shutdown_signal, cluster.nodes[node].shutdown_timeout);
+    assert_eq!([of("a"), of("b")], [(Signal::SIGTERM, None), (Signal::SIGINT, Some(Duration::from_secs(5)))]);
+    assert_eq!(cluster.lacks("shutdown"), None);
+    assert!(wrong(&with("shutdown-signal = 'SIGKILL'")).starts_with("three.toml:8: SIGKILL cannot stop"));
+    assert!(wrong(&with("shutdown-signal = 'stop'")).contains("`stop` is not a signal"));
+    assert!(wrong(&with("shutdown = 'x'")).contains("use `shutdown-signal`"));
+
+    let managed = "max-unavailable = 1\n[nodes.a]\nstart = 's'\nkill = 'k'\nendpoint = 'http://a'\n";
+    assert!(parse(managed).unwrap().lacks("shutdown").unwrap().contains("a has no `shutdown`"));
+    assert_eq!(parse(&format!("{managed}shutdown = 'x'")).unwrap().lacks("shutdown"), None);
+    assert!(wrong(&format!("{managed}shutdown-timeout = '1s'")).contains("need `run`"));
+}
+
+#[test]
 fn clocks_disks_and_packets_are_opt_in() {
     let opted = parse(&format!("network = 'namespaces'\nclocks = true\ndisks = true\n{THREE}")).unwrap();
     for (kind, setting) in

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
-use growler_nemesis::cluster::{ClusterError, NodeName, ProcessState, Processes};
+use growler_nemesis::cluster::{ClusterError, NodeName, ProcessState, Processes, Shutdown};
 use growler_nemesis::{Exit, LocalProcesses, NodeCommand, ProxyNetwork};
 use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
@@ -168,6 +168,19 @@ impl Processes for NodeProcesses {
             node.join(&shortage).await
         });
         timeout(JOIN_WAIT, joining).await.ok().and_then(Result::ok).unwrap_or(Ok(()))
+    }
+
+    fn can_shut_down(&self) -> bool {
+        true
+    }
+
+    async fn shut_down(&self, name: &str) -> Result<Shutdown, ClusterError> {
+        // A node handles signals only once it has joined.
+        if self.must_join(name) {
+            self.kill(name).await?;
+            return Ok(Shutdown { killed: Some(true), ..Shutdown::default() });
+        }
+        self.node(name, "shut down")?.process.shut_down(name).await
     }
 
     async fn pause(&self, name: &str) -> Result<(), ClusterError> {

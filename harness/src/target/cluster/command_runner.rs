@@ -285,6 +285,7 @@ impl CommandRunner {
         let commands = self.commands(node).ok_or_else(|| wrong("growler does not manage this node"))?;
         let (order, undo) = match action {
             "kill" => (Some(&commands.kill), Some(&commands.start)),
+            "shutdown" => (commands.shutdown.as_ref(), Some(&commands.start)),
             "pause" => (commands.pause.as_ref(), commands.resume.as_ref()),
             "resume" => (commands.resume.as_ref(), None),
             _ => (Some(self.start_of(place, commands)), None),
@@ -346,7 +347,9 @@ impl CommandRunner {
     }
 
     fn has_nothing_broken(&self, node: &str) -> std::io::Result<()> {
-        ["kill", "pause"].iter().try_for_each(|broken| self.is_mended(&format!("{broken} {node}")))
+        ["kill", "shutdown", "pause"]
+            .iter()
+            .try_for_each(|broken| self.is_mended(&format!("{broken} {node}")))
     }
 
     /// A node has left for good: it is not away, and nothing is to be healed.

@@ -64,7 +64,9 @@ impl Fault for Kill {
         if let Some(processes) = stage.cluster().processes() {
             for node in &found.targets {
                 let pid_before = processes.pid(node);
-                let alive_before = processes.state(node) != ProcessState::Dead;
+                // A node that is shutting down is gone before this fault can kill it.
+                let alive_before =
+                    processes.state(node) != ProcessState::Dead && !stage.is_shutting_down(node);
                 let seen = NodeEvidence { pid_before, alive_before, ..NodeEvidence::default() };
                 self.seen.insert(node.clone(), seen);
             }

@@ -1,0 +1,19 @@
+//! The signal that stops a node gracefully: `shutdown-signal`.
+
+use nix::sys::signal::Signal;
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
+
+/// These cannot be handled, or pause and resume a process.
+const UNSUITABLE: [Signal; 6] =
+    [Signal::SIGKILL, Signal::SIGSTOP, Signal::SIGTSTP, Signal::SIGTTIN, Signal::SIGTTOU, Signal::SIGCONT];
+
+/// Reads a signal's name, with or without `SIG`.
+pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Signal>, D::Error> {
+    let name = String::deserialize(deserializer)?;
+    match format!("SIG{}", name.strip_prefix("SIG").unwrap_or(&name)).parse::<Signal>() {
+        Ok(signal) if !UNSUITABLE.contains(&signal) => Ok(Some(signal)),
+        Ok(signal) => Err(D::Error::custom(format!("{signal} cannot stop a process gracefully"))),
+        Err(_) => Err(D::Error::custom(format!("`{name}` is not a signal such as SIGTERM or SIGINT"))),
+    }
+}
