@@ -52,7 +52,7 @@ pub(crate) use secrets::Secrets;
 pub(crate) use seeds::{Seeds, any_seed};
 pub(crate) use target::{Endpoints, NodeState, Store, StoreNode, Target, Topology};
 pub(crate) use values::{KeyPopularity, duration, key_value};
-pub(crate) use waits::{CATCH_UP_DEFAULT, Deadlines, TABLE_WAIT_DEFAULT};
+pub(crate) use waits::{CATCH_UP_DEFAULT, Deadlines, TABLE_WAIT_DEFAULT, TTL_WAIT_DEFAULT};
 
 /// One test run.
 #[derive(Debug, Clone)]

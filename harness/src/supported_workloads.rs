@@ -10,11 +10,14 @@ use growler_checker::promise::Terms;
 use growler_workloads::dynamodb::Client;
 use growler_workloads::internal::Unrecorded;
 use growler_workloads::tables::{TABLE_WAIT, Tables, Tracker};
-use growler_workloads::workload::{Description, Mode, Popularity, SetUpError, Shape, Workload};
+use growler_workloads::workload::{Description, Mode, Options, Popularity, SetUpError, Shape, Workload};
 
 use crate::clean::{self, table_prefix};
 use crate::interrupt::Interrupt;
 use crate::terminal::say;
+
+/// A survey of all workloads does not wait for expiry as long as a test does.
+const TTL_WAIT: Duration = Duration::from_secs(15);
 
 /// One workload, and whether it can be run.
 pub(crate) struct Offer {
@@ -35,6 +38,8 @@ pub(crate) async fn offers(
 ) -> Vec<Offer> {
     let now = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%S%3fZ").to_string();
     let tables = Tables { prefix: table_prefix(Path::new(&now)), existing: existing.map(str::to_owned) };
+    let mut options = Options::default();
+    options.ttl_wait = TTL_WAIT;
     let mut offers: Vec<Offer> = Vec::new();
     for workload in growler_workloads::workloads().iter().filter(|workload| !workload.is_opt_in()) {
         let gone =
@@ -42,7 +47,7 @@ pub(crate) async fn offers(
         if interrupt.requested() || gone {
             break;
         }
-        if let Ok(made) = growler_workloads::create(workload.name, &shape(workload, &tables)) {
+        if let Ok(made) = growler_workloads::create_with(workload.name, &shape(workload, &tables), &options) {
             let tracker = Tracker::new(TABLE_WAIT, |line| say(&format!("waiting: {line}")));
             let command = clean::command(&[endpoint.to_owned()], existing, &tables.prefix);
             let offer = tokio::select! {

@@ -27,12 +27,18 @@ pub struct Audit {
     /// Those of the notes that say what a run left out.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub not_tested: BTreeMap<String, Vec<String>>,
+    /// Those of the notes that say what a run could not remove.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub left_behind: BTreeMap<String, Vec<String>>,
     /// Why the verdict is not `pass`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reasons: Vec<String>,
-    /// The guarantees that `--only` or `--skip` left out, by workload. They are not among `promises`.
+    /// The guarantees that were left out, by workload. They are not among `promises`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<String>,
+    /// Those of `skipped` that are optional and that no option excluded, each with the reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub left_out: BTreeMap<String, String>,
     /// Each run's share of the time and the caps, and the deadlines of its waits, as sentences.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub limits: Vec<String>,
@@ -45,8 +51,10 @@ impl From<AuditFile> for Audit {
             causes: Vec::new(),
             notes: BTreeMap::new(),
             not_tested: BTreeMap::new(),
+            left_behind: BTreeMap::new(),
             reasons: Vec::new(),
             skipped: Vec::new(),
+            left_out: BTreeMap::new(),
             limits: Vec::new(),
         }
     }

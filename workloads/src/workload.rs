@@ -380,7 +380,7 @@ pub struct Shape {
     pub clocks_jump: bool,
 }
 
-/// Additions to a [`Shape`], for global tables and restores. Start from the default.
+/// Additions to a [`Shape`], for global tables, restores and TTL. Start from the default.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Options {
@@ -396,6 +396,8 @@ pub struct Options {
     pub restore_transactions: bool,
     /// How long one restore may take.
     pub table_wait: Duration,
+    /// How long `ttl` waits for the server to delete an expired item.
+    pub ttl_wait: Duration,
 }
 
 impl Default for Options {
@@ -408,6 +410,8 @@ impl Default for Options {
             restore_tolerance: Duration::from_secs(60),
             restore_transactions: false,
             table_wait: TABLE_WAIT,
+            // Some servers sweep once a minute, and may miss an item once.
+            ttl_wait: Duration::from_secs(150),
         }
     }
 }

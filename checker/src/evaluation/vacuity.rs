@@ -54,6 +54,7 @@ impl fmt::Display for Vacuity {
                 "it ignores eventually consistent reads, and no other read succeeded ({reads} ignored)"
             )?,
         }
-        self.promise.map_or(Ok(()), |promise| write!(f, "; check them with --promise {promise}"))
+        self.promise
+            .map_or(Ok(()), |promise| write!(f, "; check them with `growler check --promise {promise}`"))
     }
 }

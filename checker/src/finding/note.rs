@@ -29,6 +29,8 @@ pub enum NoteKind {
     NotConfirmed,
     /// Growler started no node, so it could not see a crash.
     NodesNotWatched,
+    /// Tables or items that the run could not remove.
+    LeftBehind,
     /// Anything else.
     #[serde(other)]
     Remark,
@@ -41,7 +43,7 @@ impl NoteKind {
             Self::BlindSpot => "blind spot: ",
             Self::NotTested => "not tested: ",
             Self::NotConfirmed => "not confirmed: ",
-            Self::NodesNotWatched | Self::Remark => "",
+            Self::NodesNotWatched | Self::LeftBehind | Self::Remark => "",
         }
     }
 }

@@ -115,7 +115,7 @@ impl Transfers {
         match end {
             End::Stopped(read) if wrong.is_empty() && faults.is_empty() => findings.undecided(format!(
                 "every balance is within its bounds, but the search found no order of the transfers that explains the read \
-                 at event {} within its budget; --promise conservation checks only the totals",
+                 at event {} within its budget; `growler check --promise conservation` checks only the totals",
                 whole.reads[read].operation.index
             )),
             _ => causes.add(&whole, None, faults, end),

@@ -13,13 +13,14 @@ mod summary;
 
 use std::path::Path;
 
+use growler_checker::finding::NoteKind;
 use growler_results::audit::{Answer, Asked, Audit, AuditFile};
 use growler_results::suite::SuiteFile;
 use growler_results::verdict::Verdict;
 use growler_workloads::audit::Guarantee;
 
 use outcome::Outcome;
-pub(crate) use plan::Plan;
+pub(crate) use plan::{Overlap, Plan};
 pub(crate) use run_options::RunOptions;
 pub(crate) use selection::Selection;
 
@@ -60,8 +61,13 @@ pub(crate) fn evaluate(
     audit.notes = suite.notes.clone();
     for outcome in &outcomes {
         let notes = outcome.results.iter().flat_map(|results| &results.typed_notes);
-        for note in notes.filter(|note| note.kind == growler_checker::finding::NoteKind::NotTested) {
-            audit.not_tested.entry(outcome.guarantee.workload.to_owned()).or_default().push(note.to_string());
+        for note in notes {
+            let by_workload = match note.kind {
+                NoteKind::NotTested => &mut audit.not_tested,
+                NoteKind::LeftBehind => &mut audit.left_behind,
+                _ => continue,
+            };
+            by_workload.entry(outcome.guarantee.workload.to_owned()).or_default().push(note.to_string());
         }
     }
     audit.reasons = reasons;
@@ -86,12 +92,11 @@ fn record(suite: &mut SuiteFile, result: &Asked, verdict: Verdict) {
 fn conclude(suite: &mut SuiteFile, rows: &[Asked]) -> (Verdict, Vec<String>) {
     suite.conclude();
     let mut verdict = suite.verdict.unwrap_or(Verdict::Internal);
-    let reason = |kind: Verdict| {
-        let failed = suite.rows.iter().filter(|row| row.verdict.unwrap_or(Verdict::Interrupted) == kind);
-        let names: Vec<_> = failed.map(|row| row.name.as_str()).collect();
-        (kind != Verdict::Pass && !names.is_empty()).then(|| format!("{kind}: {}", names.join(", ")))
+    let counts_as = |row: &Asked| {
+        let run = suite.rows.iter().find(|run| run.name == row.workload);
+        run.and_then(|run| run.verdict).unwrap_or(Verdict::Interrupted)
     };
-    let mut reasons: Vec<_> = Verdict::ALL.into_iter().filter_map(reason).collect();
+    let mut reasons = summary::reasons(rows, counts_as);
     if verdict == Verdict::Pass && !rows.iter().any(|row| matches!(row.answer, Answer::Kept | Answer::Broken))
     {
         verdict = Verdict::Vacuous;

@@ -53,6 +53,8 @@ pub(crate) struct Ready {
     pub(crate) arguments: Vec<Arguments>,
     /// What the progress lines call a run with these results, if not by its verdict.
     pub(crate) label: fn(&Results) -> Option<&'static str>,
+    /// A row that mostly waits. Its runs start at once, and do not count towards `parallel`.
+    pub(crate) beside: Option<usize>,
 }
 
 impl Ready {
@@ -123,7 +125,7 @@ pub(crate) fn parse(
         map: file.map,
         ..SuiteFile::default()
     };
-    Ok(Ready { suite, arguments, label: |_| None })
+    Ok(Ready { suite, arguments, label: |_| None, beside: None })
 }
 
 #[cfg(test)]

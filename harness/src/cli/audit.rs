@@ -11,7 +11,7 @@ use growler_results::schema::Versioned;
 use growler_results::verdict::Verdict;
 use serde_json::json;
 
-use crate::campaign::audit::{self, Plan, RunOptions, Selection};
+use crate::campaign::audit::{self, Overlap, Plan, RunOptions, Selection};
 use crate::campaign::suite;
 use crate::error::{Blame, CommandError};
 use crate::run::outlook_of_all;
@@ -87,15 +87,19 @@ impl AuditCommand {
             let why = "an audit checks DynamoDB's API, which an external client hides; use `growler test` or `growler suite`";
             return Err(anyhow::anyhow!(why)).usage();
         }
-        // Runs that share a cluster would suffer each other's faults.
-        let is_serial = cluster.as_ref().is_some_and(|cluster| !cluster.is_ours());
-        let plan = Plan::new(self.selection.guarantees(), self.time, is_serial);
-        self.add_own_options(plan.parallel);
+        let overlap = match &cluster {
+            Some(cluster) if !cluster.is_ours() => Overlap::Serial,
+            // The bundled store deletes an expired item at once.
+            None if self.endpoint.is_empty() => Overlap::Parallel,
+            _ => Overlap::BesideExpiry,
+        };
+        let plan = Plan::new(self.selection.guarantees(), self.time, overlap);
+        self.add_own_options(plan.peak());
         let left_out = plan.leave_out(&mut self.selection, &self.options, self.seed, earlier.as_ref());
         self.selection.check().usage()?;
-        let plan = Plan::new(self.selection.guarantees(), self.time, is_serial);
+        let plan = Plan::new(self.selection.guarantees(), self.time, overlap);
         let (suite, mut limits) = plan.suite(&self.options, self.seed).usage()?;
-        limits.extend(left_out);
+        limits.extend(left_out.iter().map(|(name, why)| format!("{name} is left out: {why}")));
         let mut preview = limits.clone();
         if self.dry_run || self.allow_remote {
             preview.splice(..0, outlook_of_all(&suite.specs().internal()?, plan.parallel));
@@ -115,6 +119,7 @@ impl AuditCommand {
         let mut audit =
             audit::evaluate(&mut reports.suite, target, &directory, &self.selection, earlier.as_ref());
         audit.limits = limits;
+        audit.left_out = left_out;
         reports.audit = Some(audit);
         let verdict = reports.publish();
         let audit = reports.audit.context("the audit has no result").internal()?;
@@ -124,13 +129,16 @@ impl AuditCommand {
         } else {
             super::print_verdict(Some(verdict));
             super::print_lines(audit.lines());
+            if !audit.causes.is_empty() {
+                super::print(&format!("bug reports and scripts: growler repro {}", directory.display()));
+            }
             super::print(&format!("report: {}", directory.join("audit.html").display()));
             super::print(&directory.display().to_string());
         }
         Ok(verdict)
     }
 
-    /// Passes on the options that the audit defines itself.
+    /// Passes on the options that the audit defines itself. Up to `parallel` runs share the rate.
     fn add_own_options(&mut self, parallel: u32) {
         let options = [
             ("endpoint", (!self.endpoint.is_empty()).then(|| json!(self.endpoint))),

@@ -71,7 +71,7 @@ pub(crate) trait Driver: Criteria {
     async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), String>;
 
     /// Undoes the set-up, also a partial one, and returns notes for the report.
-    async fn tear_down(&self) -> Vec<String>;
+    async fn tear_down(&self) -> Vec<Note>;
 
     /// The source of operations. Called once, after the set-up.
     fn generator(&self) -> Box<dyn Generator>;

@@ -104,7 +104,7 @@ impl Run {
         let detail = if self.spec.client.is_some() { "stopping clients" } else { "removing tables" };
         let began = self.begin_phase("tear-down", detail);
         driver.avoid(&members::absent(&roster, &system.nodes()));
-        self.notes.warnings.extend(driver.tear_down().await);
+        self.notes.typed.extend(driver.tear_down().await);
         self.notes.spent = driver.spent();
         self.end_phase("tear-down", began);
         Ok(())

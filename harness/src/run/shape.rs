@@ -38,6 +38,7 @@ pub(crate) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options 
     options.restore_tolerance = restore_tolerance(spec, plan);
     options.restore_transactions = spec.restores.transactions;
     options.table_wait = spec.deadlines.tables;
+    options.ttl_wait = spec.deadlines.ttl;
     options
 }
 

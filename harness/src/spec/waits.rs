@@ -1,10 +1,10 @@
-//! Options of `growler test` that say how long tables, streams and indexes are waited for.
+//! Options of `growler test` that say how long tables, streams, indexes and expiry are waited for.
 
 use std::time::Duration;
 
 use clap::Args;
 use growler_workloads::tables::TABLE_WAIT;
-use growler_workloads::workload::Deadline;
+use growler_workloads::workload::{Deadline, Options};
 use serde::Serialize;
 
 use super::target::Target;
@@ -24,6 +24,11 @@ pub(crate) const TABLE_WAIT_DEFAULT: &str = "10m, or 30s for a system that growl
 /// The default of `--catch-up`, for the help and the audit.
 pub(crate) const CATCH_UP_DEFAULT: &str = "2m, or --max-lag";
 
+/// The default of `--ttl-wait`, for the help and the audit.
+pub(crate) const TTL_WAIT_DEFAULT: &str = "150s";
+
+const TTL_WAIT_HELP: &str =
+    "Wait this long, before the load of `ttl`, for the server to delete an expired item";
 const TABLE_WAIT_HELP: &str = "Wait this long for a table to become active, and again to become deletable";
 const CATCH_UP_HELP: &str =
     "Wait this long after the last write for a stream, global index or region to catch up";
@@ -48,6 +53,12 @@ pub(crate) struct Waits {
     /// 30s for a cluster that growler starts, and no bound for other targets]
     #[arg(long, value_parser = duration, value_name = "TIME", hide_short_help = true)]
     max_lag: Option<Duration>,
+
+    #[arg(help = TTL_WAIT_HELP, long_help = format!(
+        "{TTL_WAIT_HELP}\n\nIf it has not, the workload cannot be tested. [default: {TTL_WAIT_DEFAULT}]"
+    ))]
+    #[arg(long, value_parser = duration, value_name = "TIME", hide_short_help = true)]
+    ttl_wait: Option<Duration>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -56,6 +67,8 @@ pub(crate) struct Deadlines {
     pub(crate) tables: Duration,
     /// For a stream or global index.
     pub(crate) catch_up: Deadline,
+    /// For the deletion of an expired item.
+    pub(crate) ttl: Duration,
 }
 
 impl Waits {
@@ -77,6 +90,7 @@ impl Waits {
         Deadlines {
             tables: self.table_wait.unwrap_or(own_bound.map_or(TABLE_WAIT, |_| OWN_TABLE_WAIT)),
             catch_up,
+            ttl: self.ttl_wait.unwrap_or(Options::default().ttl_wait),
         }
     }
 }
@@ -103,10 +117,12 @@ mod tests {
             (&bundled, None, Some(20), Some(2), Deadline::bound(seconds(20))),
         ] {
             let waits =
-                Waits { table_wait: None, catch_up: catch_up.map(seconds), max_lag: max_lag.map(seconds) };
+                Waits { catch_up: catch_up.map(seconds), max_lag: max_lag.map(seconds), ..Waits::default() };
             let resolved = waits.resolve(target, seconds(10), max_staleness.map(seconds));
             assert_eq!(resolved.catch_up, expected, "{waits:?}");
         }
-        assert!(Waits::default().resolve(&endpoint, seconds(10), None).tables >= seconds(500));
+        let defaults = Waits::default().resolve(&endpoint, seconds(10), None);
+        assert!(defaults.tables >= seconds(500));
+        assert_eq!(defaults.ttl, duration(TTL_WAIT_DEFAULT).unwrap());
     }
 }

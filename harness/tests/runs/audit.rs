@@ -7,6 +7,7 @@ use std::process::Output;
 
 use serde_json::Value;
 
+use crate::runs::clean::answering;
 use crate::support::ports::reserve_address;
 use crate::support::store::Store;
 use crate::support::{code, growler, json, latest, stderr, stdout};
@@ -40,17 +41,28 @@ fn answers(audit: &Value) -> Vec<&str> {
 
 /// A proxy that responds with `error` to requests that contain any of `parts`, and forwards the rest.
 fn rejecting(store: &Store, parts: &'static [&'static str], error: &'static str) -> String {
+    let matches = move |request: &str| parts.iter().any(|part| request.contains(part));
+    intercepting(store, matches, "400 Bad Request", &format!(r#"{{"__type":"x#{error}"}}"#))
+}
+
+/// A proxy that gives this response to the requests that match, and forwards the rest.
+fn intercepting(
+    store: &Store,
+    matches: impl Fn(&str) -> bool + Copy + Send + 'static,
+    status: &str,
+    body: &str,
+) -> String {
+    let own = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let backend = store.url().trim_start_matches("http://").to_owned();
-    let serve = move |client: TcpStream, backend: &str| {
+    let serve = move |client: TcpStream, backend: &str, own: &str| {
         let mut server = BufReader::new(TcpStream::connect(backend).ok()?);
         let mut client = BufReader::new(client);
         loop {
             let request = message(&mut client)?;
-            let response = if parts.iter().any(|part| request.contains(part)) {
-                let body = format!(r#"{{"__type":"x#{error}"}}"#);
-                format!("HTTP/1.1 400 Bad Request\r\ncontent-length: {}\r\n\r\n{body}", body.len())
+            let response = if matches(&request) {
+                own.to_owned()
             } else {
                 server.get_mut().write_all(request.as_bytes()).ok()?;
                 message(&mut server)?
@@ -60,8 +72,8 @@ fn rejecting(store: &Store, parts: &'static [&'static str], error: &'static str)
     };
     std::thread::spawn(move || {
         for client in listener.incoming().map_while(Result::ok) {
-            let backend = backend.clone();
-            std::thread::spawn(move || -> Option<()> { serve(client, &backend) });
+            let (backend, own) = (backend.clone(), own.clone());
+            std::thread::spawn(move || -> Option<()> { serve(client, &backend, &own) });
         }
     });
     url
@@ -122,6 +134,28 @@ fn a_missing_feature_passes_only_beside_a_tested_guarantee() {
     let report = Path::new(result["promises"][0]["report"].as_str().unwrap());
     let test = json(&latest(out.path()).join(report.with_file_name("test.json")));
     assert_eq!((&test["seed"], &test["options"]["timeout"]), (&7.into(), &"30s".into()));
+}
+
+#[test]
+fn a_server_that_deletes_no_expired_item_is_waited_for_as_long_as_the_user_says() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    let url = answering(store.url(), "UpdateTimeToLive", "200 OK", "{}");
+    let (result, output) = audit(&url, out.path(), &["--only", "ttl", "--ttl-wait", "300ms"], "vacuous");
+    assert_eq!(answers(&result), ["not-shown"]);
+    assert!(stdout(&output).contains("still present after 300ms"), "{}", stdout(&output));
+}
+
+#[test]
+fn a_sweep_that_precedes_the_load_is_checked() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    // An item whose expiry time was extended is gone after the first sweep. The items of the load are unharmed.
+    let is_swept = |request: &str| request.contains(".GetItem") && request.contains("witness-3");
+    let url = intercepting(&store, is_swept, "200 OK", "{}");
+    let options = ["--only", "ttl", "--time", "2m", "--max-requests", "500", "--timeout", "30s"];
+    let (result, output) = audit(&url, out.path(), &options, "violation");
+    assert_eq!(result["promises"][0]["anomalies"], serde_json::json!({"early-expiry": 1}), "{result}");
+    let printed = stdout(&output);
+    assert!(printed.contains("broken: ttl") && printed.contains("growler repro "), "{printed}");
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! An audit as text and as HTML. Both show only what `audit.json` holds.
 
+use std::collections::BTreeMap;
+
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 
@@ -10,9 +12,14 @@ use crate::report::{STYLE, render_template};
 use crate::suite::page::SUITE_STYLE;
 use crate::suite::{SuiteFile, summary};
 use crate::text::visible::visible;
-use crate::text::words::{self, count, grouped};
+use crate::text::words::{self, clip, count, counted, grouped};
 
 const TEMPLATES: [(&str, &str); 1] = [("audit.html", include_str!("audit.html"))];
+
+/// Limits that keep the text on one screen: the causes, the characters of a line, and those of a reason.
+const CAUSES_MAX: usize = 5;
+const LINE_CHARS_MAX: usize = 118;
+const REASON_CHARS_MAX: usize = 236;
 
 impl Answer {
     /// Its label in reports.
@@ -63,18 +70,20 @@ fn tally<'a>(counts: impl Iterator<Item = (&'a String, u64)>) -> String {
 }
 
 impl CauseGroup {
+    fn broken(&self) -> String {
+        if self.breaks.is_empty() { "no listed guarantee".to_owned() } else { self.breaks.join(", ") }
+    }
+
     /// The labelled details of a cause.
     fn facts(&self) -> Vec<(&'static str, String)> {
         let anomalies = |side_effect| {
             let findings = self.findings.iter().filter(|finding| finding.side_effect == side_effect);
             tally(findings.map(|finding| (&finding.anomaly, finding.count)))
         };
-        let breaks =
-            if self.breaks.is_empty() { "no listed guarantee".to_owned() } else { self.breaks.join(", ") };
         let facts = [
             ("anomalies", anomalies(false)),
             ("possible side effects", anomalies(true)),
-            ("breaks", breaks),
+            ("breaks", self.broken()),
             ("leaves undecided", self.undecided.join(", ")),
         ];
         facts.into_iter().filter(|(_, text)| !text.is_empty()).collect()
@@ -97,30 +106,62 @@ impl Audit {
         summary::with_table(suite, &self.preamble(), &names, &rows)
     }
 
-    /// The lines below the verdict in every report.
-    fn preamble(&self) -> Vec<String> {
-        let skipped = format!("left out by --only or --skip: {}", self.skipped.join(", "));
-        self.reasons.iter().cloned().chain((!self.skipped.is_empty()).then_some(skipped)).collect()
+    fn number(&self, answer: Answer) -> usize {
+        self.table.promises.iter().filter(|row| row.answer == answer).count()
     }
 
-    /// The text for standard output: the verdict's reasons, the guarantees with their notes, then the causes.
+    /// The lines below the verdict in every report.
+    fn preamble(&self) -> Vec<String> {
+        let mut lines = self.reasons.clone();
+        let (unasked, asked): (Vec<_>, Vec<_>) =
+            self.skipped.iter().map(String::as_str).partition(|name| self.left_out.contains_key(*name));
+        for (label, names) in [("left out by --only or --skip", asked), ("optional, and not run", unasked)] {
+            lines.extend((!names.is_empty()).then(|| format!("{label}: {}", names.join(", "))));
+        }
+        lines
+    }
+
+    /// The text for standard output, which fits one screen: the verdict's reasons, a line for each guarantee, and the most
+    /// severe causes. Examples and notes are in the reports, except for what was left behind.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         let mut lines: Vec<_> = self.preamble().iter().map(|line| format!("  {line}")).collect();
         let width = self.table.promises.iter().map(|row| row.workload.len()).max().unwrap_or(0);
+        let mut said = BTreeMap::new();
         for row in &self.table.promises {
-            lines.push(format!("{:<width$}  {:<11}  {}", row.workload, row.answer.words(), row.promise));
-            let details = std::iter::once(row.grounds()).chain(self.notes_of(row).iter().cloned());
-            lines.extend(
-                details.filter(|text| !text.is_empty()).map(|text| format!("{:width$}{:17}{text}", "", "")),
-            );
+            let (detail, chars_max) = match row.answer {
+                Answer::Kept => (row.promise.clone(), LINE_CHARS_MAX),
+                Answer::Broken => (row.grounds(), LINE_CHARS_MAX),
+                // An unreachable server gives every row the same long reason.
+                _ => match *said.entry(row.grounds()).or_insert(&row.workload) {
+                    first if *first == row.workload || row.reasons.is_empty() => {
+                        (row.grounds(), REASON_CHARS_MAX)
+                    }
+                    first => (format!("the same as {first}"), LINE_CHARS_MAX),
+                },
+            };
+            let line = format!("{:<width$}  {:<11}  {detail}", row.workload, row.answer.words());
+            lines.push(clip(line.trim_end(), chars_max));
         }
-        for (number, group) in (1..).zip(&self.causes) {
+        let counts = [Answer::Kept, Answer::Broken, Answer::NotShown, Answer::NotOffered]
+            .map(|answer| format!("{} {}", self.number(answer), answer.words()));
+        lines.push(counts.join(", "));
+        for (number, group) in (1..).zip(self.causes.iter().take(CAUSES_MAX)) {
             let known = if group.known { " (known)" } else { "" };
-            lines.extend([String::new(), format!("cause {number}{known}: {}", group.summary)]);
-            lines.extend(group.findings.first().map(|first| format!("  example: {}", first.example)));
-            lines.extend(group.facts().iter().map(|(label, text)| format!("  {label}: {text}")));
+            let line = format!("cause {number}{known}: {}; breaks {}", group.summary, group.broken());
+            lines.push(clip(&line, LINE_CHARS_MAX));
         }
+        let more = self.causes.len().saturating_sub(CAUSES_MAX);
+        let (notes, omitted) =
+            (self.notes.values().flatten().count(), self.not_tested.values().flatten().count());
+        let rest = [
+            (more > 0).then(|| counted(more, "more cause")),
+            (notes > 0).then(|| counted(notes, "note")),
+            (omitted > 0).then(|| format!("{omitted} of them on what was not tested")),
+        ];
+        let rest: Vec<_> = rest.into_iter().flatten().collect();
+        lines.extend((!rest.is_empty()).then(|| format!("only in the report: {}", rest.join(", "))));
+        lines.extend(self.left_behind.values().flatten().cloned());
         lines.iter().map(|line| visible(line).to_string()).collect()
     }
 
@@ -130,7 +171,7 @@ impl Audit {
     /// [`ReportError::Render`] on a defect of the template.
     pub fn page(&self) -> Result<String, ReportError> {
         let table = &self.table;
-        let number = |answer| table.promises.iter().filter(|row| row.answer == answer).count();
+        let number = |answer| self.number(answer);
         let row = |row: &Asked| {
             let omitted = self.not_tested.get(&row.workload).cloned().unwrap_or_default();
             let notes: Vec<_> =
@@ -167,8 +208,6 @@ impl Audit {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
     use crate::audit::AuditFile;
     use crate::verdict::Verdict;

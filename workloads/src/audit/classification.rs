@@ -1,7 +1,7 @@
 //! The cause that one finding suggests by itself: from its name or, if that is general, from its API calls.
 
 use growler_checker::anomaly::descriptor::{CauseRule, Defect, Descriptor};
-use growler_checker::anomaly::{Anomaly, Facet};
+use growler_checker::anomaly::{Anomaly, Facet, LOST_WRITE};
 use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{INDEX_READ, Operation};
 
@@ -99,6 +99,8 @@ impl Evidence {
             (_, _, [Cause::Cancellation]) if self.facet == Some(Facet::Acknowledgements) => {
                 Cause::Cancellation
             }
+            // Nor is the sweep that deleted an item without an expiry time.
+            (_, _, [Cause::Expiry]) if self.name == LOST_WRITE => Cause::Expiry,
             (_, Some(feature), _) => feature,
             (Some(Facet::Images), ..) => Cause::StaleImages,
             _ => default,

@@ -5,15 +5,18 @@
 //! from shortly before the expiry. It can never remove a renewed item, which has another value and a month to live.
 
 mod renewals;
+mod witnesses;
 
 use std::time::Duration;
 
+use growler_checker::history::Key;
 use serde::Serialize;
 
 use crate::descriptor::prelude::*;
 use crate::dynamodb::request::{ALL_OLD, Expressions, PutItem, TimeToLive, UpdateItem, UpdateTimeToLive};
 use crate::operations::expiry::{self, MONTH, in_seconds};
 use crate::operations::old_images::{Replaced, WriteCall};
+use crate::workload::Options;
 use renewals::RenewalGenerator;
 
 pub(crate) static TTL: Descriptor = Descriptor {
@@ -29,7 +32,7 @@ pub(crate) static TTL: Descriptor = Descriptor {
     // An item is renewed once.
     scenario: Scenario { functions: &["write", "read"], races: false, checks: model_checks },
     promised: promised::ITEMS,
-    dynamodb: |shape, _| Box::new(Expiring::new(shape)),
+    dynamodb: |shape, options| Box::new(Expiring::new(shape, options)),
     tables: TableKind::Expiring,
     actions: &[],
     cost,
@@ -70,15 +73,14 @@ const SECONDS: u64 = 3;
 /// An item is not removed earlier than this after it was written, with clocks that differ by a second at most.
 const NOT_BEFORE: Duration = Duration::from_secs(1);
 
-/// How long a service may take to remove the first item. DynamoDB itself takes days, and no run is so long.
-const LONGEST: Duration = Duration::from_secs(15);
-
-/// Between two reads of the probe item.
-const PAUSE: Duration = Duration::from_millis(100);
-
 pub(crate) struct Expiring {
     table: Table,
     replaced: Replaced,
+    /// How long the first expired item may stay.
+    wait: Duration,
+    /// How long the load lasts.
+    duration: Duration,
+    witnesses: Vec<Key>,
 }
 
 #[derive(Serialize)]
@@ -91,9 +93,10 @@ struct Register<'a> {
 }
 
 impl Expiring {
-    pub(crate) fn new(shape: &Shape) -> Self {
+    pub(crate) fn new(shape: &Shape, options: &Options) -> Self {
         let table = shape.tables.table(TTL.name(), false, Some(Layout::Expiring));
-        Self { table, replaced: Replaced::default() }
+        let (wait, duration) = (options.ttl_wait, options.duration);
+        Self { table, replaced: Replaced::default(), wait, duration, witnesses: Vec::new() }
     }
 
     fn put<'a>(&'a self, partition: &'a str, value: i64, via: &str) -> PutItem<'a, Register<'a>> {
@@ -121,23 +124,15 @@ impl Binding for Expiring {
         let retrier = Retrier::new(client, TTL.name());
         let time_to_live_specification = TimeToLive { attribute_name: EXPIRES, enabled: true };
         retrier.ask(&UpdateTimeToLive { table_name: self.table.name(), time_to_live_specification }).await?;
-        retrier.ask(&self.put("probe", 1, SOON)).await?;
-        let began = retrier.waited();
-        while retrier.ask(&self.table.get(self.table.only("probe"), true)).await?.item.is_some() {
-            if retrier.waited() - began > LONGEST {
-                let why = format!(
-                    "an expired item was still present {} s later, as DynamoDB allows",
-                    LONGEST.as_secs()
-                );
-                return Err(PrepareError::untestable(client, TTL.name(), &why));
-            }
-            tokio::time::sleep(PAUSE).await;
-        }
         Ok(())
     }
 
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+        Ok(Vec::from_iter(self.witness_sweep(client, journal).await?))
+    }
+
     fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(RenewalGenerator::new(shape))
+        Box::new(RenewalGenerator::new(shape, self.witnesses.clone()))
     }
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {

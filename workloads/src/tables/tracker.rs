@@ -73,9 +73,20 @@ impl Tracker {
         let (now, mut state) = (Instant::now(), self.state.lock());
         let uncounted = state.counted.replace(now).map_or(waited, |counted| waited.min(now - counted));
         state.waited += uncounted;
+        drop(state);
+        self.report(why, waited, self.limit);
+    }
+
+    /// Reports a wait of the set-up that is not for a table, if this task has a tracker.
+    pub(crate) fn report_wait(why: &str, waited: Duration, limit: Duration) {
+        let _ = TRACKER.try_with(|tracker| tracker.report(why, waited, limit));
+    }
+
+    fn report(&self, why: &str, waited: Duration, limit: Duration) {
+        let (now, mut state) = (Instant::now(), self.state.lock());
         if waited >= REPORT_AFTER && state.reported.is_none_or(|reported| now - reported >= REPORT_EVERY) {
             state.reported = Some(now);
-            (self.report)(&format!("{why} ({} s of at most {:?})", waited.as_secs(), self.limit));
+            (self.report)(&format!("{why} ({} s of at most {limit:?})", waited.as_secs()));
         }
     }
 }

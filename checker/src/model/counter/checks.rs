@@ -40,7 +40,7 @@ impl Check for LinearizableCounter {
             for reason in &mut result.unknown {
                 reason.push_str(
                     "; the bounds hold for every read, which is all that Jepsen's counter check requires: \
-                     check only that with --promise bounded",
+                     check only that with `growler check --promise bounded`",
                 );
             }
         }

@@ -1,11 +1,13 @@
 //! Divides an audit's time and caps among its runs.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use growler_results::audit::Audit;
 use growler_workloads::audit::{GUARANTEES, Guarantee};
+use growler_workloads::internal::{TableKind, table_kind};
 use serde_json::json;
 
 use super::outcome;
@@ -23,50 +25,74 @@ const TIME: Duration = Duration::from_secs(300);
 /// The load of each run if `--time` is too short for any, and its time for checking. Released versions accepted every `--time`.
 const FALLBACK: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(10));
 
+/// Which runs may overlap.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Overlap {
+    /// None: runs that share a cluster would suffer each other's faults.
+    Serial,
+    /// [`PARALLEL`] runs.
+    Parallel,
+    /// These, and the one that waits for an item to expire, which may take minutes.
+    BesideExpiry,
+}
+
 /// The runs of an audit.
 #[derive(Debug)]
 pub(crate) struct Plan {
     guarantees: Vec<&'static Guarantee>,
     pub(crate) parallel: u32,
+    /// The position of the run that takes none of the `parallel` slots.
+    beside: Option<usize>,
     /// Each run's time for its load and its checks.
     load: Duration,
     check: Duration,
 }
 
 impl Plan {
-    /// Fits the load and checks of these guarantees into `time`. `is_serial` forbids concurrent runs.
-    pub(crate) fn new(guarantees: Vec<&'static Guarantee>, time: Option<Duration>, is_serial: bool) -> Self {
+    /// Fits the load and checks of these guarantees into `time`.
+    pub(crate) fn new(guarantees: Vec<&'static Guarantee>, time: Option<Duration>, overlap: Overlap) -> Self {
         let count = |runs: usize| u32::try_from(runs).unwrap_or(u32::MAX).max(1);
-        let (runs, most) = (count(guarantees.len()), if is_serial { 1 } else { PARALLEL });
-        let parallel = runs.min(most);
-        let slot = match time {
-            Some(time) => time / runs.div_ceil(parallel),
-            None => TIME / count(GUARANTEES.iter().filter(|row| !is_opt_in(row)).count()).div_ceil(most),
+        let most = if overlap == Overlap::Serial { 1 } else { PARALLEL };
+        let is_beside = |row: &Guarantee| {
+            overlap == Overlap::BesideExpiry
+                && row.description().and_then(table_kind) == Some(TableKind::Expiring)
         };
+        let beside =
+            guarantees.iter().position(|row| is_beside(row)).filter(|_| count(guarantees.len()) > most);
+        let runs = count(guarantees.len() - usize::from(beside.is_some()));
+        let parallel = runs.min(most);
+        let usual = GUARANTEES.iter().filter(|row| !is_opt_in(row) && !is_beside(row));
+        let slot =
+            time.map_or(TIME / count(usual.count()).div_ceil(most), |time| time / runs.div_ceil(parallel));
         let tenths = |time: Duration| Duration::new(time.as_secs(), time.subsec_millis() / 100 * 100_000_000);
         // What remains is for reading the history back, which the limit of the checks does not cover.
-        Self { guarantees, parallel, load: tenths(slot * 2 / 3), check: tenths(slot * 3 / 10) }
+        Self { guarantees, parallel, beside, load: tenths(slot * 2 / 3), check: tenths(slot * 3 / 10) }
     }
 
-    /// Removes from `selection` the optional guarantees that must not run unasked. Returns a sentence for each.
+    /// The most runs that are under load at one time.
+    pub(crate) fn peak(&self) -> u32 {
+        self.parallel + u32::from(self.beside.is_some())
+    }
+
+    /// Removes from `selection` the optional guarantees that must not run unasked. Returns the reason for each.
     pub(crate) fn leave_out(
         &self,
         selection: &mut Selection,
         options: &RunOptions,
         seed: u64,
         earlier: Option<&Audit>,
-    ) -> Vec<String> {
-        let mut lines = Vec::new();
+    ) -> BTreeMap<String, String> {
+        let mut reasons = BTreeMap::new();
         for &guarantee in &self.guarantees {
             let name = guarantee.workload;
             if selection.is_optional(name)
                 && let Some(why) = self.obstacle(guarantee, options, seed, earlier)
             {
                 selection.skip.push(name.to_owned());
-                lines.push(format!("{name} is left out: {why}"));
+                reasons.insert(name.to_owned(), why);
             }
         }
-        lines
+        reasons
     }
 
     fn obstacle(
@@ -81,7 +107,7 @@ impl Plan {
         if options.get("table").is_some() {
             return Some("it needs tables of its own".to_owned());
         }
-        if let Err(error) = (Self { guarantees: vec![guarantee], ..*self }).suite_with(
+        if let Err(error) = (Self { guarantees: vec![guarantee], beside: None, ..*self }).suite_with(
             (self.load, self.check),
             "",
             options,
@@ -116,10 +142,12 @@ impl Plan {
         options: &RunOptions,
         seed: u64,
     ) -> anyhow::Result<(Ready, Vec<String>)> {
-        let Self { guarantees, parallel, .. } = self;
+        let Self { guarantees, parallel, beside, .. } = self;
         let runs = guarantees.len();
+        let extra =
+            beside.map(|at| format!(", and {} beside them", guarantees[at].workload)).unwrap_or_default();
         let times = format!(
-            "{origin} {load:?} of load and {check:?} of checking ({runs} in all, {parallel} at a time)"
+            "{origin} {load:?} of load and {check:?} of checking ({runs} in all, {parallel} at a time{extra})"
         );
         let mut limits: Vec<_> = std::iter::once(times).chain(options.deadlines()).collect();
         let mut text = format!("name = \"audit\"\nparallel = {parallel}\n[defaults]\n");
@@ -143,9 +171,10 @@ impl Plan {
                 }
             }
         }
-        for (place, guarantee) in (0..).zip(guarantees) {
+        for (at, guarantee) in guarantees.iter().enumerate() {
             let name = guarantee.workload;
-            let own = if place < *parallel { first.as_str() } else { "" };
+            let ahead = at - usize::from(beside.is_some_and(|beside| beside < at));
+            let own = if ahead < *parallel as usize || *beside == Some(at) { first.as_str() } else { "" };
             write!(text, "[[test]]\nname = \"{name}\"\n[test.options]\nworkload = \"{name}\"\n{own}")?;
             let needed = least_load(guarantee, options);
             if needed > load {
@@ -161,7 +190,7 @@ impl Plan {
             let causes: Vec<_> = e.chain().skip(1).map(ToString::to_string).collect();
             if causes.is_empty() { e } else { anyhow::anyhow!(causes.join(": ")) }
         })?;
-        Ok((Ready { label: outcome::label, ..ready }, limits))
+        Ok((Ready { label: outcome::label, beside: *beside, ..ready }, limits))
     }
 }
 
@@ -191,7 +220,8 @@ mod tests {
     use crate::spec::TestSpec;
 
     fn plan(runs: usize, seconds: Option<u64>, is_serial: bool) -> Plan {
-        Plan::new(GUARANTEES[..runs].iter().collect(), seconds.map(Duration::from_secs), is_serial)
+        let overlap = if is_serial { Overlap::Serial } else { Overlap::Parallel };
+        Plan::new(GUARANTEES[..runs].iter().collect(), seconds.map(Duration::from_secs), overlap)
     }
 
     fn specs(plan: &Plan, options: &RunOptions) -> Vec<TestSpec> {
@@ -228,8 +258,9 @@ mod tests {
             }
             let include = include.iter().map(|name| (*name).to_owned()).collect();
             let mut selection = Selection { include, ..Selection::default() };
-            Plan::new(selection.guarantees(), None, false).leave_out(&mut selection, &options, 1, None);
-            let specs = specs(&Plan::new(selection.guarantees(), None, false), &options);
+            let plan = |selection: &Selection| Plan::new(selection.guarantees(), None, Overlap::Parallel);
+            plan(&selection).leave_out(&mut selection, &options, 1, None);
+            let specs = specs(&plan(&selection), &options);
             assert_eq!(specs.len() + selection.skip.len(), GUARANTEES.len());
             selection.skip.join(" ")
         };
@@ -238,6 +269,23 @@ mod tests {
         assert_eq!(left_out(&["http://127.0.0.1:1"], &[], false), "global-table global-table-strong restore");
         assert_eq!(left_out(&regions, &[], false), "global-table-strong restore");
         assert_eq!(left_out(&regions, &["restore"], true), "global-table global-table-strong");
+    }
+
+    #[test]
+    fn the_wait_for_expiry_takes_no_slot() {
+        let plan = |only: &[&str], overlap| {
+            let guarantees = GUARANTEES.iter().filter(|row| only.contains(&row.workload)).collect();
+            Plan::new(guarantees, Some(Duration::from_secs(30)), overlap)
+        };
+        let three = plan(&["register", "set", "ttl"], Overlap::BesideExpiry);
+        assert_eq!((three.beside, three.peak(), three.load.as_secs()), (Some(2), 3, 20));
+        let options = RunOptions(vec![
+            ("endpoint", Sharing::Same, "http://127.0.0.1:1".into()),
+            ("wait", Sharing::First, "7s".into()),
+        ]);
+        assert_eq!(specs(&three, &options)[2].target.endpoints().unwrap().wait.as_secs(), 7);
+        assert_eq!(plan(&["register", "ttl"], Overlap::BesideExpiry).peak(), 2);
+        assert_eq!(plan(&["register", "set", "ttl"], Overlap::Serial).peak(), 1);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use serde_json::Value;
 
-use crate::spec::{CATCH_UP_DEFAULT, TABLE_WAIT_DEFAULT, TestOptions};
+use crate::spec::{CATCH_UP_DEFAULT, TABLE_WAIT_DEFAULT, TTL_WAIT_DEFAULT, TestOptions};
 
 /// How the runs share an option.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,10 +38,18 @@ const PASSED: &[(&str, Sharing)] = &[
     ("recovery", Sharing::Deadline("recovery", None)),
     ("table-wait", Sharing::Deadline("a table", Some(TABLE_WAIT_DEFAULT))),
     ("catch-up", Sharing::Deadline("a stream or global index", Some(CATCH_UP_DEFAULT))),
+    ("ttl-wait", Sharing::Deadline("an item to expire", Some(TTL_WAIT_DEFAULT))),
     ("max-lag", Sharing::Same),
     ("max-requests", Sharing::Cap("requests")),
     ("max-write-units", Sharing::Cap("write units")),
     ("max-read-units", Sharing::Cap("read units")),
+    // The reasons of an undecided run name these.
+    ("concurrency", Sharing::Same),
+    ("keys", Sharing::Same),
+    ("ops-per-key", Sharing::Same),
+    ("min-ok", Sharing::Same),
+    ("min-exposure", Sharing::Same),
+    ("min-sensitivity", Sharing::Same),
 ];
 
 /// The options that were given, each with its value as a suite file has it.

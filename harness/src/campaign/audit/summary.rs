@@ -62,6 +62,26 @@ pub(super) fn row(outcome: &Outcome, findings: &[Finding<'_>]) -> Asked {
     }
 }
 
+/// Why the audit does not pass, in the words of its table. `counts_as` is the verdict that a row counts as.
+pub(super) fn reasons(rows: &[Asked], counts_as: impl Fn(&Asked) -> Verdict) -> Vec<String> {
+    let mut reasons = Vec::new();
+    for verdict in Verdict::ALL.into_iter().filter(|verdict| *verdict != Verdict::Pass) {
+        for answer in [Answer::Broken, Answer::NotShown, Answer::NotOffered, Answer::Kept] {
+            let these = rows.iter().filter(|row| row.answer == answer && counts_as(row) == verdict);
+            let names: Vec<_> = these.map(|row| row.workload.as_str()).collect();
+            let why = match (verdict, answer) {
+                _ if names.is_empty() => continue,
+                (Verdict::Violation, Answer::Broken) => String::new(),
+                (Verdict::Violation, Answer::NotOffered) => ", but required".to_owned(),
+                (Verdict::Violation, _) => ", with anomalies of another cause".to_owned(),
+                _ => format!(", with the verdict {verdict}"),
+            };
+            reasons.push(format!("{}{why}: {}", answer.words(), names.join(", ")));
+        }
+    }
+    reasons
+}
+
 /// The findings by cause, most severe first.
 pub(super) fn causes(findings: &[Finding<'_>], rows: &[Asked]) -> Vec<CauseGroup> {
     let mut by_cause: BTreeMap<Cause, Vec<&Finding<'_>>> = BTreeMap::new();

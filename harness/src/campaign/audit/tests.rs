@@ -287,10 +287,46 @@ fn reports_show_causes_by_severity_and_what_was_left_out() {
     );
     let page = audit.page().unwrap();
     assert!(!page.contains("<i>why"));
-    for report in [audit.lines().join("\n"), page] {
-        for text in ["not tested: local indexes", "3 entries vanished", "another defect", "money-lost (1)"] {
-            assert!(report.contains(text), "{text}");
-        }
-        assert!(!report.contains('\u{1b}'));
+    let screen = audit.lines().join("\n");
+    for text in ["not tested: local indexes", "3 entries vanished", "another defect", "money-lost (1)"] {
+        assert!(page.contains(text), "{text}");
     }
+    for text in ["another defect", "money-lost (1)", "cause 2: Writes return", "only in the report: 2 notes"]
+    {
+        assert!(screen.contains(text), "{text}: {screen}");
+    }
+    assert!(!page.contains('\u{1b}') && !screen.contains('\u{1b}'));
+}
+
+#[test]
+fn the_reasons_agree_with_the_table() {
+    let mut runs = Runs::new()
+        .found("item", "stale-read", "GetItem")
+        .ended("set", Vacuous, &[])
+        .rejected("bank", NOT_OFFERED);
+    runs.selection.require = names(&["bank"]);
+    let mut reasons = runs.audit(None).reasons;
+    reasons.sort();
+    let expected = [
+        "broken: register",
+        "not offered, but required: bank",
+        "not shown, with anomalies of another cause: item",
+        "not shown, with the verdict vacuous: set",
+    ];
+    assert_eq!(reasons, expected);
+}
+
+#[test]
+fn the_text_fits_one_screen_and_blames_no_option_that_was_not_given() {
+    let long = "a long note ".repeat(100);
+    let mut runs =
+        GUARANTEES.iter().fold(Runs::new(), |runs, row| runs.ended(row.workload, Vacuous, &[&long]));
+    GUARANTEES.iter().for_each(|row| runs.run(row.workload).reasons.push(long.clone()));
+    runs.selection.skip = names(&["restore"]);
+    let mut audit = runs.audit(None);
+    assert!(audit.lines().contains(&"  left out by --only or --skip: restore".to_owned()));
+    audit.left_out.insert("restore".to_owned(), "it needs more load".to_owned());
+    let screen = audit.lines().join("\n");
+    assert!(screen.lines().count() < 30 && screen.len() < 2_000, "{screen}");
+    assert!(screen.contains("optional, and not run: restore") && !screen.contains("--skip"), "{screen}");
 }

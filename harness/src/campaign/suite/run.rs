@@ -50,6 +50,9 @@ pub(crate) fn run(ready: Ready, out: &Path, resume: bool) -> Result<Reports, Com
         };
         let (jobs, parallel) = (jobs(&suite), suite.parallel);
         announce(&suite, &folder, is_resumed.then_some(jobs.len()));
+        let (beside, jobs): (VecDeque<_>, _) =
+            jobs.into_iter().partition(|job| Some(job.row) == ready.beside);
+        let (beside, jobs) = (RefCell::new(beside), RefCell::new(jobs));
         let earlier_ms = earlier_ms(&suite);
         let suite = SuiteFile { verdict: None, reasons: Vec::new(), took_ms: None, ..suite };
         let mut reports = Reports::new(suite, folder.clone());
@@ -62,11 +65,11 @@ pub(crate) fn run(ready: Ready, out: &Path, resume: bool) -> Result<Reports, Com
             earlier_ms,
             is_resumed,
             arguments: ready.arguments,
-            jobs: RefCell::new(jobs),
             label: ready.label,
             reports: RefCell::new(reports),
         };
-        join_all((0..parallel).map(|_| runner.work())).await;
+        let queues = std::iter::repeat_n(&jobs, parallel).chain([&beside]);
+        join_all(queues.map(|queue| runner.work(queue))).await;
         Ok(runner.finish())
     })
 }
@@ -79,8 +82,6 @@ struct Runner {
     earlier_ms: u64,
     is_resumed: bool,
     arguments: Vec<Arguments>,
-    /// The runs that are yet to start.
-    jobs: RefCell<VecDeque<Job>>,
     label: fn(&Results) -> Option<&'static str>,
     reports: RefCell<Reports>,
 }
@@ -143,10 +144,10 @@ fn earlier_ms(suite: &SuiteFile) -> u64 {
 }
 
 impl Runner {
-    /// Runs jobs one at a time, until none is left or the suite is interrupted.
-    async fn work(&self) {
+    /// Runs the jobs of a queue one at a time, until none is left or the suite is interrupted.
+    async fn work(&self, queue: &RefCell<VecDeque<Job>>) {
         while !self.interrupt.requested() {
-            let Some(job) = self.jobs.borrow_mut().pop_front() else { return };
+            let Some(job) = queue.borrow_mut().pop_front() else { return };
             if self.is_resumed && (self.keep_earlier(&job).await || self.interrupt.requested()) {
                 continue;
             }

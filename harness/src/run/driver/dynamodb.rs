@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use growler_checker::finding::Note;
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
 use growler_results::test_file::Recovery;
@@ -178,12 +179,12 @@ impl Driver for DynamoDb {
         self.canary.ask(&client, node, key, service).await.map_err(|failure| failure.error)
     }
 
-    async fn tear_down(&self) -> Vec<String> {
-        let mut notes = Vec::from_iter(self.delay().filter(|_| self.lapse().is_none()));
+    async fn tear_down(&self) -> Vec<Note> {
+        let mut notes = Vec::from_iter(self.delay().filter(|_| self.lapse().is_none()).map(Note::remark));
         self.clients.caps().begin_clean_up();
         self.marks.lock().await.shutdown().await;
         notes.extend(self.remove_tables().await);
-        notes.extend(adaptation::odd_shapes(&self.clients.odd_shapes()));
+        notes.extend(adaptation::odd_shapes(&self.clients.odd_shapes()).into_iter().map(Note::remark));
         notes
     }
 

@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::{join_all, try_join_all};
+use growler_checker::finding::{Note, NoteKind};
 use growler_checker::verdict::Check;
 use growler_results::test_file::Recovery;
 use growler_workloads::dynamodb::Endpoint;
@@ -262,14 +263,15 @@ impl Driver for External {
         }
     }
 
-    async fn tear_down(&self) -> Vec<String> {
+    async fn tear_down(&self) -> Vec<Note> {
         let launcher = &self.pool.launcher;
         // A failed set-up is the verdict's reason already.
-        let mut notes = if self.is_set_up { launcher.notes() } else { Vec::new() };
+        let remarks = if self.is_set_up { launcher.notes() } else { Vec::new() };
+        let mut notes: Vec<_> = remarks.into_iter().map(Note::remark).collect();
         let left = self.remove_data().await;
-        notes.extend(
-            left.map(|why| format!("`tear-down` failed, so {} may be left behind: {why}", launcher.name)),
-        );
+        let left =
+            left.map(|why| format!("`tear-down` failed, so {} may be left behind: {why}", launcher.name));
+        notes.extend(left.map(|left| Note::new(NoteKind::LeftBehind, left)));
         let started = std::mem::take(&mut *self.started.lock());
         let clients = self.pool.probers.iter().chain(started.iter().map(|(_, client, _)| client));
         join_all(clients.map(|client| async { client.lock().await.close().await })).await;

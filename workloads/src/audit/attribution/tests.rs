@@ -58,6 +58,13 @@ fn a_rollback_is_blamed_only_if_writes_survive_elsewhere() {
 }
 
 #[test]
+fn a_sweep_is_blamed_only_if_writes_survive_elsewhere() {
+    let swept = "ttl lost-write acknowledgements PutItem GetItem";
+    assert_eq!(summary([swept]), "expiry -> ttl");
+    assert_eq!(summary([swept, "register lost-write acknowledgements PutItem"]), "lost-writes -> register");
+}
+
+#[test]
 fn a_defect_between_regions_or_in_a_restore_breaks_only_its_own_guarantee() {
     let strong = "global-table-strong stale-read reads GetItem";
     assert_eq!(summary([strong]), "strong-replication -> global-table-strong");

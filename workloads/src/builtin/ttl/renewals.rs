@@ -46,6 +46,8 @@ pub(super) struct RenewalGenerator {
     /// What is to be done, by the time at which it is due.
     agenda: BTreeMap<(Duration, i64), Task>,
     tasks: i64,
+    /// Items from before the load. The sweep that ended the wait may have reached them only after their last read.
+    witnesses: Vec<Key>,
     final_phase: FinalPhase,
 }
 
@@ -77,7 +79,7 @@ fn look(item: i64) -> Invocation {
 }
 
 impl RenewalGenerator {
-    pub(super) fn new(shape: &Shape) -> Self {
+    pub(super) fn new(shape: &Shape, witnesses: Vec<Key>) -> Self {
         Self {
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
             not_before: (!shape.clocks_jump).then_some(NOT_BEFORE),
@@ -86,6 +88,7 @@ impl RenewalGenerator {
             next_one: Duration::ZERO,
             agenda: BTreeMap::new(),
             tasks: 0,
+            witnesses,
             final_phase: FinalPhase::default(),
         }
     }
@@ -172,7 +175,8 @@ impl Generator for RenewalGenerator {
     }
 
     fn finish(&mut self) {
-        self.final_phase.begin((0..self.made).map(look));
+        let witnesses = self.witnesses.iter().map(|key| invocation("read", Value::Null).on(key.clone()));
+        self.final_phase.begin(witnesses.chain((0..self.made).map(look)));
     }
 }
 
@@ -185,7 +189,7 @@ mod tests {
 
     #[test]
     fn most_items_are_renewed_about_when_they_expire() {
-        let mut generator = RenewalGenerator::new(&shape());
+        let mut generator = RenewalGenerator::new(&shape(), Vec::new());
         let (mut made, mut renewed) = (BTreeMap::new(), BTreeSet::new());
         for step in 0..20_000 {
             let time = Duration::from_millis(step);

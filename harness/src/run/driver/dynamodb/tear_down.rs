@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use growler_checker::finding::{Note, NoteKind};
 use growler_workloads::workload::Workload;
 
 use super::DynamoDb;
@@ -13,7 +14,7 @@ pub(super) const TEAR_DOWN: Duration = Duration::from_secs(45);
 
 impl DynamoDb {
     /// Removes the tables, and returns notes. A table that stays says nothing against the system.
-    pub(super) async fn remove_tables(&self) -> Vec<String> {
+    pub(super) async fn remove_tables(&self) -> Vec<Note> {
         let Self { tracker, workload, canary, client, prefix, .. } = self;
         let mut notes = Vec::new();
         let table_wait = self.spec.deadlines.tables;
@@ -43,12 +44,12 @@ impl DynamoDb {
                 let command = clean::command(&endpoints.value_per_region(), table, prefix);
                 // With `--json` the note does not reach the terminal.
                 self.progress.say(&format!("tear-down is incomplete; to finish it: {command}"));
-                notes.push(format!("{left}; to clean up: {command}"));
+                notes.push(Note::new(NoteKind::LeftBehind, format!("{left}; to clean up: {command}")));
             }
         }
         if tracker.waited() >= NOTABLE_WAIT {
             let seconds = tracker.waited().as_secs();
-            notes.push(format!("waited {seconds} s for tables (deadline {table_wait:?} each)"));
+            notes.push(Note::remark(format!("waited {seconds} s for tables (deadline {table_wait:?} each)")));
         }
         notes
     }

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use async_trait::async_trait;
+use growler_checker::finding::Note;
 use growler_checker::history::EventType;
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
@@ -122,7 +123,7 @@ impl Driver for Windowed {
         result
     }
 
-    async fn tear_down(&self) -> Vec<String> {
+    async fn tear_down(&self) -> Vec<Note> {
         let DynamoDb { clients, client, workload, interrupt, .. } = &self.inner;
         clients.caps().begin_clean_up();
         let mut notes = self.tenancy.carried.lock().end();
@@ -137,7 +138,7 @@ impl Driver for Windowed {
             notes.extend(why.map(|why| format!("old keys will be deleted after the next window: {why}")));
         }
         notes.extend(adaptation::odd_shapes(&clients.odd_shapes()));
-        notes
+        notes.into_iter().map(Note::remark).collect()
     }
 
     fn generator(&self) -> Box<dyn Generator> {

@@ -1,0 +1,117 @@
+//! Waits before the load until the server deletes an expired item, and checks what else that sweep deleted.
+//!
+//! A server may sweep less often than the load lasts, so the load alone could pass without a single deletion. Therefore some
+//! *witnesses*, items that must not expire, are written before the wait and read after it. They are in the history.
+
+use std::time::Duration;
+
+use growler_checker::finding::NoteKind;
+use growler_checker::history::{EventType, Key};
+use tokio::time::Instant;
+
+use super::{Expiring, LASTING, RENEWED, SECONDS, SOON, TTL};
+use crate::descriptor::prelude::*;
+use crate::generator::invocation;
+use crate::operations::expiry::EXPIRY;
+use crate::tables::Tracker;
+
+/// The writes of each witness: no expiry time, a distant one, an extended one, and one that was removed.
+const SCRIPTS: [&[&str]; 4] = [&[LASTING], &[LASTING, RENEWED], &[SOON, RENEWED], &[SOON, LASTING]];
+
+/// The pause between two reads of the expired item is a tenth of the time waited, within these limits.
+const PAUSE: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(2)];
+
+fn write(key: &Key, value: i64, via: &'static str) -> Invocation {
+    let removal = invocation("cas", serde_json::json!([value, null])).on(key.clone()).by(EXPIRY);
+    let with = Vec::from_iter((via == SOON).then_some(removal));
+    Invocation { with, ..invocation("write", value.into()).on(key.clone()).by(via) }
+}
+
+impl Expiring {
+    /// Writes the witnesses, waits for a sweep, and reads them. Returns a note if the load will probably see no sweep.
+    pub(super) async fn witness_sweep(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<Option<Note>, PrepareError> {
+        self.write_witnesses(client, journal).await?;
+        let delay = self.await_expiry(client).await?;
+        let mut is_missing = false;
+        for key in &self.witnesses {
+            let read = invocation("read", Value::Null).on(key.clone());
+            let (retrier, attempt) =
+                (Retrier::new(client, TTL.name()), |_| self.record(client, journal, &read));
+            is_missing |= retrier.repeat("GetItem", client.home(), attempt).await?.is_null();
+        }
+        let why = match delay {
+            Some(delay) if delay <= self.duration => return Ok(None),
+            Some(delay) => {
+                format!("an expired item stayed for {} s, longer than the load lasts", delay.as_secs())
+            }
+            // The checks must see a server that deletes only the wrong items.
+            None if is_missing => format!("an expired item was still present after {:?}", self.wait),
+            None => {
+                let why = format!(
+                    "an expired item was still present after {:?}, as DynamoDB allows; --ttl-wait sets how long a \
+                     test waits",
+                    self.wait
+                );
+                return Err(PrepareError::untestable(client, TTL.name(), &why));
+            }
+        };
+        Ok(Some(Note::new(NoteKind::NotTested, format!("renewals that race with a deletion ({why})"))))
+    }
+
+    /// After a failed write the script restarts on another key, since the item's state is unknown.
+    async fn write_witnesses(&mut self, client: &Client, journal: &dyn Journal) -> Result<(), PrepareError> {
+        let (retrier, mut attempt) = (Retrier::new(client, TTL.name()), 0);
+        'scripts: while let Some(script) = SCRIPTS.get(self.witnesses.len()) {
+            attempt += 1;
+            let key = Key::from(format!("witness-{attempt}"));
+            for (value, &via) in (1..).zip(*script) {
+                if let Err(failure) = self.record(client, journal, &write(&key, value, via)).await {
+                    let operation = if via == RENEWED { "UpdateItem" } else { "PutItem" };
+                    retrier.give_up_or_wait(client.home(), operation, failure).await?;
+                    continue 'scripts;
+                }
+            }
+            self.witnesses.push(key);
+        }
+        Ok(())
+    }
+
+    /// How long an item stays after its expiry time. None if it outlasts the wait.
+    async fn await_expiry(&self, client: &Client) -> Result<Option<Duration>, PrepareError> {
+        let retrier = Retrier::new(client, TTL.name());
+        retrier.ask(&self.put("probe", 1, SOON)).await?;
+        let written = Instant::now();
+        loop {
+            let delay = written.elapsed().saturating_sub(Duration::from_secs(SECONDS));
+            retrier.renew();
+            if retrier.ask(&self.table.get(self.table.only("probe"), true)).await?.item.is_none() {
+                return Ok(Some(delay));
+            }
+            if delay > self.wait {
+                return Ok(None);
+            }
+            Tracker::report_wait("an expired item is still present", delay, self.wait);
+            tokio::time::sleep((delay / 10).clamp(PAUSE[0], PAUSE[1])).await;
+        }
+    }
+
+    /// Sends one operation of the history, and returns its result.
+    async fn record(
+        &self,
+        client: &Client,
+        journal: &dyn Journal,
+        op: &Invocation,
+    ) -> Result<Value, Failure> {
+        journal.begin(op);
+        let completion = self.invoke(client, client.home(), op).await;
+        journal.end(&completion);
+        match completion.kind {
+            EventType::Ok => Ok(completion.value),
+            _ => Err(Failure::read_back(&completion.error.unwrap_or_default())),
+        }
+    }
+}
