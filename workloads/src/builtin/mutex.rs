@@ -9,6 +9,7 @@ mod leases;
 use crate::descriptor::prelude::*;
 use crate::dynamodb::request::{Expressions, UpdateItem, WriteOutput};
 use crate::operations::expiry::{self, MONTH, in_seconds};
+use crate::set_up::features::{Feature, Features, removal_defect};
 use leases::LeaseGenerator;
 
 pub(crate) static MUTEX: Descriptor = Descriptor {
@@ -50,11 +51,15 @@ const IS_FREE: &str = "attribute_not_exists(u) OR u < :now";
 
 pub(crate) struct Locks {
     table: Table,
+    features: Features,
 }
 
 impl Locks {
     pub(crate) fn new(shape: &Shape) -> Self {
-        Self { table: shape.tables.table(MUTEX.name(), false, Some(Layout::Lock)) }
+        Self {
+            table: shape.tables.table(MUTEX.name(), false, Some(Layout::Lock)),
+            features: Features::default(),
+        }
     }
 
     fn acquisition<'a>(
@@ -99,6 +104,13 @@ impl Binding for Locks {
         Err(PrepareError::cannot_run(client, MUTEX.name(), why.to_owned()))
     }
 
+    async fn probe(&mut self, client: &Client, _journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+        let place = self.table.partition("probe");
+        let defect = removal_defect(client, MUTEX.name(), self.table.name(), self.table.only(&place)).await?;
+        self.features.leave_out(Feature::Remove, defect);
+        Ok(self.features.notes())
+    }
+
     fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
         Box::new(LeaseGenerator::new(shape))
     }
@@ -107,12 +119,16 @@ impl Binding for Locks {
         let key = op.key_text();
         let partition = self.table.partition(&key);
         if op.f == "release" {
-            let values = [(":token", Number(op.value.as_i64().unwrap_or_default()))];
+            let values = [(":token", Number(op.value.as_i64().unwrap_or_default())), (":past", Number(0))];
+            let removes = self.features.has(Feature::Remove);
             let request = UpdateItem {
                 table_name: self.table.name(),
                 key: self.table.only(&partition),
-                update_expression: "REMOVE u",
-                expressions: Expressions::new(Some("n = :token"), &values),
+                update_expression: if removes { "REMOVE u" } else { "SET u = :past" },
+                expressions: Expressions::new(
+                    Some("n = :token"),
+                    if removes { &values[..1] } else { &values },
+                ),
                 return_values: None,
             };
             return client.send(node, &request).await.map(|_| op.value.clone()).completion(op);

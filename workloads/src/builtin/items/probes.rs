@@ -76,6 +76,18 @@ impl Items {
         Ok(())
     }
 
+    /// Leaves updates out if they cannot remove an index key. Only for a workload that does not scan its table.
+    pub(crate) async fn probe_removal(&mut self, client: &Client) -> Result<(), PrepareError> {
+        let (name, place) = (self.description.name, self.table.partition("probe-remove"));
+        let defect =
+            features::removal_defect(client, name, self.table.name(), self.table.only(&place)).await?;
+        if let Some(defect) = defect {
+            self.offered.writes.retain(|(via, _)| *via != UPDATE);
+            self.features.leave_out(Feature::Call("UpdateItem"), Some(format!("it needs REMOVE: {defect}")));
+        }
+        Ok(())
+    }
+
     async fn probe_page_options(&mut self, client: &Client) -> Result<(), PrepareError> {
         use Feature::{DescendingQuery, ParallelScan, Projection, ScanFilter};
         let (name, node) = (self.description.name, client.home());
