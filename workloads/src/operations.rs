@@ -1,5 +1,6 @@
-//! Parts of operations that several workloads use: expiry events, old images, replica reads and request tokens.
+//! Parts of operations that several workloads use: the creation of items, expiry events, old images, replica reads and request tokens.
 
+pub(crate) mod creation;
 pub(crate) mod expiry;
 pub(crate) mod old_images;
 pub(crate) mod replicas;

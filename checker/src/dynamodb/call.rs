@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::item::{Item, Layout, shorten};
+use super::item::{INDEX_KEY, Item, Layout, shorten};
 use crate::history::{Key, Operation, elements};
 
 /// What the checks need to know of a workload's table.
@@ -88,6 +88,12 @@ impl Call {
     /// Whether it is a Query or Scan that returned a page.
     pub(super) fn is_page(&self) -> bool {
         matches!(self.api.as_str(), "Query" | "Scan") && self.error.is_none()
+    }
+
+    /// The LastEvaluatedKey of a page of an index, if it has the table's key and lacks that of the index.
+    pub(super) fn short_cursor(&self) -> Option<Item<'_>> {
+        let cursor = Item(self.response.get("LastEvaluatedKey").filter(|_| self.index().is_some())?);
+        (matches!(cursor.key(), (Some(_), Some(_))) && cursor.text(INDEX_KEY).is_none()).then_some(cursor)
     }
 
     /// The items of a page, in order.

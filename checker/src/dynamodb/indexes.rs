@@ -4,8 +4,10 @@
 //! one. That is weaker than linearizability: the table may show a write before the index does. A global index may lag, but
 //! shows only what was written, and must match the table once the writes have stopped.
 
+mod cursor;
 mod entries;
 mod lag;
+mod overtaken;
 mod versions;
 
 use std::collections::BTreeMap;
@@ -16,7 +18,7 @@ use super::deadline;
 use crate::anomaly::dynamodb::{MISSING_INDEX_ENTRY, STALE_INDEX_ENTRY, VANISHED_INDEX_ENTRY};
 use crate::finding::facts::dynamodb::DynamodbFacts;
 use crate::finding::facts::dynamodb::index::{IndexFacts, IndexRule};
-use crate::finding::wording::{listed, shown};
+use crate::finding::wording::{listed, shown, when};
 use crate::finding::{Finding, Narrator};
 use crate::history::{History, INDEX_READ, INDEX_STATUS, Operation};
 use crate::sensitivity::{AMID_WRITES, CONCURRENT, Sampled, Sensitivity, SensitivityPlan, tallies};
@@ -106,8 +108,9 @@ impl Indexes {
     pub(super) fn find(self, history: &History<'_>, mut findings: Findings) -> Report {
         match Table::new(history) {
             Ok(table) => {
-                self.check_reads(history, &table, &mut findings);
-                check_convergence(history, &table, &mut findings);
+                let mut skipping = self.check_reads(history, &table, &mut findings);
+                skipping.extend(check_convergence(history, &table, &mut findings));
+                cursor::blame(&skipping).into_iter().for_each(|finding| findings.add(finding));
             }
             Err(index) => {
                 findings.undecided(format!("event {index}: indexes need plain writes of unique integers"));
@@ -116,8 +119,14 @@ impl Indexes {
         findings.report()
     }
 
-    /// Checks the rules that apply to each read separately.
-    fn check_reads<'h>(self, history: &History<'h>, table: &Table<'h>, findings: &mut Findings) {
+    /// Checks the rules that apply to each read separately. Returns the reads that lack an entry.
+    fn check_reads<'h>(
+        self,
+        history: &History<'h>,
+        table: &Table<'h>,
+        findings: &mut Findings,
+    ) -> Vec<Operation<'h>> {
+        let mut skipping = Vec::new();
         let (mut reads, mut single_pages, mut vanished, mut example) = (0_u64, 0_u64, 0_u64, None);
         for operation in history.operations().iter().filter(is_successful) {
             let Some(read) = IndexRead::new(operation) else {
@@ -136,7 +145,9 @@ impl Indexes {
                 continue;
             }
             single_pages += u64::from(read.pages == 1);
-            for (key, found) in table.compare(&read, Requirement::Acknowledged) {
+            let differences = table.compare(&read, Requirement::Acknowledged);
+            skipping.extend(lacks_entry(&differences).then_some(read.operation));
+            for (key, found) in differences {
                 if found.name() == VANISHED_INDEX_ENTRY && !self.strict {
                     vanished += 1;
                     example.get_or_insert_with(|| sentence(history, &read, key, &found));
@@ -153,6 +164,29 @@ impl Indexes {
                  (--strict-indexes makes this fail). {example}"
             ));
         }
+        skipping
+    }
+}
+
+fn lacks_entry(differences: &[(&str, IndexRule)]) -> bool {
+    differences.iter().any(|(_, found)| found.name() == MISSING_INDEX_ENTRY)
+}
+
+/// The sentences for a global index that still differs from the table in its last read.
+fn describe_deadline<'h>(
+    history: &History<'h>,
+    table: &Table<'h>,
+    read: &IndexRead<'h>,
+    differences: &[(&str, IndexRule)],
+) -> String {
+    let (subject, lacking) =
+        (format!("global index {}", read.index), describe_lag(history, read, differences));
+    match overtaken::describe(history, |key| table.0.get(key), read, differences) {
+        Some(lost) => {
+            let when = when(&read.operation, true);
+            format!("{subject} had not caught up at the deadline {when}. {lost} {lacking}")
+        }
+        None => deadline::missed(&subject, &read.operation, &lacking),
     }
 }
 
@@ -165,8 +199,13 @@ fn describe_lag(history: &History<'_>, read: &IndexRead<'_>, differences: &[(&st
 }
 
 /// Checks that each global index matches the table after the last write. The read at a bounded deadline is not marked eventual.
-fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mut Findings) {
-    let operations = history.operations();
+/// Returns those reads that lack an entry.
+fn check_convergence<'h>(
+    history: &History<'h>,
+    table: &Table<'h>,
+    findings: &mut Findings,
+) -> Vec<Operation<'h>> {
+    let (operations, mut skipping) = (history.operations(), Vec::new());
     let writes = operations.iter().filter(|operation| operation.f() == "write");
     let quiet = writes.map(|write| write.ret.unwrap_or(write.call)).max().unwrap_or(0);
     let mut by_index: BTreeMap<&str, Vec<&Operation<'h>>> = BTreeMap::new();
@@ -178,7 +217,9 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
         let mut is_decided = false;
         for read in due.filter(is_successful).filter_map(IndexRead::new) {
             is_decided = true;
-            for (key, found) in table.compare(&read, Requirement::Observed) {
+            let differences = table.compare(&read, Requirement::Observed);
+            skipping.extend(lacks_entry(&differences).then_some(read.operation));
+            for (key, found) in differences {
                 report(findings, &read, key, found);
             }
         }
@@ -197,9 +238,10 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
         let is_final = |read: &&Operation<'_>| !read.is_eventual() || deadline::is_unbounded(read);
         match reads.iter().copied().rfind(is_final).filter(|read| !read.was_capped()) {
             Some(read) if is_successful(&read) => {
-                let lacking =
-                    differences.map(|(found, last)| describe_lag(history, &last, &found)).unwrap_or_default();
-                findings.undecided(deadline::missed(&format!("global index {index}"), read, &lacking));
+                findings.undecided(match differences {
+                    Some((found, last)) => describe_deadline(history, table, &last, &found),
+                    None => deadline::missed(&format!("global index {index}"), read, ""),
+                });
             }
             Some(read) => {
                 findings
@@ -219,6 +261,7 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
     if let Some(obstacle) = obstacle {
         findings.not_tested(format!("a global index that is added under load ({obstacle})"));
     }
+    skipping
 }
 
 impl Check for Indexes {

@@ -15,7 +15,8 @@ use crate::anomaly::dynamodb::{
     ITEM_OUTSIDE_QUERY, PAGE_OUT_OF_ORDER, PAGE_OVER_LIMIT, PHANTOM_ITEM, REPEATED_ITEM, WRONG_COUNT,
     WRONG_CURSOR,
 };
-use crate::finding::facts::dynamodb::page::{Comparison, PageRule as Rule, Place};
+use crate::finding::facts::dynamodb::CallRule;
+use crate::finding::facts::dynamodb::page::{Comparison, CursorEffect, PageRule as Rule, Place};
 use crate::history::{History, Key, Operation, TRANSACTION, objects_of};
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
@@ -37,13 +38,21 @@ impl Check for Pagination {
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let written = written_keys(history);
         let paged = history.operations().iter().filter(|operation| is_paged(operation));
-        let findings = rule::apply(paged, |_, inspection| {
+        let mut short_cursors = 0_u64;
+        let mut findings = rule::apply(paged, |_, inspection| {
             inspect(inspection);
+            short_cursors += u64::from(inspection.calls.iter().any(|call| call.short_cursor().is_some()));
             // The checks of sets and banks find unwritten items themselves.
             if inspection.table.layout.is_composite() {
                 inspection.each(|inspection, call| phantoms(inspection, call, &written));
             }
         });
+        if short_cursors > 0 && !findings.has(WRONG_CURSOR) {
+            findings.warning(format!(
+                "warning: in {short_cursors} of the index reads, LastEvaluatedKey lacked the index key `{INDEX_KEY}`, \
+                 which DynamoDB includes. If entries are missing from an index, that may be the cause"
+            ));
+        }
         findings.report()
     }
 }
@@ -101,6 +110,30 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) {
         counts(inspection, call, fresh.len());
         cursor(inspection, call, &fresh);
     });
+    blame_short_cursor(inspection);
+}
+
+/// A cursor without the index key is enough for a server that looks the item up. So it is a violation only if the page that
+/// continues from it is wrong.
+fn blame_short_cursor(inspection: &mut Inspection<'_>) {
+    let calls = inspection.calls;
+    let wrong = inspection.violations.iter().filter_map(|violation| match &violation.rule {
+        CallRule::Page(Rule::RepeatedItem { first, again }) if first.call != again.call => {
+            Some((violation.call, CursorEffect::Repeated))
+        }
+        _ => None,
+    });
+    let rejected = calls.iter().position(|call| call.error.as_deref() == Some("ValidationException"));
+    let blamed = wrong.chain(rejected.map(|at| (at, CursorEffect::Rejected))).find_map(|(next, effect)| {
+        let start = calls[next].request.get("ExclusiveStartKey")?;
+        let returned_it = |call: &Call| call.short_cursor().is_some_and(|cursor| cursor.0 == start);
+        Some((calls[..next].iter().rposition(returned_it)?, effect))
+    });
+    if let Some((at, effect)) = blamed {
+        inspection.current = at;
+        let rule = Rule::CursorWithoutIndexKey { attribute: INDEX_KEY.into(), effect };
+        inspection.violation(WRONG_CURSOR, calls[at].short_cursor(), rule);
+    }
 }
 
 fn membership(inspection: &mut Inspection<'_>, call: &Call, position: usize, item: Item<'_>) {
@@ -201,7 +234,7 @@ fn counts(inspection: &mut Inspection<'_>, call: &Call, fresh: usize) {
 
 fn cursor(inspection: &mut Inspection<'_>, call: &Call, fresh: &[(usize, Item<'_>)]) {
     let Some(cursor) = call.response.get("LastEvaluatedKey").map(Item) else { return };
-    if !cursor.is_key() || cursor.text(INDEX_KEY).is_some() != call.index().is_some() {
+    if !cursor.is_key() || (cursor.text(INDEX_KEY).is_some() && call.index().is_none()) {
         inspection.oddity("a `LastEvaluatedKey` with other attributes than the keys of table and index");
     }
     let is_elsewhere = |last: Item<'_>| {

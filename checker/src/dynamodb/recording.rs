@@ -59,8 +59,8 @@ pub fn note_descriptions(calls: &[Call], mut note: impl FnMut(usize, &'static st
 /// Whether correct responses have information that the operation's events lack.
 fn say_more(calls: &Calls) -> bool {
     calls.list.iter().any(|call| match call.api.as_str() {
-        // The value of an index read lists its pages.
-        "Query" | "Scan" => call.is_page() && call.index().is_none(),
+        // The value of an index read lists its pages, but not their cursors.
+        "Query" | "Scan" => call.is_page() && (call.index().is_none() || call.short_cursor().is_some()),
         "BatchGetItem" | "BatchWriteItem" => call.error.is_none(),
         "TransactWriteItems" => calls.list.len() > 1,
         _ => calls.table.layout == Layout::Expiring,

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::call::Call;
 use super::item::Item;
 use super::rule::{self, Inspection};
-use crate::anomaly::dynamodb::{WRONG_ERROR, WRONG_RETURN_VALUES};
+use crate::anomaly::dynamodb::{ITEM_NOT_CREATED, WRONG_ERROR, WRONG_RETURN_VALUES};
 use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 use crate::history::{CONDITION_FAILED, History};
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
@@ -33,6 +33,12 @@ impl Check for Responses {
 pub(super) fn inspect(inspection: &mut Inspection<'_>) {
     inspection.each(|inspection, call| match (call.api.as_str(), call.error.as_deref()) {
         ("TransactWriteItems" | "TransactGetItems", _) => transaction::inspect(inspection, call),
+        ("UpdateItem", error) if leaves_item_absent(inspection, call) => {
+            let name =
+                |error| if error == CONDITION_FAILED { "ConditionalCheckFailedException" } else { error };
+            let rule = Rule::ItemNotCreated { error: error.map(name).map(str::to_owned) };
+            inspection.violation(ITEM_NOT_CREATED, Some(attributes::target(&call.request)), rule);
+        }
         (_, Some(CONDITION_FAILED)) => {
             if call.request.get("ConditionExpression").is_none() {
                 let target = attributes::target(&call.request);
@@ -52,6 +58,31 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) {
         ("GetRecords", None) => metadata::inspect_records(inspection, call),
         _ => {}
     });
+}
+
+/// Whether the operation's next call finds no item after this update. Two earlier calls must show that the table exists, that
+/// the server accepts the update, and that reads work.
+fn leaves_item_absent(inspection: &Inspection<'_>, update: &Call) -> bool {
+    let ([.., control, control_read], Some(read)) =
+        (inspection.earlier(), inspection.calls.get(inspection.current + 1))
+    else {
+        return false;
+    };
+    let finds_item = |read: &Call, update: &Call| {
+        let is_served = read.api == "GetItem" && read.error.is_none() && !read.response.is_null();
+        (is_served && read.request["ConsistentRead"] == true && read.request["Key"] == update.request["Key"])
+            .then(|| read.response.get("Item").is_some())
+    };
+    let is_same = ["UpdateExpression", "ConditionExpression", "ExpressionAttributeValues"]
+        .iter()
+        .all(|member| control.request[member] == update.request[member]);
+    let condition = update.request["ConditionExpression"].as_str();
+    let definite = [CONDITION_FAILED, "ResourceNotFoundException", "ValidationException"];
+    is_same
+        && control.error.is_none()
+        && condition.is_none_or(|text| text.starts_with("attribute_not_exists") && !text.contains(" AND "))
+        && update.error.as_deref().is_none_or(|error| definite.contains(&error))
+        && (finds_item(control_read, control), finds_item(read, update)) == (Some(true), Some(false))
 }
 
 fn return_values(inspection: &mut Inspection<'_>, call: &Call) {

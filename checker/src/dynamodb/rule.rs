@@ -17,7 +17,7 @@ pub(super) struct Violation {
     pub(super) call: usize,
     kind: &'static str,
     key: Option<Key>,
-    rule: CallRule,
+    pub(super) rule: CallRule,
 }
 
 /// What the rules found in the calls of one operation.

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use growler_checker::dynamodb::add_checks;
 use growler_checker::dynamodb::diagnosis::diagnose;
+use growler_checker::dynamodb::indexes::Indexes;
 use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History};
-use growler_checker::verdict::{Budget, CheckResult};
+use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 use growler_checker::{Evaluation, Options, checks_for, default_promise, evaluate};
 use serde_json::{Value, json};
 
@@ -223,6 +224,88 @@ fn index_entries_are_named_by_how_they_differ_from_the_table() {
     let ops = |index| [put(1), with(put(5), "type", "info"), get(5), index_read(index, &[1])];
     expect("", "register", &ops("lsi"));
     expect("stale-index-entry", "register", &ops("gsi"));
+}
+
+fn call(api: &str, request: &Value, response: &Value, error: Option<&str>) -> Value {
+    json!({"api": api, "request": request, "response": response, "error": error})
+}
+
+fn with_calls(op: Value, layout: &str, calls: &[Value]) -> Value {
+    with(op, "calls", json!({"table": {"layout": layout}, "list": calls}))
+}
+
+#[test]
+fn a_cursor_without_the_index_key_is_the_cause_only_if_paging_goes_wrong() {
+    let [a, b] = [json!(["g0", "01", 1, "p1"]), json!(["g0", "02", 2, "p1"])];
+    let ops = |cursor: Value, second: &[&Value], error| {
+        let (request, next) =
+            (json!({"IndexName": "lsi"}), json!({"IndexName": "lsi", "ExclusiveStartKey": cursor}));
+        let calls = [
+            call("Query", &request, &json!({"Items": [a], "LastEvaluatedKey": cursor}), None),
+            call("Query", &next, &json!({"Items": second}), error),
+        ];
+        let entry = |item: &&Value| json!([format!("g0/{}", item[1].as_str().unwrap()), item[2]]);
+        let pages = json!([[entry(&&a)], second.iter().map(entry).collect::<Value>()]);
+        let read = with(with(index_read("lsi", &[]), "value", pages), "type", error.map_or("ok", |_| "fail"));
+        vec![put(1), with(put(2), "key", "g0/02"), with_calls(read, "indexed", &calls)]
+    };
+    let (short, whole) = (|| json!(["g0", "01"]), || json!(["g0", "01", null, "p1"]));
+    expect("", "register", &ops(short(), &[&b], None));
+    expect("repeated-item", "register", &ops(whole(), &[&a, &b], None));
+    expect("repeated-item wrong-cursor", "register", &ops(short(), &[&a, &b], None));
+    expect("wrong-cursor", "register", &ops(short(), &[], Some("ValidationException")));
+    expect("missing-index-entry", "register", &ops(whole(), &[], None));
+    expect("missing-index-entry wrong-cursor", "register", &ops(short(), &[], None));
+    // A single page lacks the entry too, so the cursor does not explain that.
+    expect(
+        "missing-index-entry",
+        "register",
+        &[ops(short(), &[], None), vec![index_read("lsi", &[1])]].concat(),
+    );
+}
+
+#[test]
+fn an_entry_that_later_writes_overtook_is_named_with_the_lag_that_fails_it() {
+    let reason = |first: &str, second: &str| {
+        let read = with(index_read("gsi", &[1]), "consistency", "eventual");
+        let write = |key: &str| with(put(1), "key", key);
+        let mut events = events(&[write(first), write(second), read.clone(), read]);
+        events.iter_mut().for_each(|event| event.time = event.index * 1_600_000_000);
+        events[6].value = json!(["deadline"]).into();
+        let result = Indexes::new(false).judge(&History::new(&events).unwrap(), &Budget::default());
+        assert_eq!(result.valid, Validity::Unknown);
+        result.unknown.concat()
+    };
+    let (overtaken, last) = (reason("g0/02", "g0/01"), reason("g0/01", "g0/02"));
+    for words in ["key g0/02 is probably lost: it was still missing 8.000 s", "1 later write. --max-lag 3s"] {
+        assert!(overtaken.contains(words), "{overtaken}");
+    }
+    assert!(last.contains("may only be late") && last.contains("g0/02"), "{last}");
+}
+
+#[test]
+fn an_update_that_creates_no_item_is_a_finding_if_it_works_on_an_existing_one() {
+    let ops = |control: Option<&str>, error: Option<&str>, read: Value| {
+        let update = |key, error| {
+            call("UpdateItem", &json!({"Key": [key], "UpdateExpression": "ADD n :d"}), &json!({}), error)
+        };
+        let get =
+            |key, item: Value| call("GetItem", &json!({"Key": [key], "ConsistentRead": true}), &item, None);
+        let calls = [
+            update("a", control),
+            get("a", json!({"Item": ["a", null, 1]})),
+            update("b", error),
+            get("b", read),
+        ];
+        [with_calls(with(op("GetItem", "add", 1), "type", "fail"), "counter", &calls)]
+    };
+    for error in [None, Some("condition-failed"), Some("ResourceNotFoundException")] {
+        expect("item-not-created", "counter", &ops(None, error, json!({})));
+    }
+    expect("", "counter", &ops(None, None, json!({"Item": ["b", null, 1]})));
+    expect("", "counter", &ops(None, Some("http-500"), json!({})));
+    let missing_table = Some("ResourceNotFoundException");
+    expect("", "counter", &ops(missing_table, missing_table, json!({})));
 }
 
 #[test]

@@ -8,6 +8,8 @@ mod increments;
 use crate::descriptor::prelude::*;
 use crate::dynamodb::AttributeValue;
 use crate::dynamodb::request::{ALL_OLD, Expressions, UpdateItem, WriteOutput};
+use crate::generator::invocation;
+use crate::operations::creation::ItemCreation;
 use increments::CounterGenerator;
 
 pub(crate) static COUNTER: Descriptor = Descriptor {
@@ -51,12 +53,13 @@ pub(crate) struct Counters {
     table: Table,
     /// Whether the server returns the old image of an increment.
     returns_images: bool,
+    creation: ItemCreation,
 }
 
 impl Counters {
     pub(crate) fn new(shape: &Shape) -> Self {
         let table = shape.tables.table(COUNTER.name(), false, Some(Layout::Counter));
-        Self { table, returns_images: false }
+        Self { table, returns_images: false, creation: ItemCreation::default() }
     }
 
     fn addition<'a>(
@@ -94,10 +97,19 @@ impl Binding for Counters {
         let values = [(":d", Number(1)), (":none", Number(0))];
         let retrier = Retrier::new(client, COUNTER.name());
         for via in [None, Some(BY_SET)] {
-            let written = retrier.ask(&self.addition(&place, via, &values)).await?;
+            let update = self.addition(&place, via, &values);
+            // Only the second increment has an old image.
+            let written = self.creation.set_up(client, &retrier, &self.table, &update, via.is_some()).await?;
             self.returns_images = written.attributes.is_some_and(|item| item.0.contains_key("n"));
         }
         Ok(())
+    }
+
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+        let values = [(":d", Number(1)), (":none", Number(0))];
+        let (update, op) = (self.addition("", None, &values), invocation("add", 1.into()));
+        self.creation.probe(client, journal, &self.table, &update, op).await;
+        Ok(Vec::new())
     }
 
     fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
@@ -110,6 +122,9 @@ impl Binding for Counters {
         if op.f == "read" {
             let request = self.table.get(self.table.only(&place), true);
             return client.send(node, &request).await.map(|got| sum(got.item.as_ref())).completion(op);
+        }
+        if let Err(failure) = self.creation.ensure(client, node, &self.table, &place).await {
+            return Answer::<Value>::from(Outcome::Fail(failure)).completion(op);
         }
         let values = [(":d", Number(op.value.as_i64().unwrap_or_default())), (":none", Number(0))];
         let mut observed = None;

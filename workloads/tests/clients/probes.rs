@@ -126,3 +126,31 @@ async fn a_batch_that_does_not_get_to_its_item_is_offered_all_the_same() {
     let (.., found) = probe("batch", busy).await;
     assert_eq!(found.unwrap(), Vec::<String>::new());
 }
+
+#[tokio::test]
+async fn a_counter_whose_updates_create_no_item_records_that_and_creates_its_items_by_put() {
+    for error in [None, Some("ConditionalCheckFailedException"), Some("ResourceNotFoundException")] {
+        let existing = std::sync::Mutex::new(std::collections::BTreeSet::new());
+        let script = move |Seen { operation, body, .. }: &Seen| {
+            let mut existing = existing.lock().unwrap();
+            let key = body.get("Key").unwrap_or(&body["Item"])["pk"].clone();
+            let (exists, item) = (existing.contains(&key.to_string()), json!({"pk": key, "n": {"N": "0"}}));
+            existing.extend((operation == "PutItem").then(|| key.to_string()));
+            match (operation.as_str(), exists, error) {
+                ("UpdateItem", true, _) => Reply::json(200, &json!({"Attributes": item})),
+                ("UpdateItem", false, Some(name)) => {
+                    Reply::json(400, &json!({"__type": format!("x#{name}")}))
+                }
+                ("GetItem", true, _) => Reply::json(200, &json!({"Item": item})),
+                _ => Reply::json(200, &json!({})),
+            }
+        };
+        let (server, workload, probed, found) = probe("counter", script).await;
+        found.unwrap();
+        let errors: Vec<_> = probed.ended.lock().unwrap().iter().map(|done| done.error.clone()).collect();
+        assert_eq!(errors, [Some(json!("not-created"))], "{error:?}");
+        let add = Invocation { key: Some("c0".into()), ..invocation("add", json!(1)) };
+        let done = workload.invoke(&server.client(), &add).await;
+        assert_eq!((done.kind, done.observed), (EventType::Ok, Some(json!(0))), "{error:?}");
+    }
+}

@@ -42,6 +42,11 @@ anomalies! {
         parent: Some(INVALID_RESPONSE), severity: Inconsistent, cause: Certain(Responses), outdated: false,
         formerly: &[], script: Replay,
         expected: Some("An error describes the request: only a request with a condition can fail that condition.");
+    ITEM_NOT_CREATED = "item-not-created",
+        about: "UpdateItem did not create an item that was absent",
+        parent: Some(INVALID_RESPONSE), severity: Inconsistent, cause: Certain(Responses), outdated: false,
+        formerly: &[], script: Replay,
+        expected: Some("UpdateItem adds a new item to the table if none has the key.");
     WRONG_STREAM_METADATA = "wrong-stream-metadata",
         about: "a stream or record is described wrongly: its keys, view type, shards, sequence number or event id",
         parent: Some(INVALID_RESPONSE), severity: Inconsistent, cause: Certain(Responses), outdated: false,

@@ -32,7 +32,12 @@ facts! {
         CursorNotLastItem { index_key: Option<String>, last_key: Key, last_index_key: Option<String>, is_full: bool },
         IncompleteCursor {},
         CursorOutsideQuery { comparison: Comparison },
+        /// The cursor of an index lacks the index key `attribute`, and the read went wrong after it.
+        CursorWithoutIndexKey { attribute: String, effect: CursorEffect },
     }
+
+    /// What went wrong in a read that continued from a cursor.
+    choice CursorEffect { Rejected, Repeated, Skipped }
 
     /// Where a read returned an item. `page` counts from 1 in each segment.
     struct Place { call: usize, segment: Option<u64>, page: usize, position: usize }
@@ -91,6 +96,16 @@ impl PageRule {
             Self::IncompleteCursor {} => {
                 format!("returned {item} as LastEvaluatedKey, which is no primary key")
             }
+            Self::CursorWithoutIndexKey { attribute, effect } => format!(
+                "returned {item} as LastEvaluatedKey without the index key `{attribute}`, which is no position in the \
+                 index. {}",
+                match effect {
+                    CursorEffect::Rejected => "The server then rejected that key as ExclusiveStartKey",
+                    CursorEffect::Repeated => "The next page repeated an entry",
+                    CursorEffect::Skipped =>
+                        "This read skipped an entry, and only reads with such a cursor did",
+                }
+            ),
             Self::CursorOutsideQuery { comparison } => {
                 format!("returned {item} as LastEvaluatedKey, which fails the key condition {comparison}")
             }

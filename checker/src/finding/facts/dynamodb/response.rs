@@ -30,6 +30,8 @@ facts! {
         WrongUpdatedValue { attribute: String, expected: Option<Value>, observed: Value },
         AttributeNotUpdated { attribute: String },
         FailedWithoutCondition {},
+        /// UpdateItem of an absent item ended with this error, or with none, and the item was still absent.
+        ItemNotCreated { error: Option<String> },
 
         UnrequestedTable { member: String, table: String },
         UnrequestedKey { member: String },
@@ -126,6 +128,11 @@ impl ResponseRule {
             Self::AttributeNotUpdated { attribute } => format!(
                 "returned attribute `{}` of {item} for UPDATED_NEW, but did not update it",
                 clipped(attribute)
+            ),
+            Self::ItemNotCreated { error } => format!(
+                "did not create {item}: it {}, and a strongly consistent GetItem then found no item. The same update of \
+                 an existing item succeeded",
+                error.as_ref().map_or("was acknowledged".to_owned(), |error| format!("failed with {error}"))
             ),
             Self::FailedWithoutCondition {} => {
                 "failed with ConditionalCheckFailedException, but has no condition".to_owned()

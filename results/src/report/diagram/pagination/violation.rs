@@ -130,6 +130,14 @@ impl Case<'_> {
             PageRule::IncompleteCursor {} | PageRule::CursorOutsideQuery { .. } => {
                 self.wrong_cursor(at, page, false)
             }
+            PageRule::CursorWithoutIndexKey { attribute, .. } => {
+                let violation = Violation::new(
+                    format!("{} returned a LastEvaluatedKey without the index key", api(self.read)),
+                    format!("the keys of the table, and the index key {}", text(attribute)),
+                    format!("LastEvaluatedKey {} on {}", page.last.as_ref()?.name(), page.name()),
+                );
+                Some(Violation { members: vec![(at, "LastEvaluatedKey")], ..violation })
+            }
         }
     }
 
