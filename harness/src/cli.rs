@@ -78,7 +78,7 @@ enum Command {
     Report(report::ReportCommand),
     /// List past runs and write an index page of their reports
     Runs(runs::RunsCommand),
-    /// Write a bug report and a standalone boto3 script for a finding
+    /// Write a bug report and a standalone boto3 script for a finding, or for each of an audit or suite
     Repro(repro::ReproCommand),
     /// Annotate a running test; the note appears in its report
     Mark(mark::MarkCommand),

@@ -69,5 +69,6 @@ pub use compat::operations;
 /// For growler's other crates. Not part of the public interface.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::repro::suite::SuiteRepro;
     pub use crate::verdict::input::VerdictInput;
 }

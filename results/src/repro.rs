@@ -9,17 +9,21 @@ mod case;
 mod initial_items;
 mod request;
 mod script;
+pub(crate) mod suite;
 #[cfg(test)]
 mod tests;
 
 use std::path::{Path, PathBuf};
 
+use growler_checker::verdict::Anomaly;
+
 use self::bug_report::BugReport;
 use self::case::Case;
 use crate::files::contents::{ReportError, results_of};
-use crate::files::exchanges::{ExchangesFile, of_finding};
+use crate::files::exchanges::{ExchangesFile, FindingExchanges, of_finding};
 use crate::files::run::{RunError, RunFolder, io_error, replace_file};
 use crate::files::test_file::TestFile;
+use crate::verdict::Results;
 
 /// Why there is no bug report.
 #[derive(Debug, thiserror::Error)]
@@ -66,33 +70,7 @@ impl Repro {
     /// # Errors
     /// When the run's files cannot be read, or it has no such finding.
     pub fn of(run: &RunFolder, number: usize) -> Result<Self, ReproError> {
-        let results = results_of(run)?;
-        let test: TestFile = run.read_json(&run.test_json())?.unwrap_or_default();
-        if test.has_external_client() {
-            return Err(ReproError::ExternalClient);
-        }
-        let findings: Vec<_> = results.numbered().collect();
-        let &(check, anomaly) = findings.get(number.wrapping_sub(1)).ok_or(match findings.len() {
-            0 => ReproError::NoFindings,
-            count => ReproError::NoSuchFinding(number, count),
-        })?;
-        let file: Option<ExchangesFile> = run.read_json(&run.exchanges_json())?;
-        let exchanges = of_finding(file.as_ref(), &results, number, anomaly);
-        let set_up = file.as_ref().map_or(&[][..], |file| &file.set_up);
-        let case = exchanges.and_then(|finding| Case::derive(anomaly, finding, set_up, &test));
-        let case = case.as_ref().map_err(|reason| *reason);
-        let report = BugReport { number, check, anomaly, test: &test, exchanges, case };
-        let (bug_report, may_need_fault) =
-            crate::files::contents::open(run, |contents| Ok(report.render(contents)))?;
-        let script = case.map(|case| script::render(case, anomaly, number)).map_err(str::to_owned);
-        Ok(Self {
-            number,
-            findings: findings.len(),
-            title: report.title(),
-            bug_report,
-            script,
-            may_need_fault,
-        })
+        Source::read(run)?.repro(number)
     }
 
     /// Writes `finding-N.md` and, if there is a script, `finding-N.py`. Returns the path of the first.
@@ -107,5 +85,55 @@ impl Repro {
         }
         replace_file(&path, self.bug_report.as_bytes())?;
         Ok(path)
+    }
+}
+
+/// The files of a run that its bug reports come from.
+struct Source<'r> {
+    run: &'r RunFolder,
+    results: Results,
+    test: TestFile,
+    exchanges: Option<ExchangesFile>,
+}
+
+impl<'r> Source<'r> {
+    fn read(run: &'r RunFolder) -> Result<Self, ReproError> {
+        let results = results_of(run)?;
+        let test: TestFile = run.read_json(&run.test_json())?.unwrap_or_default();
+        if test.has_external_client() {
+            return Err(ReproError::ExternalClient);
+        }
+        Ok(Self { run, results, test, exchanges: run.read_json(&run.exchanges_json())? })
+    }
+
+    fn exchanges_of(&self, number: usize, anomaly: &Anomaly) -> Result<&FindingExchanges, &'static str> {
+        of_finding(self.exchanges.as_ref(), &self.results, number, anomaly)
+    }
+
+    fn case(&self, number: usize, anomaly: &Anomaly) -> Result<Case, &'static str> {
+        let set_up = self.exchanges.as_ref().map_or(&[][..], |file| &file.set_up);
+        Case::derive(anomaly, self.exchanges_of(number, anomaly)?, set_up, &self.test)
+    }
+
+    fn repro(&self, number: usize) -> Result<Repro, ReproError> {
+        let findings: Vec<_> = self.results.numbered().collect();
+        let &(check, anomaly) = findings.get(number.wrapping_sub(1)).ok_or(match findings.len() {
+            0 => ReproError::NoFindings,
+            count => ReproError::NoSuchFinding(number, count),
+        })?;
+        let (exchanges, case) = (self.exchanges_of(number, anomaly), self.case(number, anomaly));
+        let case = case.as_ref().map_err(|reason| *reason);
+        let report = BugReport { number, check, anomaly, test: &self.test, exchanges, case };
+        let (bug_report, may_need_fault) =
+            crate::files::contents::open(self.run, |contents| Ok(report.render(contents)))?;
+        let script = case.map(|case| script::render(case, anomaly, number)).map_err(str::to_owned);
+        Ok(Repro {
+            number,
+            findings: findings.len(),
+            title: report.title(),
+            bug_report,
+            script,
+            may_need_fault,
+        })
     }
 }

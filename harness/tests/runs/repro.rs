@@ -68,6 +68,32 @@ fn a_script_reproduces_a_lost_stream_record() {
 }
 
 #[test]
+fn a_suite_gives_one_bug_report_and_script_for_each_name_of_a_row() {
+    let (out, broken) =
+        (tempfile::tempdir().unwrap(), Store::start(&["--nodes", "1", "--bug", "condition-ignored"]));
+    let file = out.path().join("suite.toml");
+    let options = format!("workload = 'cas-register', time = '1s', endpoint = '{}'", broken.url());
+    let text = format!("name = 's'\nseeds = 2\n[[test]]\nname = 'cas'\noptions = {{ {options} }}\n");
+    std::fs::write(&file, text).unwrap();
+    let found = run(&["suite", file.to_str().unwrap(), "--out", out.path().to_str().unwrap()]);
+    assert_eq!(code(found.status), 1, "{found:?}");
+    let folder = latest(out.path());
+    let written = run(&["repro", folder.to_str().unwrap()]);
+    let said = stdout(&written);
+    let listed: Vec<_> = said.lines().filter(|line| line.starts_with("cas/seed-")).collect();
+    assert!(code(written.status) == 0 && !listed.is_empty(), "{written:?}");
+    let mut names = std::collections::BTreeSet::new();
+    for (file, title) in listed.iter().filter_map(|line| line.split_once(": ")) {
+        assert!(names.insert(title.split(' ').next()), "{said}");
+        assert!(
+            ["md", "py"].iter().all(|end| folder.join(format!("repro/{file}.{end}")).is_file()),
+            "{said}"
+        );
+    }
+    assert_eq!(code(run(&["repro", folder.to_str().unwrap(), "--finding", "1"]).status), 254);
+}
+
+#[test]
 fn exchanges_reach_every_artifact_as_text_and_without_credentials() {
     const KEY_ID: &str = "AKIAIOSFODNN7EXAMPLE";
     let body = format!(

@@ -24,8 +24,6 @@ class ClientError(Exception):
 
 
 class Client:
-    exceptions = SimpleNamespace(ResourceInUseException=(), ResourceNotFoundException=())
-
     def __init__(self, service, region, endpoint_url, config, **credentials):
         assert config["retries"]["total_max_attempts"] == 1
         self.address = endpoint_url.removeprefix("http://")
@@ -37,8 +35,10 @@ class Client:
         def call(**params):
             api = "".join(word[0].upper() + word[1:] for word in name.split("_"))
             connection = http.client.HTTPConnection(self.address, timeout=90)
+            request = {"body": json.dumps(params)}
+            self.hooks["before-call"](params=request)
             self.hooks["before-send"]()
-            connection.request("POST", "/", json.dumps(params), {**HEADERS, "X-Amz-Target": self.prefix + api})
+            connection.request("POST", "/", request["body"], {**HEADERS, "X-Amz-Target": self.prefix + api})
             response = connection.getresponse()
             body = {**json.load(response), "ResponseMetadata": {"HTTPHeaders": {}}}
             connection.close()
@@ -49,7 +49,18 @@ class Client:
         return call
 
 
-module = SimpleNamespace(client=Client, xform_name=str, Config=dict, ClientError=ClientError)
-sys.modules.update(dict.fromkeys(["boto3", "botocore", "botocore.config", "botocore.exceptions"], module))
+class Session:
+    client = Client
+
+    def __init__(self, botocore_session=None):
+        pass
+
+    def get_component(self, name):
+        return SimpleNamespace(set_parser_defaults=dict)
+
+
+module = SimpleNamespace(Session=Session, get_session=Session, xform_name=str, Config=dict, ClientError=ClientError)
+names = ["boto3", "botocore", "botocore.config", "botocore.exceptions", "botocore.session"]
+sys.modules.update(dict.fromkeys(names, module))
 sys.argv.pop(0)
 runpy.run_path(sys.argv[0], run_name="__main__")

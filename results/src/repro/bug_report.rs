@@ -138,6 +138,7 @@ impl BugReport<'_> {
                     Oracle::GlobalIndex => "the index converges to the table",
                     Oracle::Stream => "the stream has each change once, in order and with the right images",
                     Oracle::Ttl => "no item changes or disappears before its time",
+                    Oracle::Creation => "UpdateItem creates an absent item",
                 }
             ),
             Err(reason) => format!("No script can be derived: {reason}."),

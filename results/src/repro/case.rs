@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use growler_checker::anomaly::descriptor::{Descriptor, Script};
+use growler_checker::anomaly::dynamodb::{ITEM_NOT_CREATED, WRONG_CURSOR};
 use growler_checker::dynamodb::{global_table, restore};
 use growler_checker::verdict::Anomaly;
 use serde_json::{Value, json};
@@ -24,6 +25,7 @@ pub(super) enum Oracle {
     GlobalIndex,
     Stream,
     Ttl,
+    Creation,
 }
 
 #[derive(Debug)]
@@ -38,6 +40,8 @@ pub(super) struct Case {
     pub(super) steps: Vec<Vec<Value>>,
     /// Whether some rounds delete the item at `LastEvaluatedKey` between two pages.
     pub(super) delete_cursor: bool,
+    /// Whether a `LastEvaluatedKey` without the index key counts as the anomaly.
+    pub(super) exact_cursor: bool,
 }
 
 impl Case {
@@ -77,19 +81,23 @@ impl Case {
         let table = definition(&set_up).ok_or("the table's definition was not recorded")?;
         set_up.retain(|change| is_needed(change, &requests));
 
-        let oracle = oracle(finding, &table, &set_up, &requests);
+        let oracle = match anomaly.kind == ITEM_NOT_CREATED {
+            true => Oracle::Creation,
+            false => oracle(finding, &table, &set_up, &requests),
+        };
         if matches!(oracle, Oracle::Stream | Oracle::Ttl) {
             keep_one_item(&mut requests, key.as_deref())?;
         }
         let items = match oracle {
-            Oracle::Ttl => Vec::new(),
+            Oracle::Ttl | Oracle::Creation => Vec::new(),
             _ => initial_items::estimate(&requests, &table, key.as_deref()),
         };
         let mut steps = steps(replayed(requests, &table), test, oracle);
         complete_token_pair(&mut steps, script, &table);
         let set_up =
             set_up.iter().map(|change| json!({"api": change.api(), "params": change.params})).collect();
-        Ok(Self { oracle, table, items, set_up, steps, delete_cursor: script == Script::DeleteCursor })
+        let (delete_cursor, exact_cursor) = (script == Script::DeleteCursor, anomaly.kind == WRONG_CURSOR);
+        Ok(Self { oracle, table, items, set_up, steps, delete_cursor, exact_cursor })
     }
 }
 

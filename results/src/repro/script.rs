@@ -18,6 +18,7 @@ const PAGES: &str = include_str!("python/pages.py");
 const GLOBAL_INDEX: &str = include_str!("python/global_index.py");
 const STREAM: &str = include_str!("python/stream.py");
 const TTL: &str = include_str!("python/ttl.py");
+const CREATION: &str = include_str!("python/creation.py");
 
 /// Imports of these are dropped, because their code is in the same file.
 const LOCAL_MODULES: [&str; 6] = ["__future__", "runtime", "model", "ordering", "items", "pages"];
@@ -30,6 +31,7 @@ pub(super) fn render(case: &Case, anomaly: &Anomaly, number: usize) -> String {
         Oracle::GlobalIndex => ("check_global_index", &[ORDERING, ITEMS, PAGES, GLOBAL_INDEX]),
         Oracle::Stream => ("check_stream", &[STREAM]),
         Oracle::Ttl => ("check_ttl", &[TTL]),
+        Oracle::Creation => ("check_creation", &[CREATION]),
     };
     let (mut imports, mut code) = (BTreeSet::new(), String::new());
     for module in [RUNTIME, MODEL].iter().chain(modules) {
@@ -46,6 +48,8 @@ pub(super) fn render(case: &Case, anomaly: &Anomaly, number: usize) -> String {
         ("steps", json!(case.steps)),
     ];
     fields.extend((case.oracle == Oracle::Pages).then(|| ("delete_cursor", json!(case.delete_cursor))));
+    let reads_pages = modules.contains(&PAGES);
+    fields.extend(reads_pages.then(|| ("exact_cursor", json!(case.exact_cursor))));
     let fields =
         fields.iter().map(|(name, value)| format!("    \"{name}\": {},\n", printer.literal(value, 1)));
     let fields: String = fields.collect();

@@ -1,10 +1,14 @@
-//! `growler repro`: writes a bug report and a boto3 script for one finding of a run.
+//! `growler repro`: writes a bug report and a boto3 script for one finding of a run, or for each distinct finding of an audit
+//! or a suite.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use anyhow::anyhow;
 use clap::Args;
+use growler_results::internal::SuiteRepro;
 use growler_results::repro::Repro;
 use growler_results::run::RunFolder;
+use growler_results::suite::{SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};
@@ -12,13 +16,13 @@ use crate::error::{Blame, CommandError};
 /// Options of `growler repro`.
 #[derive(Debug, Args)]
 pub(crate) struct ReproCommand {
-    /// The run's directory, such as runs/latest
+    /// The directory of a run, an audit or a suite, such as runs/latest
     #[arg(value_name = "RUN")]
     run: PathBuf,
 
-    /// The finding's number in the run's report
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    finding: usize,
+    /// The finding's number in the run's report [default: 1; of an audit or a suite, each distinct finding]
+    #[arg(long, value_name = "N")]
+    finding: Option<usize>,
 
     /// Where to write finding-N.md and finding-N.py [default: RUN/repro]
     #[arg(long, value_name = "DIR")]
@@ -27,11 +31,17 @@ pub(crate) struct ReproCommand {
 
 impl ReproCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
+        let names_suite = self.run.ends_with("audit.json") || self.run.ends_with("suite.json");
+        let folder =
+            SuiteFolder::at(&if names_suite { self.run.with_file_name(".") } else { self.run.clone() });
+        if folder.suite_json().exists()
+            && let Some(suite) = folder.read().usage()?
+        {
+            return self.run_on_suite(&folder, &suite);
+        }
         let folder = RunFolder::open(&self.run).usage()?;
-        let repro = Repro::of(&folder, self.finding).usage()?;
-        let directory = self.out.unwrap_or_else(|| folder.path().join("repro"));
-        // The message already includes its cause.
-        let report = repro.write(&directory).map_err(|e| anyhow::anyhow!("{e}")).environment()?;
+        let repro = Repro::of(&folder, self.finding.unwrap_or(1)).usage()?;
+        let report = write(&repro, &self.out.unwrap_or_else(|| folder.path().join("repro")))?;
         let mut lines = vec![
             format!("finding {} of {}: {}", repro.number, repro.findings, repro.title),
             format!("bug report: {}", report.display()),
@@ -49,4 +59,49 @@ impl ReproCommand {
         crate::cli::print_lines(lines);
         Ok(Verdict::Pass)
     }
+
+    fn run_on_suite(&self, folder: &SuiteFolder, suite: &SuiteFile) -> Result<Verdict, CommandError> {
+        let path = folder.path().display();
+        if self.finding.is_some() {
+            return Err(anyhow!("{path} is an audit or a suite: omit --finding, or pass one of its runs"))
+                .usage();
+        }
+        let directory = self.out.clone().unwrap_or_else(|| folder.path().join("repro"));
+        let (mut lines, mut reports, mut scripts) = (Vec::new(), 0, 0);
+        for SuiteRepro { name, repro } in SuiteRepro::all(folder, suite) {
+            let repro = match repro {
+                Ok(repro) => repro,
+                Err(error) => {
+                    lines.push(format!("{name}: no bug report: {error}"));
+                    continue;
+                }
+            };
+            write(&repro, &directory.join(&name))?;
+            reports += 1;
+            scripts += usize::from(repro.script.is_ok());
+            let remark = match &repro.script {
+                Ok(_) if repro.may_need_fault => {
+                    " (may need a fault, and the script injects none)".to_owned()
+                }
+                Ok(_) => String::new(),
+                Err(reason) => format!(" (no script: {reason})"),
+            };
+            lines.push(format!("{name}/finding-{}: {}{remark}", repro.number, repro.title));
+        }
+        if reports == 0 {
+            let reasons: String = lines.iter().map(|line| format!("; {line}")).collect();
+            return Err(anyhow!("{path} has no findings to reproduce{reasons}")).usage();
+        }
+        lines.push(format!(
+            "bug reports (.md): {reports}; scripts (.py): {scripts}; in {}",
+            directory.display()
+        ));
+        crate::cli::print_lines(lines);
+        Ok(Verdict::Pass)
+    }
+}
+
+fn write(repro: &Repro, directory: &Path) -> Result<PathBuf, CommandError> {
+    // The message already includes its cause.
+    repro.write(directory).map_err(|e| anyhow!("{e}")).environment()
 }

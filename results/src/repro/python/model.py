@@ -18,7 +18,7 @@ ORDERINGS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operat
 def decode(value: Json) -> Any:
     """Converts an attribute value to Python, so that equal numbers compare equal however they are spelled."""
     if "N" in value:
-        number = Decimal(value["N"])
+        number = Decimal(str(value["N"]))
         return int(number) if number == int(number) else number
     if "L" in value:
         return [decode(element) for element in value["L"]]
@@ -27,7 +27,8 @@ def decode(value: Json) -> Any:
 
 def plain(item: Json | None) -> Json:
     """Decodes an item. An item that does not exist is {}."""
-    return {name: decode(value) for name, value in sorted((item or {}).items())}
+    # Legacy global tables add attributes of their own.
+    return {name: decode(value) for name, value in sorted((item or {}).items()) if not name.startswith("aws:rep:")}
 
 
 def key_attributes(item: Json) -> Json:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 
-from model import Key, apply, holds, key_of, plain, project, target
+from model import KEY_NAMES, Key, apply, holds, key_of, plain, project, target
 from runtime import IN_PROGRESS, Anomaly, Call, Json, show
 
 State = dict[Key, Json]
@@ -27,6 +27,11 @@ class Operation:
     writes: bool = False
 
 
+def old_image(item: Json | None) -> Json:
+    """Decodes the item that a write found. Some servers return just the key if there was none."""
+    return {} if set(item or {}) <= set(KEY_NAMES) else plain(item)
+
+
 def reading(params: Json, returned: Json | None) -> Effect:
     """A read that returned this item."""
     seen = plain(returned)
@@ -35,13 +40,13 @@ def reading(params: Json, returned: Json | None) -> Effect:
 
 def failing(params: Json, response: Json) -> Effect:
     """A write whose condition failed."""
-    seen = plain(response.get("Item"))
+    seen = old_image(response.get("Item"))
     return lambda item: item if not holds(params, item) and seen in ({}, item) else None
 
 
 def writing(action: str, params: Json, response: Json) -> Effect:
     """A write that succeeded with these return values."""
-    wanted, seen = params.get("ReturnValues", "NONE"), plain(response.get("Attributes"))
+    wanted, seen = params.get("ReturnValues", "NONE"), old_image(response.get("Attributes"))
     if wanted == "ALL_OLD" and seen and not holds(params, seen):
         condition = show([params["ConditionExpression"], plain(params.get("ExpressionAttributeValues"))])
         raise Anomaly(f"{action} succeeded, but its condition {condition} is false of its ALL_OLD item {show(seen)}")
@@ -123,7 +128,7 @@ def operations_of(calls: list[Call]) -> Iterator[Operation]:
             yield from batch_operations(call)
         elif call.api == "TransactGetItems":
             gets = [entry["Get"] for entry in params["TransactItems"]]
-            items = [(entry or {}).get("Item") for entry in response["Responses"]]
+            items = [entry.get("Item") for entry in response.get("Responses", [])]
             if len(items) != len(gets):
                 raise Anomaly(f"TransactGetItems returned {len(items)} responses for {len(gets)} keys")
             effects = {target(get): reading(get, item) for get, item in zip(gets, items, strict=True)}

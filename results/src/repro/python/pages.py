@@ -10,6 +10,9 @@ from model import KEY_NAMES, holds, key_attributes, key_of, plain, project
 from ordering import Operation, check_order, operations_of
 from runtime import Anomaly, Call, Json, Session, show
 
+# An item that moves within an index may end several pages, once for each write.
+CURSOR_REPEATS_MAX = 20
+
 
 def schema_of(session: Session, params: Json) -> Json:
     """The definition of the index or table that a request reads."""
@@ -47,8 +50,10 @@ def check_page(session: Session, page: Call) -> None:
     count, scanned = (page.response.get(name, len(items)) for name in ("Count", "ScannedCount"))
     if count != len(items) or scanned < count:
         raise Anomaly(f"{page.api} returned {len(items)} items with Count {count} and ScannedCount {scanned}")
-    if cursor and not cursor.keys() >= {*names, *key_names(session.case["table"])}:
-        raise Anomaly(f"LastEvaluatedKey {show(cursor)} lacks a key attribute")
+    # A server may do without the index key in its cursors, unless that is what the finding is about.
+    for name in [*key_names(session.case["table"]), *(names if session.case["exact_cursor"] else [])]:
+        if cursor and name not in cursor:
+            raise Anomaly(f"LastEvaluatedKey {show(cursor)} lacks the key attribute {name}")
     if cursor and len(items) == params.get("Limit") and key_of(cursor) != key_of(items[-1]):
         raise Anomaly(f"LastEvaluatedKey {show(cursor)} is not the last item of a full page")
     if page.api == "Query" and len(names) == 2:
@@ -57,8 +62,11 @@ def check_page(session: Session, page: Call) -> None:
             raise Anomaly(f"the sort keys of a Query's ExclusiveStartKey and page are out of order: {show(order)}")
 
 
-def read_pages(session: Session, request: Json, delete_cursor: bool = False) -> Call | None:
-    """Reads all pages of all segments, and returns them as one call. None if a page was rejected."""
+def read_pages(session: Session, request: Json, delete_after: int = 0) -> Call | None:
+    """Reads all pages of all segments, and returns them as one call. None if a page was rejected.
+
+    After page number `delete_after`, it deletes the item at LastEvaluatedKey.
+    """
     pages: list[Call] = []
     for segment in range(request["params"].get("TotalSegments", 1)):
         params = {**request["params"], **({"Segment": segment} if "Segment" in request["params"] else {})}
@@ -70,9 +78,11 @@ def read_pages(session: Session, request: Json, delete_cursor: bool = False) -> 
             pages.append(page)
             if not (cursor := page.response.get("LastEvaluatedKey")):
                 break
+            if sum(earlier.response.get("LastEvaluatedKey") == cursor for earlier in pages) > CURSOR_REPEATS_MAX:
+                raise Anomaly(f"the pages do not end: {page.api} keeps returning LastEvaluatedKey {show(cursor)}")
             if len(pages) > 1000:
                 raise RuntimeError("the pages do not end")
-            if delete_cursor and len(pages) == 1:
+            if len(pages) == delete_after:
                 session.require("DeleteItem", Key=key_attributes(cursor))
             params = {**params, "ExclusiveStartKey": cursor}
     items = [item for page in pages for item in page.response.get("Items", [])]
@@ -101,13 +111,14 @@ def page_operations(session: Session, read: Call, others: list[Operation]) -> It
 def check_pages(session: Session) -> None:
     """One round: the pages must hold each matching item once, as it was at some time during the read."""
     reads: list[Call] = []
-    # Many servers lose their place when the item at LastEvaluatedKey is deleted between two pages.
-    delete_cursor = session.case["delete_cursor"] and session.round % 4 == 0
+    # Many servers lose their place when the item at LastEvaluatedKey is deleted between two pages. Starting over
+    # shows only if an earlier item is left, so the page varies.
+    delete_after = 1 + session.round // 2 % 3 if session.case["delete_cursor"] and session.round % 2 == 0 else 0
 
     def send(request: Json) -> None:
         if request["api"] not in ("Query", "Scan"):
             session.send_request(request)
-        elif read := read_pages(session, request, delete_cursor):
+        elif read := read_pages(session, request, delete_after):
             reads.append(read)
 
     session.play(session.case["steps"], send)

@@ -22,6 +22,7 @@ try:
     from botocore import xform_name
     from botocore.config import Config
     from botocore.exceptions import ClientError
+    from botocore.session import get_session
 except Exception as problem:  # Uncaught, it would exit with 1, which means "reproduced".
     print(f"error: {problem}; run `pip install boto3`", file=sys.stderr)
     sys.exit(2)
@@ -36,13 +37,17 @@ DECLINED = {
     "TransactionCanceledException",
 }
 BUSY = {
+    "LimitExceededException",
     "ProvisionedThroughputExceededException",
     "RequestLimitExceeded",
     "ThrottlingException",
     "TransactionConflictException",
 }
 IN_PROGRESS = "TransactionInProgressException"
+NOT_FOUND = "ResourceNotFoundException"
 THREADS = 32
+# How long a server may throttle a request, or not know a table that was just created.
+PATIENCE_SECONDS = 30
 
 
 class Anomaly(Exception):
@@ -78,14 +83,34 @@ class Session:
         self.clients = [self.connect("dynamodb", url) for url in options.endpoint]
 
     def connect(self, service: str, url: str) -> Any:
-        """Creates a client that never retries."""
+        """Creates a client that never retries, validates nothing, and leaves binary values and times as they come."""
         configured = "AWS_ACCESS_KEY_ID" in os.environ or "AWS_PROFILE" in os.environ
         keys = {} if configured else {"aws_access_key_id": "growler", "aws_secret_access_key": "growler"}
         retries = {"mode": "standard", "total_max_attempts": 1}
-        config = Config(retries=retries, max_pool_connections=THREADS, connect_timeout=5, read_timeout=30)
-        client = boto3.client(service, self.options.region, endpoint_url=url, config=config, **keys)
+        limits = {"max_pool_connections": THREADS, "connect_timeout": 5, "read_timeout": 30}
+        config = Config(retries=retries, parameter_validation=False, **limits)
+        core = get_session()
+        core.get_component("response_parser_factory").set_parser_defaults(blob_parser=str, timestamp_parser=str)
+        factory = boto3.Session(botocore_session=core)
+        client = factory.client(service, self.options.region, endpoint_url=url, config=config, **keys)
+        client.meta.events.register("before-call", self.set_body)
         client.meta.events.register("before-send", self.wait_for_race)
         return client
+
+    def set_body(self, params: Json, **_: Any) -> None:
+        """Replaces boto3's encoding of a request, which would add a token and encode binary values again."""
+        if (body := vars(self.local).pop("body", None)) is not None:
+            params["body"] = json.dumps(body).encode()
+
+    def exchange(self, client: Any, api: str, params: Json) -> Call:
+        """Sends exactly these parameters, once. An error response is a result like any other."""
+        sent, error, self.local.body = time.monotonic(), "", params
+        try:
+            response = getattr(client, xform_name(api))()
+        except ClientError as failure:
+            response, error = failure.response, failure.response["Error"]["Code"] or "an unnamed error"
+        headers = response.pop("ResponseMetadata")["HTTPHeaders"]
+        return Call(api, params, normalized(response), error, headers, sent, time.monotonic())
 
     def wait_for_race(self, **_: Any) -> None:
         """Holds a signed request until those that it races with are ready too."""
@@ -96,28 +121,23 @@ class Session:
 
     def send(self, api: str, params: Json, node: int = 0) -> Call:
         """Sends one request, once."""
-        sent, error = time.monotonic(), ""
-        try:
-            response = getattr(self.clients[node % len(self.clients)], xform_name(api))(**params)
-        except ClientError as failure:
-            response, error = failure.response, failure.response["Error"]["Code"]
-            if error not in DECLINED | BUSY | {IN_PROGRESS, "ValidationException"}:
-                raise
-            self.rejected[api] = str(failure)
-        if not error or error in DECLINED:
+        call = self.exchange(self.clients[node % len(self.clients)], api, params)
+        if call.error:
+            self.rejected[api] = f"{api} failed with {call.error}: {call.response['Error'].get('Message', '')}"
+            if call.error not in DECLINED | BUSY | {IN_PROGRESS, NOT_FOUND, "ValidationException"}:
+                raise RuntimeError(self.rejected[api])
+        if not call.error or call.error in DECLINED:
             self.served.add(api)
-        headers = response.pop("ResponseMetadata")["HTTPHeaders"]
-        call = Call(api, params, response, error, headers, sent, time.monotonic())
         self.calls.append(call)
         return call
 
     def require(self, api: str, **params: Any) -> Call:
-        """Sends a request that has to succeed, again if it is throttled. Every attempt is recorded."""
-        for _ in range(100):
+        """Sends a request that has to succeed, again if it is throttled or too early. Every attempt is recorded."""
+        for _ in range(5 * PATIENCE_SECONDS):
             call = self.send(api, {"TableName": self.table, **params})
             if not call.error:
                 return call
-            if call.error not in BUSY:
+            if call.error not in BUSY | {NOT_FOUND}:
                 break
             time.sleep(0.2)
         raise RuntimeError(self.rejected[api])
@@ -151,16 +171,30 @@ class Session:
                 elif racers:
                     list(self.pool.map(race, racers, [threading.Barrier(len(racers))] * len(racers)))
 
-    def wait_until_active(self) -> None:
-        """Waits for the table and its global indexes."""
+    def wait_until_active(self, name: str) -> None:
+        """Waits for a table and its global indexes. A server that describes them without a status has them."""
         deadline = time.monotonic() + 900
         while time.monotonic() < deadline:
-            table = self.require("DescribeTable").response["Table"]
-            states = [index.get("IndexStatus", "ACTIVE") for index in table.get("GlobalSecondaryIndexes", [])]
-            if all(state.upper() == "ACTIVE" for state in [table["TableStatus"], *states]):
+            table = self.require("DescribeTable", TableName=name).response.get("Table", {})
+            states = [index.get("IndexStatus", "").upper() for index in table.get("GlobalSecondaryIndexes", [])]
+            if table.get("TableStatus", "").upper() in ("", "ACTIVE") and "CREATING" not in states:
                 return
             time.sleep(0.2)
         raise RuntimeError("the table did not become active")
+
+
+def normalized(response: Json) -> Json:
+    """Gives the documented shape to what some servers send for "nothing": null, or an item without attributes."""
+
+    def without_nulls(value: Any) -> Any:
+        if isinstance(value, dict):
+            return {name: without_nulls(inner) for name, inner in value.items() if inner is not None}
+        return [{} if one is None else without_nulls(one) for one in value] if isinstance(value, list) else value
+
+    members: Json = without_nulls(response)
+    if "Items" in members:
+        members["Items"] = [item for item in members["Items"] if item]
+    return {name: one for name, one in members.items() if one or name not in ("Item", "Attributes", "LastEvaluatedKey")}
 
 
 def with_fresh_token(request: Json, salt: uuid.UUID, copy: int) -> Json:
@@ -176,14 +210,36 @@ def show(value: object) -> str:
     return re.sub(r"(.)\1{19,}", lambda run: f"<{len(run[0])} x {run[1]}>", json.dumps(value, default=str))
 
 
+def drop_unsupported_return_values(session: Session) -> None:
+    """Stops requesting ReturnValues from an API call that never returns any. Their absence then means nothing."""
+    requests = [request for step in session.case["steps"] for request in step if "ReturnValues" in request["params"]]
+    key = {part["AttributeName"]: {"S": "probe"} for part in session.case["table"]["KeySchema"]}
+    value = {"N": "1"}
+    writes: dict[str, Json] = {
+        "PutItem": {"Item": {**key, "v": value}},
+        "UpdateItem": {"Key": key, "UpdateExpression": "SET v = :v", "ExpressionAttributeValues": {":v": value}},
+        "DeleteItem": {"Key": key},
+    }
+    for api, wanted in {(request["api"], request["params"]["ReturnValues"]) for request in requests}:
+        for _ in range(5):  # A server that returns stale images has none for the first writes.
+            session.require("PutItem", **writes["PutItem"])
+            if "Attributes" in session.require(api, ReturnValues=wanted, **writes[api]).response:
+                break
+        else:
+            for request in requests:
+                if (request["api"], request["params"].get("ReturnValues")) == (api, wanted):
+                    del request["params"]["ReturnValues"]
+        session.require("DeleteItem", Key=key)
+
+
 def run_rounds(session: Session, check: Callable[[Session], None]) -> int:
     """Repeats the check until it sees the anomaly or reaches a bound, and returns the exit code."""
-    session.wait_until_active()
+    drop_unsupported_return_values(session)
     for item in session.case["items"]:
         session.require("PutItem", Item=item)
     for request in session.case["set_up"]:
         session.require(request["api"], **request["params"])
-        session.wait_until_active()
+        session.wait_until_active(session.table)
     deadline = time.monotonic() + session.options.seconds
     while session.round == 0 or (session.round < session.options.rounds and time.monotonic() < deadline):
         session.round += 1
@@ -203,19 +259,16 @@ def run_rounds(session: Session, check: Callable[[Session], None]) -> int:
     return 0
 
 
-def remove_table(session: Session) -> None:
-    """Deletes the table. A failure is reported and does not change the exit code."""
-    client = session.clients[0]
+def remove_table(session: Session, name: str) -> None:
+    """Deletes a table. A failure is reported and does not change the exit code."""
     try:
-        try:
-            client.delete_table(TableName=session.table)
-        except client.exceptions.ResourceInUseException:
-            session.wait_until_active()
-            client.delete_table(TableName=session.table)
-    except client.exceptions.ResourceNotFoundException:
-        pass
+        outcome = session.exchange(session.clients[0], "DeleteTable", {"TableName": name}).error
+        if outcome == "ResourceInUseException":
+            session.wait_until_active(name)
+        if outcome not in ("", NOT_FOUND):
+            session.require("DeleteTable", TableName=name)
     except (Exception, KeyboardInterrupt) as error:
-        print(f"warning: table {session.table} may be left behind: {show(error)}", file=sys.stderr)
+        print(f"warning: table {name} may be left behind: {show(error)}", file=sys.stderr)
 
 
 def main(case: Json, check: Callable[[Session], None]) -> int:
@@ -236,9 +289,10 @@ def main(case: Json, check: Callable[[Session], None]) -> int:
         session = Session(case, options)
         try:
             session.require("CreateTable", **case["table"])
+            session.wait_until_active(session.table)
             return run_rounds(session, check)
         finally:
-            remove_table(session)
+            remove_table(session, session.table)
     except KeyboardInterrupt:
         return 130
     except Exception as error:

@@ -30,7 +30,7 @@ class Consumer:
         start: Json = {}
         for _ in range(1000):
             stream = self.client.describe_stream(StreamArn=self.arn, **start)["StreamDescription"]
-            shards.update((shard["ShardId"], shard.get("ParentShardId", "")) for shard in stream["Shards"])
+            shards.update((shard["ShardId"], shard.get("ParentShardId", "")) for shard in stream.get("Shards", []))
             if not stream.get("LastEvaluatedShardId"):
                 return shards
             start = {"ExclusiveStartShardId": stream["LastEvaluatedShardId"]}
@@ -43,7 +43,7 @@ class Consumer:
             self.iterators[shard] = self.client.get_shard_iterator(**start)["ShardIterator"]
         response = self.client.get_records(ShardIterator=self.iterators[shard])
         self.iterators[shard] = response.get("NextShardIterator")
-        records: list[Json] = response["Records"]
+        records: list[Json] = response.get("Records", [])
         for record in records:
             previous, number = self.positions.get(shard, -1), int(record["dynamodb"]["SequenceNumber"])
             if number <= previous:
