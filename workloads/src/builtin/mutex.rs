@@ -8,6 +8,8 @@ mod leases;
 
 use crate::descriptor::prelude::*;
 use crate::dynamodb::request::{Expressions, UpdateItem, WriteOutput};
+use crate::generator::invocation;
+use crate::operations::creation::ItemCreation;
 use crate::operations::expiry::{self, MONTH, in_seconds};
 use crate::set_up::features::{Feature, Features, removal_defect};
 use leases::LeaseGenerator;
@@ -52,6 +54,7 @@ const IS_FREE: &str = "attribute_not_exists(u) OR u < :now";
 pub(crate) struct Locks {
     table: Table,
     features: Features,
+    creation: ItemCreation,
 }
 
 impl Locks {
@@ -59,6 +62,7 @@ impl Locks {
         Self {
             table: shape.tables.table(MUTEX.name(), false, Some(Layout::Lock)),
             features: Features::default(),
+            creation: ItemCreation::default(),
         }
     }
 
@@ -96,7 +100,8 @@ impl Binding for Locks {
         self.table.create(client).await?;
         let place = self.table.partition("probe").into_owned();
         let values = acquisition(0);
-        let written = Retrier::new(client, MUTEX.name()).ask(&self.acquisition(&place, &values)).await?;
+        let (retrier, update) = (Retrier::new(client, MUTEX.name()), self.acquisition(&place, &values));
+        let written = self.creation.set_up(client, &retrier, &self.table, &update, true).await?;
         if token(&written).is_i64() {
             return Ok(());
         }
@@ -104,7 +109,9 @@ impl Binding for Locks {
         Err(PrepareError::cannot_run(client, MUTEX.name(), why.to_owned()))
     }
 
-    async fn probe(&mut self, client: &Client, _journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+        let (values, op) = (acquisition(0), invocation("acquire", Value::Null));
+        self.creation.probe(client, journal, &self.table, &self.acquisition("", &values), op).await;
         let place = self.table.partition("probe");
         let defect = removal_defect(client, MUTEX.name(), self.table.name(), self.table.only(&place)).await?;
         self.features.leave_out(Feature::Remove, defect);
@@ -132,6 +139,9 @@ impl Binding for Locks {
                 return_values: None,
             };
             return client.send(node, &request).await.map(|_| op.value.clone()).completion(op);
+        }
+        if let Err(failure) = self.creation.ensure(client, node, &self.table, &partition).await {
+            return expiry::may_follow(op, Answer::<Value>::from(Outcome::Fail(failure)).completion(op));
         }
         let holds = if op.via.as_deref() == Some(FOR_A_SECOND) { 1 } else { MONTH };
         let acquired = client.send(node, &self.acquisition(&partition, &acquisition(holds))).await;

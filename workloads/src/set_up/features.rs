@@ -99,14 +99,14 @@ pub(crate) async fn rejection<T, F: Future<Output = Answer<T>>>(
 /// Why `REMOVE` cannot be used, if the server rejects or ignores it. It writes to the item with this key, which nothing may read.
 ///
 /// # Errors
-/// When the server does not serve a plain update, or denies access.
+/// When the server does not respond in time, or denies access.
 pub(crate) async fn removal_defect<K: Serialize + Copy + Send + Sync>(
     client: &Client,
     workload: &'static str,
     table_name: &str,
     key: K,
 ) -> Result<Option<String>, PrepareError> {
-    let (retrier, one) = (Retrier::new(client, workload), [(":one", Number(1))]);
+    let one = [(":one", Number(1))];
     let expressions = Expressions::new(None, &one);
     let set =
         UpdateItem { table_name, key, update_expression: "SET u = :one", expressions, return_values: None };
@@ -114,7 +114,13 @@ pub(crate) async fn removal_defect<K: Serialize + Copy + Send + Sync>(
     // Not every workload may call GetItem.
     let show = UpdateItem { update_expression: "SET n = :one", return_values: Some("ALL_NEW"), ..set };
     for _ in 0..REMOVALS {
-        retrier.ask(&set).await?;
+        // The workload's own probes deal with a server that rejects this, or creates no item.
+        if rejection(client, workload, Feature::Call("UpdateItem"), || client.send(client.home(), &set))
+            .await?
+            .is_some()
+        {
+            return Ok(None);
+        }
         let removal = || client.send(client.home(), &remove);
         if let Some(rejection) = rejection(client, workload, Feature::Remove, removal).await? {
             return Ok(Some(rejection));
