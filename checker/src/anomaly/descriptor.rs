@@ -56,6 +56,7 @@ pub enum CauseRule {
 #[derive(Debug, Clone, Copy)]
 #[rustfmt::skip]
 pub enum Defect {
+    Requests,
     LostWrites, Conditions, Atomicity, Cancellation, TransactionConditions, Tokens, Counters, BatchWrites, Expiry,
     TornItems, Isolation, Locks, Reads, Pagination, Convergence, BatchReads, Indexes, Streams, Replication,
     StrongReplication, Restores, StaleImages, ReturnValues,

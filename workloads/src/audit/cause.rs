@@ -37,6 +37,7 @@ macro_rules! causes {
 }
 
 causes! {
+    Requests = "requests", "Requests have wrong results even with one client";
     LostWrites = "lost-writes", "Single-item writes are lost or misapplied";
     Conditions = "conditions", "Condition expressions are not enforced correctly";
     Atomicity = "atomicity", "Transactions are partly applied or partly visible";
