@@ -4,6 +4,8 @@
 //! apply the same log hold the same items and give the same responses. A rejection is an ordinary result that leaves the
 //! item unchanged. Nothing here may read a clock, randomness or another item.
 
+use std::borrow::Cow;
+
 use serde::{Deserialize, Serialize};
 
 use crate::expression::{Condition, Path, SetOperand, SetValue, Update};
@@ -138,17 +140,19 @@ pub struct Throttled {
 /// Applies a mutation to the item as it is.
 #[must_use]
 pub fn apply(mutation: &Mutation, schema: &TableSchema, old: Option<&Item>) -> Applied {
-    apply_as(Semantics::Current, mutation, schema, old)
+    apply_as(Semantics::Current, mutation, schema, old.map(Cow::Borrowed))
 }
 
 pub(crate) fn apply_as(
     semantics: Semantics,
     mutation: &Mutation,
     schema: &TableSchema,
-    old: Option<&Item>,
+    old: Option<Cow<'_, Item>>,
 ) -> Applied {
-    match decide(semantics, mutation, schema, old) {
-        Ok((change, new)) => Applied { change, reply: Ok(MutationReply { old: old.cloned(), new }) },
+    match decide(semantics, mutation, schema, old.as_deref()) {
+        Ok((change, new)) => {
+            Applied { change, reply: Ok(MutationReply { old: old.map(Cow::into_owned), new }) }
+        }
         Err(refused) => Applied { change: Change::Keep, reply: Err(refused) },
     }
 }

@@ -5,6 +5,7 @@ pub(crate) mod cluster_message;
 pub mod command;
 pub(crate) mod control;
 pub mod derived;
+pub(crate) mod encoding;
 pub(crate) mod global_items;
 pub mod group;
 pub(crate) mod map;

@@ -12,6 +12,7 @@ pub(crate) mod partitions;
 
 use std::collections::BTreeMap;
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -355,15 +356,18 @@ impl Router {
         operation: Operation,
         within: Duration,
     ) -> Result<Outcome, Refusal> {
+        // `within` holds its argument twice, so it gets only pointers: the future of every request contains this one.
         let committed = match operation {
-            Operation::Propose(command) => self.within(within, member.commit(command)).await,
-            // Boxed, so that the future of every ordinary request stays small.
+            Operation::Propose(command) => self.within(within, pin!(member.commit(command))).await,
             Operation::Control(control) => {
                 self.within(within, Box::pin(member.commit_control(&control))).await
             }
             read => {
                 let late = || Err(Refusal::Unavailable(String::from("no quorum answered in time")));
-                return self.within(within, read_strongly(member, &read)).await.unwrap_or_else(late);
+                return self
+                    .within(within, Box::pin(read_strongly(member, &read)))
+                    .await
+                    .unwrap_or_else(late);
             }
         };
         match committed {

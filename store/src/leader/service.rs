@@ -88,7 +88,7 @@ impl PeerService {
         }
     }
 
-    /// The error says why the request was refused.
+    /// The error says why the request was refused. The rare requests are boxed here too.
     async fn answer_request(&self, from: &str, request: Request) -> Result<Answer, String> {
         let outcome = match request {
             Request::Append(group, mut rpc) => {
@@ -96,9 +96,13 @@ impl PeerService {
                 moves::skip_catch_up(&self.router, group, &mut rpc);
                 member.append(rpc).await.map(Answer::Append)
             }
-            Request::Vote(group, rpc) => self.member(group)?.vote(rpc).await.map(Answer::Vote),
-            Request::PreVote(group, rpc) => self.member(group)?.pre_vote(rpc).await.map(Answer::Vote),
-            Request::Transfer(group, rpc) => self.member(group)?.transferred(rpc).await.map(Answer::Transfer),
+            Request::Vote(group, rpc) => Box::pin(self.member(group)?.vote(rpc)).await.map(Answer::Vote),
+            Request::PreVote(group, rpc) => {
+                Box::pin(self.member(group)?.pre_vote(rpc)).await.map(Answer::Vote)
+            }
+            Request::Transfer(group, rpc) => {
+                Box::pin(self.member(group)?.transferred(rpc)).await.map(Answer::Transfer)
+            }
             Request::SnapshotPiece { group, transfer, piece, bytes } => {
                 self.member(group)?;
                 self.transfers.take_piece((from.to_owned(), group), transfer, piece, bytes).await?;
@@ -108,7 +112,7 @@ impl PeerService {
                 let member = self.member(group)?;
                 let spool = self.transfers.finish(&(from.to_owned(), group), transfer, pieces)?;
                 let content = SnapshotContent::Local(Box::new(spool.into()));
-                member.install_content(vote, *meta, content).await.map(Answer::Snapshot)
+                Box::pin(member.install_content(vote, *meta, content)).await.map(Answer::Snapshot)
             }
             Request::Forward { group, within_ms, operation } => {
                 let outcome = Box::pin(self.serve(group, within_ms, operation.into())).await;

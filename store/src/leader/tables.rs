@@ -69,7 +69,8 @@ impl Tables {
     pub(crate) async fn entry(&self, name: &str) -> Result<Table, BackendError> {
         match self.known(name) {
             Some(entry) => Ok(entry),
-            None => self.looked_up(name).await,
+            // Boxed, so that the future of every request stays small.
+            None => Box::pin(self.looked_up(name)).await,
         }
     }
 

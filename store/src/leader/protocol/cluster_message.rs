@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::encoding::encode_after;
 use super::map::NodeRecord;
 use super::operation::Operation;
 use super::reconfiguration::Step;
@@ -36,7 +37,7 @@ pub(crate) enum Message {
 
 impl Message {
     pub(crate) fn encode(&self) -> Result<Bytes, String> {
-        postcard::to_extend(self, vec![MARKER]).map(Bytes::from).map_err(|error| error.to_string())
+        encode_after(&[MARKER], self).map(Bytes::from).map_err(|error| error.to_string())
     }
 
     /// None for a request of another kind.

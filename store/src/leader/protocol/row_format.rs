@@ -7,6 +7,7 @@ use std::io;
 use serde::{Deserialize, Serialize};
 
 use super::command::{TableEntry, TableId};
+use super::encoding::encode_after;
 use crate::engine::{GroupRows, TableId as EngineTable};
 use crate::item::Item;
 use crate::item::index::IndexId;
@@ -96,7 +97,7 @@ pub(crate) fn side_tables(table: TableId) -> [EngineTable; 2] {
 }
 
 pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
-    postcard::to_stdvec(value).map_err(io::Error::other)
+    encode_after(&[], value).map_err(io::Error::other)
 }
 
 pub(crate) fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> io::Result<T> {

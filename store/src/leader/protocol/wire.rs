@@ -13,6 +13,7 @@ use openraft::raft::{
 use serde::{Deserialize, Serialize};
 
 use super::command::TableId;
+use super::encoding::encode_after;
 use super::types::{NodeId, SnapshotMeta, TypeConfig, Vote};
 pub use crate::compat::wire::{Operation, Outcome};
 use crate::item::index::IndexId;
@@ -123,5 +124,5 @@ pub enum Refusal {
 
 /// Encodes a request or a response. It never fails for the types of this module.
 pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, postcard::Error> {
-    postcard::to_stdvec(value).map(Bytes::from)
+    encode_after(&[], value).map(Bytes::from)
 }

@@ -26,6 +26,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::engine::{Engine, Flushed, GroupId, GroupWal};
+use crate::leader::protocol::encoding::encode_after;
 use crate::leader::protocol::types::{Entry, LogId, TypeConfig};
 
 /// How many bytes of entries one replication request takes along (one entry at least).
@@ -109,8 +110,9 @@ impl<C: RaftTypeConfig> LogStore<C> {
     }
 }
 
+/// Copies the bytes to a buffer of their size, since the log stays in memory.
 fn encode(value: &impl Serialize) -> io::Result<Bytes> {
-    postcard::to_stdvec(value).map(Bytes::from).map_err(io::Error::other)
+    encode_after(&[], value).map(|bytes| Bytes::copy_from_slice(&bytes)).map_err(io::Error::other)
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {

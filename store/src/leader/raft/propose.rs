@@ -20,7 +20,8 @@ pub(crate) async fn propose(
     context: &Arc<NodeContext>,
     command: Command,
 ) -> Result<Reply, ProposeError> {
-    match context.clone().scope(raft.client_write(command)).await {
+    // Boxed, since it has 5 kB, which every caller's future would hold and copy.
+    match Box::pin(context.clone().scope(raft.client_write(command))).await {
         Ok(written) => Ok(written.data),
         Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => {
             Err(not_leader(&forward).into())

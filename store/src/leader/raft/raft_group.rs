@@ -301,7 +301,7 @@ impl RaftGroup {
     pub async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {
         let image = self.image_read_apart(&command);
         let reply = match &self.planted {
-            Some(planted) => planted.propose(command).await?,
+            Some(planted) => Box::pin(planted.propose(command)).await?,
             None => propose(&self.raft, &self.context, command).await?,
         };
         Ok(match (reply, image) {

@@ -1,5 +1,6 @@
 //! Applies changes to a partition's items, and atomically with them to local indexes, the change log and the counts.
 
+use std::borrow::Cow;
 use std::io;
 use std::sync::Arc;
 
@@ -103,12 +104,13 @@ impl Items {
         if is_held(rows, entry, &key)? {
             return Ok(Outcome::Applied(Reply::Written(Err(MutationRefused::Conflict))));
         }
-        let old = item(rows, entry.id, &key)?;
-        let applied = decide(semantics, &mutation, entry, old.as_ref());
+        let applied = decide(semantics, &mutation, entry, item(rows, entry.id, &key)?);
         if mutation.action == Action::Delete && applied.change == Change::Delete {
             self.bury(rows, entry.id, cause.entry, &key)?;
         }
-        self.change(rows, entry, cause, &key, old.as_ref(), &applied.change)?;
+        if let Ok(reply) = &applied.reply {
+            self.change(rows, entry, cause, &key, reply.old.as_ref(), &applied.change)?;
+        }
         Ok(Outcome::Applied(Reply::Written(applied.reply)))
     }
 
@@ -238,13 +240,8 @@ pub(crate) fn rejection(entry: &Table) -> Option<Outcome> {
 }
 
 /// Applies a mutation. In a global table, deleting an absent item is a change too: another region may have it.
-pub(crate) fn decide(
-    semantics: Semantics,
-    mutation: &Mutation,
-    entry: &Table,
-    old: Option<&Item>,
-) -> Applied {
-    let mut applied = apply_as(semantics, mutation, &entry.schema, old);
+pub(crate) fn decide(semantics: Semantics, mutation: &Mutation, entry: &Table, old: Option<Item>) -> Applied {
+    let mut applied = apply_as(semantics, mutation, &entry.schema, old.map(Cow::Owned));
     if mutation.action == Action::Delete && applied.reply.is_ok() && entry.global().is_some() {
         applied.change = Change::Delete;
     }

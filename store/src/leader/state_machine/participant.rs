@@ -127,7 +127,7 @@ impl Participant<'_, '_> {
             let Applied { change, reply } = if is_held(self.rows, entry, &key)? {
                 Applied { change: Change::Keep, reply: Err(MutationRefused::Conflict) }
             } else {
-                items::decide(Semantics::Current, mutation, entry, item(self.rows, *table, &key)?.as_ref())
+                items::decide(Semantics::Current, mutation, entry, item(self.rows, *table, &key)?)
             };
             refusals.push(reply.as_ref().err().cloned());
             images.extend(reply.ok().filter(|_| part.with_images));
