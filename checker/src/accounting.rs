@@ -134,6 +134,10 @@ fn check_shape(
     if let Some(expected) = model.single_key.filter(|_| operation.key() != first.key()) {
         return wrong(operation.index, expected, &serde_json::to_value(operation.key()).unwrap_or_default());
     }
+    // The checks that use such a value parse it, and report one that they do not understand.
+    if operation.invocation.value.is_text() {
+        return Ok(());
+    }
     if !(argument.fits)(operation, operation.argument()) {
         return wrong(operation.index, argument.expected, operation.argument());
     }

@@ -25,6 +25,7 @@
 #[doc(hidden)]
 pub mod accounting;
 pub mod anomaly;
+mod api;
 mod collections;
 mod compat;
 pub mod convergence;
@@ -53,6 +54,11 @@ pub use promise::{checks_for, default_promise, validate};
 /// For growler's other crates. Not part of the public interface.
 #[doc(hidden)]
 pub mod internal {
+    /// The reference model of DynamoDB.
+    pub mod api {
+        pub use crate::api::*;
+        pub use crate::model::api::{FINAL_READS, outcome};
+    }
     pub use crate::dynamodb::diagnosis::diagnose_findings;
     pub use crate::evaluation::{Finished, Plan, Progress};
     pub use crate::finding::{Op, facts};

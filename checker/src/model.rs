@@ -31,6 +31,7 @@
 //! assert_eq!(Counter.step(&2, &Op::Read(3)).count(), 0);
 //! ```
 
+pub(crate) mod api;
 mod bank;
 mod cart;
 pub mod counter;
@@ -75,6 +76,8 @@ pub(crate) static MODELS: &[Descriptor] = &[
     stream::DESCRIPTOR,
     global_table::DESCRIPTOR,
     restore::DESCRIPTOR,
+    api::SEQUENTIAL,
+    api::CONCURRENT,
 ];
 
 /// The built-in model of this name. None for a custom model, whose operations only its own check understands.

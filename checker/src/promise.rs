@@ -57,6 +57,10 @@ const CATALOGUE: &[Info] = &[
          values that were written",
     ),
     promise(
+        "dynamodb-exact",
+        "`dynamodb-region`, and the server accepts and rejects the same requests as DynamoDB, with the same error types",
+    ),
+    promise(
         "dynamodb-global",
         "DynamoDB's eventually consistent global tables: regions converge, the last writer wins, and a write \
          supersedes what its region had before",

@@ -2,7 +2,7 @@
 
 use super::descriptor::{families, members};
 
-families!(responses, items, transactions, indexes, streams, global_tables, restores);
+families!(responses, items, transactions, indexes, streams, global_tables, restores, api);
 
 /// Whether a name is one of this module's.
 #[must_use]

@@ -3,6 +3,7 @@
 //! A sentence says what was acknowledged, what was then observed, and why that is impossible. It is a function of the facts
 //! and the history alone.
 
+pub mod api;
 pub mod bank;
 pub mod copies;
 pub mod diagnosis;
@@ -63,6 +64,7 @@ macro_rules! families {
 }
 
 families! {
+    Api(api::ApiFacts),
     Bank(bank::BankFacts),
     Copies(copies::CopyFacts),
     Diagnosis(diagnosis::DiagnosisFacts),

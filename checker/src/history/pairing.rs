@@ -260,7 +260,9 @@ fn same_value(open: &Operation<'_>, event: &Event, index: u64, process: u64) -> 
     let invoked = &open.invocation.value;
     let contradicts = match (invoked.steps(), event.value.steps()) {
         (Some(invoked), Some(completed)) if event.f == TRANSACTION => invoked.contradict(completed),
-        _ if invoked.is_null() || event.value.is_null() => false,
+        _ if invoked.is_null() || event.value.is_null() || crate::api::OPERATIONS.contains(&&*event.f) => {
+            false
+        }
         _ => contradicts(&event.f, invoked, &event.value),
     };
     if !contradicts {

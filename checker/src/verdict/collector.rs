@@ -72,6 +72,12 @@ impl Findings {
         }
     }
 
+    /// Adds a finding that is always listed, because its check has already grouped them by cause.
+    pub(crate) fn list(&mut self, finding: Finding) {
+        *self.counts.entry(finding.name().to_owned()).or_insert(0) += 1;
+        self.report.findings.push(finding);
+    }
+
     /// Adds a finding of this name that has a cause of its own. It is built only if it will be kept.
     pub(crate) fn add_with(&mut self, name: &str, finding: impl FnOnce() -> Finding) {
         if !self.only_counts(name) {

@@ -1,14 +1,17 @@
 //! A JSON value that may still be packed.
 //!
 //! A transaction's reads and writes stay packed ([`Steps`]) until the JSON value is needed. The isolation check never needs
-//! it. To other code a [`LazyValue`] behaves like a [`Value`].
+//! it. DynamoDB's requests and responses stay text, since their many small objects would take fifty times the memory. To
+//! other code a [`LazyValue`] behaves like a [`Value`].
 
 use std::fmt;
 use std::ops::{Deref, DerefMut};
 
 use once_cell::race::OnceBox;
+use serde::de::DeserializeOwned;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use super::steps::{StepPacker, Steps};
 use crate::history::{Observation, Room, is_transaction};
@@ -27,6 +30,8 @@ enum State {
     Short([u8; INLINE], u8, OnceBox<Value>),
     /// Packed steps on the heap, and the cached value.
     Long(Box<[u8]>, OnceBox<Value>),
+    /// The text of a JSON object, and the cached value.
+    Text(Box<RawValue>, OnceBox<Value>),
     /// A value, and the API calls that it was derived from.
     Observed(Box<(LazyValue, Observation)>),
 }
@@ -47,6 +52,27 @@ impl LazyValue {
         Some(Self(State::Short(inline, u8::try_from(bytes.len()).ok()?, OnceBox::new())))
     }
 
+    /// A JSON object that stays text until it is needed.
+    pub(crate) fn text(object: Box<RawValue>) -> Self {
+        Self(State::Text(object, OnceBox::new()))
+    }
+
+    /// The value as a `T`. Unpacks nothing.
+    #[doc(hidden)]
+    pub fn parse<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
+        match &self.0 {
+            State::Text(text, _) => serde_json::from_str(text.get()),
+            _ => T::deserialize(&**self),
+        }
+    }
+
+    /// Whether it is a JSON object that is kept as text.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_text(&self) -> bool {
+        matches!(self.0, State::Text(..))
+    }
+
     /// The same value, with the API calls that it was derived from.
     #[must_use]
     pub fn derived_from(self, observation: Option<Observation>) -> Self {
@@ -63,7 +89,7 @@ impl LazyValue {
     /// The steps of a transaction, if they are packed.
     pub(crate) fn steps(&self) -> Option<Steps<'_>> {
         match &self.0 {
-            State::Parsed(_) => None,
+            State::Parsed(_) | State::Text(..) => None,
             State::Short(bytes, length, _) => Some(Steps(&bytes[..usize::from(*length)])),
             State::Long(bytes, _) => Some(Steps(bytes)),
             State::Observed(observed) => observed.0.steps(),
@@ -73,7 +99,7 @@ impl LazyValue {
     /// Whether it is a list of steps ([`is_transaction`]). Unpacks nothing.
     #[must_use]
     pub fn is_transaction(&self) -> bool {
-        self.steps().is_some() || is_transaction(self)
+        self.steps().is_some() || (!self.is_text() && is_transaction(self))
     }
 
     /// Whether it is null. Unpacks nothing.
@@ -81,7 +107,7 @@ impl LazyValue {
     pub fn is_null(&self) -> bool {
         match &self.0 {
             State::Parsed(value) => value.is_null(),
-            State::Short(..) | State::Long(..) => false,
+            State::Short(..) | State::Long(..) | State::Text(..) => false,
             State::Observed(observed) => observed.0.is_null(),
         }
     }
@@ -89,6 +115,9 @@ impl LazyValue {
     /// A copy of the value.
     #[must_use]
     pub fn to_value(&self) -> Value {
+        if self.is_text() {
+            return self.parse().unwrap_or_default();
+        }
         self.steps().map_or_else(|| (**self).clone(), Steps::to_value)
     }
 
@@ -97,7 +126,7 @@ impl LazyValue {
     pub fn into_value(self) -> Value {
         match self.0 {
             State::Parsed(value) => value,
-            State::Short(..) | State::Long(..) => self.to_value(),
+            State::Short(..) | State::Long(..) | State::Text(..) => self.to_value(),
             State::Observed(observed) => observed.0.into_value(),
         }
     }
@@ -107,7 +136,9 @@ impl LazyValue {
     fn unpacked(&self) -> &Value {
         match &self.0 {
             State::Parsed(value) => value,
-            State::Short(.., value) | State::Long(_, value) => value.get_or_init(|| self.to_value().into()),
+            State::Short(.., value) | State::Long(_, value) | State::Text(_, value) => {
+                value.get_or_init(|| self.to_value().into())
+            }
             State::Observed(observed) => &observed.0,
         }
     }
@@ -135,13 +166,13 @@ impl Deref for LazyValue {
 
 impl DerefMut for LazyValue {
     fn deref_mut(&mut self) -> &mut Value {
-        if let State::Short(..) | State::Long(..) = &self.0 {
+        if let State::Short(..) | State::Long(..) | State::Text(..) = &self.0 {
             self.0 = State::Parsed(self.to_value());
         }
         match &mut self.0 {
             State::Parsed(value) => value,
             State::Observed(observed) => &mut observed.0,
-            State::Short(..) | State::Long(..) => unreachable!("it was unpacked above"),
+            State::Short(..) | State::Long(..) | State::Text(..) => unreachable!("it was unpacked above"),
         }
     }
 }
@@ -177,6 +208,7 @@ impl Serialize for LazyValue {
     fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
         match &self.0 {
             State::Parsed(value) => value.serialize(s),
+            State::Text(text, _) => text.serialize(s),
             // Not cached, so that writing a history does not keep it in memory twice.
             State::Short(..) | State::Long(..) => self.to_value().serialize(s),
             State::Observed(observed) => observed.0.serialize(s),

@@ -8,8 +8,10 @@ use serde::de::value::StrDeserializer;
 use serde::de::{DeserializeSeed, IgnoredAny, MapAccess};
 use serde_json::Value;
 use serde_json::de::StrRead;
+use serde_json::value::RawValue;
 
 use super::{Draft, Field, numbers};
+use crate::api::OPERATIONS;
 use crate::history::{Event, EventType, Key, LazyValue, Names, Number, Process, Scalar, StepPacker};
 
 /// Any unsigned integer of this many digits fits in 64 bits.
@@ -161,6 +163,7 @@ impl<'t> Scanner<'t> {
                 };
             }
             Field::Value if self.peek() == b'[' => draft.value = self.list(names)?,
+            Field::Value if self.peek() == b'{' => draft.value = self.api_value(draft.f.as_deref()?)?,
             Field::Value => draft.value = Value::from(self.scalar()?).into(),
             Field::Observed => draft.observed = Some(Box::new(self.scalar()?.into())),
             Field::Error => draft.error = Some(names.word(self.text()?)),
@@ -168,6 +171,16 @@ impl<'t> Scanner<'t> {
             _ => return None,
         }
         Some(())
+    }
+
+    /// A request or response of the model `api`, as text.
+    #[inline(never)]
+    fn api_value(&mut self, f: &str) -> Option<LazyValue> {
+        OPERATIONS.contains(&f).then_some(())?;
+        let mut json = serde_json::Deserializer::from_str(self.line.get(self.at..)?);
+        let text = Box::<RawValue>::deserialize(&mut json).ok()?;
+        self.at += text.get().len();
+        Some(LazyValue::text(text))
     }
 
     #[inline(always)]

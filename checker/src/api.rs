@@ -1,0 +1,47 @@
+//! A reference model of DynamoDB's data plane (`docs/api.md`).
+//!
+//! A history records each [`Request`] in structured form, so the model needs no parser; [`wire`] gives the JSON that is
+//! sent. A [`Database`] follows one client's requests, and compares each response with what [`validation`] and
+//! [`evaluation`] predict. For example, after `Put {l: [a, b, c]}` and `REMOVE l[0], l[1]` it expects `{l: [c]}`. A read of
+//! `{l: [b]}` is a [`Mismatch`], which cites the update.
+//!
+//! The model asserts only what AWS documents or public test suites recorded. Elsewhere it accepts any response, and learns
+//! the result from the next Scan. It shares no code with the store, and imports nothing from this crate.
+
+#![allow(missing_docs, reason = "internal, and most names are DynamoDB's")]
+
+mod cause;
+mod database;
+mod evaluation;
+mod expression;
+mod feature;
+mod mismatch;
+mod number;
+mod read;
+mod request;
+mod response;
+mod search;
+mod stream;
+mod table;
+mod validation;
+mod value;
+mod wire;
+mod write;
+
+pub use cause::{Causes, Signature};
+pub use database::{Database, Verdict};
+pub use expression::{Action, Comparator, Condition, Operand, Path, Segment};
+pub use feature::{Feature, Features};
+pub use mismatch::{Aspect, Difference, Kind, Mismatch};
+pub use request::{
+    Attribute, Call, Change, Deadline, Flaw, Get, Index, IteratorType, KeySchema, OPERATIONS, Poll,
+    Projection, Recorded, Request, ReturnValues, Schema, Search, Select, Style, Syntax, Trial, ViewType,
+    Write,
+};
+pub use response::{Outcome, Response};
+pub use search::CONFIRMATIONS;
+pub use stream::{ExpectedRecord, Record};
+pub use table::Table;
+pub use validation::Invalid;
+pub use value::{AttributeValue, Binary, Item, Text, Type};
+pub use write::{Transition, transition};

@@ -1,0 +1,150 @@
+//! The tables of one client, which sends one request at a time.
+
+mod reads;
+mod writes;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::feature::Features;
+use super::mismatch::{Aspect, Defect, Difference, Kind, Mismatch, Origin, SUCCESS};
+use super::request::{Call, Request, Schema, Write};
+use super::response::{Outcome, VALIDATION};
+use super::table::Table;
+use super::validation::{Invalid, Validation};
+use super::value::{Item, Text};
+
+/// What the model says about one response.
+#[derive(Debug, Clone)]
+pub enum Verdict {
+    Agrees,
+    /// There was no response, or the model does not know the state.
+    Unchecked,
+    /// Nothing is wrong so far, but the index or stream has not caught up.
+    Lagging,
+    /// A read differs from its global index. Only [`CONFIRMATIONS`](super::search::CONFIRMATIONS) rounds can rule out lag.
+    Suspect,
+    /// The index or stream still lacks this at a deadline that is no bound.
+    Overdue(Box<Mismatch>),
+    Mismatch(Box<Mismatch>),
+}
+
+#[derive(Debug, Default)]
+pub struct Database {
+    tables: BTreeMap<Text, Table>,
+}
+
+impl Database {
+    #[must_use]
+    pub fn table(&self, name: &str) -> Option<&Table> {
+        self.tables.get(name)
+    }
+
+    pub fn tables(&self) -> impl Iterator<Item = &Table> {
+        self.tables.values()
+    }
+
+    /// Checks how the operation with index `op` ended, and applies it.
+    pub fn observe(&mut self, op: u64, request: &Arc<Request>, outcome: &Outcome) -> Verdict {
+        match (&request.call, outcome) {
+            (Call::CreateTable(schema), Outcome::Response(response)) if response.error.is_none() => {
+                self.create(schema);
+                Verdict::Unchecked
+            }
+            (Call::Write(_) | Call::BatchWrite(_) | Call::TransactWrite(_), _) => {
+                self.write(op, request, outcome)
+            }
+            (Call::Poll(poll), _) => self.poll(request, poll, outcome),
+            (Call::Get(_) | Call::BatchGet(_) | Call::TransactGet(_), Outcome::Response(response)) => {
+                self.get(request, response)
+            }
+            (Call::Search(search), Outcome::Response(response)) => self.search(request, search, response),
+            _ => Verdict::Unchecked,
+        }
+    }
+
+    pub fn create(&mut self, schema: &Schema) {
+        self.tables.insert(schema.name.clone(), Table::new(schema.clone()));
+    }
+
+    /// Why a request is invalid whatever the items hold.
+    #[must_use]
+    pub fn invalidity(&self, request: &Request) -> Option<Invalid> {
+        self.validate(request).invalid.first().copied()
+    }
+
+    fn validate(&self, request: &Request) -> Validation {
+        Validation::of(request, &|name| self.schema(name))
+    }
+
+    fn schema(&self, table: &str) -> Option<&Schema> {
+        self.tables.get(table).map(|table| &*table.schema)
+    }
+
+    fn put(&self, table: &str, item: &Item) -> Option<Arc<Request>> {
+        Some(Arc::new(Call::Write(Write::put(self.schema(table)?, item)).into()))
+    }
+
+    /// Puts that restore the certain items that a request can see.
+    #[must_use]
+    pub fn restoration(&self, request: &Request) -> Vec<Arc<Request>> {
+        let written = request.writes().iter().map(|write| (&write.table, &write.key));
+        let mut items: Vec<(&Text, &Item)> = written
+            .chain(request.gets().iter().map(|get| (&get.table, &get.key)))
+            .filter_map(|(name, key)| {
+                let table = self.table(name)?;
+                Some((name, table.item(&table.schema.key.extract(key))?))
+            })
+            .collect();
+        if let Call::Search(search) = &request.call {
+            items.extend(
+                self.table(&search.table)
+                    .into_iter()
+                    .flat_map(Table::items)
+                    .map(|item| (&search.table, item)),
+            );
+        }
+        items.sort_unstable();
+        items.dedup();
+        items.into_iter().filter_map(|(table, item)| self.put(table, item)).collect()
+    }
+
+    /// A mismatch in a request's own result.
+    fn mismatch(&self, request: &Arc<Request>, (kind, difference): Defect) -> Box<Mismatch> {
+        let mut sequence = self.restoration(request);
+        sequence.push(Arc::clone(request));
+        Box::new(Mismatch { kind, difference, origin: None, features: Features::of(request), sequence })
+    }
+
+    /// A mismatch in the result of an earlier write, which the requests in `then` show.
+    fn mismatch_after(
+        &self,
+        origin: &Origin,
+        then: Vec<Arc<Request>>,
+        (kind, difference): Defect,
+    ) -> Box<Mismatch> {
+        let met = origin.request.writes().iter().zip(&origin.before);
+        let mut sequence: Vec<_> =
+            met.filter_map(|(write, item)| self.put(&write.table, item.as_ref()?)).collect();
+        sequence.push(Arc::clone(&origin.request));
+        sequence.extend(then);
+        let features = Features::of(&origin.request);
+        Box::new(Mismatch { kind, difference, origin: Some(origin.op), features, sequence })
+    }
+}
+
+/// Checks whether a request was accepted or rejected as its validation says. `may_be_invalid`: for a reason that the items give.
+fn check_validity(validation: &Validation, error: Option<&str>, may_be_invalid: bool) -> Option<Defect> {
+    let mut allowed: Vec<&str> = validation.invalid.iter().map(|reason| reason.error()).collect();
+    let reason = validation.invalid.first().copied();
+    allowed.extend(reason.is_none().then_some(SUCCESS));
+    allowed.extend((validation.is_doubtful || may_be_invalid).then_some(VALIDATION));
+    allowed.dedup();
+    let outcome = error.unwrap_or(SUCCESS);
+    let kind = match (reason, error) {
+        (Some(reason), None) => Kind::InvalidRequestAccepted(reason),
+        (Some(_), Some(_)) => Kind::WrongErrorType(reason),
+        (None, _) => Kind::ValidRequestRejected,
+    };
+    (!allowed.contains(&outcome)).then(|| (kind, Difference::new(Aspect::Outcome, allowed, outcome)))
+}

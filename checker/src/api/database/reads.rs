@@ -1,0 +1,285 @@
+//! Checks reads of items, indexes and streams, and finds the write that a wrong one points to.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{Database, Verdict, check_validity};
+use crate::api::feature::Features;
+use crate::api::mismatch::{Aspect, Difference, Kind, Mismatch, SUCCESS};
+use crate::api::read;
+use crate::api::request::{Call, Change, Deadline, Get, IteratorType, Poll, Request, Search, Syntax, Write};
+use crate::api::response::{CANCELED, NOT_FOUND, Outcome, Read, Reason, Response, Responses, returned};
+use crate::api::search::{CONFIRMATIONS, Expectation, Snapshot};
+use crate::api::stream::WrongRecord;
+use crate::api::validation::Validation;
+use crate::api::value::{AttributeValue, Item, Text, canonical};
+
+impl Database {
+    /// The verdict on a read that was rejected or is invalid.
+    fn check_rejection(&self, request: &Arc<Request>, response: &Response) -> Option<Verdict> {
+        let validation = self.validate(request);
+        let is_cancelled = response.error() == Some(CANCELED);
+        if is_cancelled
+            && (!validation.invalid.is_empty()
+                || response.cancellation_reasons.iter().any(Reason::is_transient))
+        {
+            return Some(Verdict::Unchecked);
+        }
+        let defect = match check_validity(&validation, response.error(), false) {
+            Some((Kind::ValidRequestRejected, difference))
+                if response.error() == Some(NOT_FOUND) && request.is_plain_read() =>
+            {
+                (Kind::MissingTable, difference)
+            }
+            Some(defect) => defect,
+            None => return response.error.is_some().then_some(Verdict::Agrees),
+        };
+        Some(Verdict::Mismatch(self.mismatch(request, defect)))
+    }
+
+    /// The verdict on the errors of a PartiQL batch, whose statements fail one by one.
+    fn check_statement_errors(&self, request: &Arc<Request>, response: &Response) -> Option<Verdict> {
+        let Some(Responses::ByMember(members)) = &response.responses else { return None };
+        request.gets().iter().zip(members).enumerate().find_map(|(at, (get, member))| {
+            let mut validation = Validation::default();
+            validation.get(get, &get.projection, self.schema(&get.table));
+            let error = match &member.error {
+                Some(reason) => Some(reason.error()?),
+                None => None,
+            };
+            let (kind, difference) = check_validity(&validation, error, false)?;
+            Some(Verdict::Mismatch(self.mismatch(request, (kind, difference.of_member(at)))))
+        })
+    }
+
+    pub(super) fn get(&mut self, request: &Arc<Request>, response: &Response) -> Verdict {
+        let is_statement_batch =
+            request.syntax == Syntax::Partiql && matches!(request.call, Call::BatchGet(_));
+        let early = match is_statement_batch && response.error.is_none() {
+            true => self.check_statement_errors(request, response),
+            false => self.check_rejection(request, response),
+        };
+        if let Some(verdict) = early {
+            return verdict;
+        }
+        let difference = read::check(&self.tables, request, response);
+        match (&request.call, difference) {
+            (Call::Get(get), Some(difference)) if request.is_plain_read() => {
+                let mismatch = self.wrong_item(get, difference);
+                self.tables.get_mut(&get.table).into_iter().for_each(|table| table.is_stale = true);
+                Verdict::Mismatch(mismatch)
+            }
+            (_, Some(difference)) => {
+                Verdict::Mismatch(self.mismatch(request, (Kind::WrongReadResult, difference)))
+            }
+            _ if request.tables().any(|name| self.table(name).is_some_and(|table| table.is_stale)) => {
+                Verdict::Unchecked
+            }
+            (Call::Get(get), None) if request.is_plain_read() => {
+                let (key, item) = (canonical(&get.key), returned(response.item.as_ref()));
+                self.tables
+                    .get_mut(&get.table)
+                    .into_iter()
+                    .for_each(|table| table.verify(&key, item.as_ref()));
+                Verdict::Agrees
+            }
+            _ => Verdict::Agrees,
+        }
+    }
+
+    /// The mismatch of an item that a plain read showed. It blames the last write that no read has verified.
+    fn wrong_item(&self, get: &Get, difference: Difference) -> Box<Mismatch> {
+        let read = Arc::new(Request::from(Call::Get(get.clone())));
+        let cell = self.table(&get.table).and_then(|table| table.cells.get(&canonical(&get.key)));
+        let (origin, kind) = match cell.map(|cell| (cell.is_verified, &cell.rejected, &cell.written)) {
+            Some((true, Some(rejected), _)) => (rejected, Kind::RejectedRequestApplied),
+            Some((false, Some(rejected), _)) if is_result_of(&rejected.request, &difference) => {
+                (rejected, Kind::RejectedRequestApplied)
+            }
+            Some((_, _, Some(written))) => (written, Kind::WrongItem),
+            _ => return self.mismatch(&read, (Kind::WrongItem, difference)),
+        };
+        self.mismatch_after(origin, vec![read], (kind, difference))
+    }
+
+    pub(super) fn search(&mut self, request: &Arc<Request>, search: &Search, response: &Response) -> Verdict {
+        if let Some(verdict) = self.check_rejection(request, response) {
+            return verdict;
+        }
+        let (Some(table), Some(read)) = (self.table(&search.table), response.reads.first()) else {
+            return Verdict::Unchecked;
+        };
+        if request.is_plain_read() && !read.unfinished {
+            return self.scan(request, &search.table, read);
+        }
+        let is_global =
+            search.index.as_ref().and_then(|name| table.schema.index(name)).is_some_and(|one| one.is_global);
+        if table.is_stale || (search.rounds > 0 && !is_global) {
+            return Verdict::Unchecked;
+        }
+        if is_global {
+            return self.search_global(request, search, response).unwrap_or(Verdict::Unchecked);
+        }
+        match Expectation::of_table(table, search, request.syntax).check(search, request.syntax, read) {
+            Some(difference) => {
+                Verdict::Mismatch(self.mismatch(request, (Kind::WrongReadResult, difference)))
+            }
+            None => Verdict::Agrees,
+        }
+    }
+
+    /// A plain Scan, which also brings the model up to date.
+    fn scan(&mut self, request: &Arc<Request>, name: &Text, read: &Read) -> Verdict {
+        let Some(table) = self.table(name) else { return Verdict::Unchecked };
+        let items: BTreeMap<Item, Item> =
+            read.items().map(|item| (table.schema.key.extract(&item), item)).collect();
+        let mut keys = table.cells.keys().chain(items.keys());
+        let wrong = keys.find(|key| !table.content(key).admits(items.get(*key)));
+        let search = Search::scan(name);
+        let difference = || {
+            Expectation::of_table(table, &search, Syntax::Expression).check(&search, Syntax::Expression, read)
+        };
+        let verdict = match wrong {
+            _ if table.is_stale => Verdict::Unchecked,
+            Some(key) => {
+                let versions = table.content(key).versions().unwrap_or_default();
+                let of_item = Difference::new(Aspect::Item, versions, items.get(key));
+                let mut mismatch = self.wrong_item(&Get::new(name, key.clone()), of_item);
+                if let Some(difference) = difference() {
+                    self.widen(&mut mismatch, request, difference);
+                }
+                Verdict::Mismatch(mismatch)
+            }
+            None => difference().map_or(Verdict::Agrees, |difference| {
+                Verdict::Mismatch(self.mismatch(request, (Kind::WrongReadResult, difference)))
+            }),
+        };
+        self.tables.get_mut(name).into_iter().for_each(|table| table.adopt(items.clone()));
+        verdict
+    }
+
+    /// Ends a mismatch's sequence with a read of the whole table, and so begins it with the other items.
+    fn widen(&self, mismatch: &mut Mismatch, read: &Arc<Request>, difference: Difference) {
+        mismatch.sequence.pop();
+        let written: Vec<_> = mismatch.sequence.iter().flat_map(|one| one.writes()).map(place).collect();
+        let mut others = self.restoration(read);
+        others.retain(|put| !put.writes().iter().any(|write| written.contains(&place(write))));
+        others.append(&mut mismatch.sequence);
+        others.push(Arc::clone(read));
+        (mismatch.sequence, mismatch.difference) = (others, difference);
+    }
+
+    fn search_global(
+        &mut self,
+        request: &Arc<Request>,
+        search: &Search,
+        response: &Response,
+    ) -> Option<Verdict> {
+        let table = self.table(&search.table)?;
+        let position =
+            table.schema.indexes.iter().position(|index| Some(&index.name) == search.index.as_ref())?;
+        let index = &table.schema.indexes[position];
+        let mut snapshots: Vec<_> =
+            response.snapshots.iter().map(|one| Snapshot::new(table, index, one)).collect();
+        let wrong_entry = |snapshot: &Snapshot, key: &Item| {
+            let scan = Search { index: search.index.clone(), rounds: 1, ..Search::scan(&search.table) };
+            let scan = Arc::new(Request::from(Call::Search(scan)));
+            let defect = (Kind::WrongIndexEntry, snapshot.difference(table, index));
+            let mut mismatch = self.mismatch(&scan, defect.clone());
+            if let Some(origin) = table.cells.get(key).and_then(|cell| cell.written.as_ref()) {
+                let features = mismatch.features;
+                mismatch = self.mismatch_after(origin, vec![Arc::clone(&scan)], defect.clone());
+                self.widen(&mut mismatch, &scan, defect.1);
+                mismatch.features = features;
+            }
+            mismatch
+        };
+        if let Some(mismatch) = snapshots.iter().find_map(|one| Some(wrong_entry(one, one.wrong.as_ref()?))) {
+            return Some(Verdict::Mismatch(mismatch));
+        }
+        let last = snapshots.pop()?;
+        let expectation = Expectation::of_entries(table, search, request.syntax, &last.entries);
+        let check = |read| expectation.check(search, request.syntax, read);
+        let differences: Option<Vec<_>> = response.reads.iter().map(check).collect();
+        let verdict = match (last.lagging.first(), search.deadline, differences) {
+            (Some(key), Some(Deadline::MaxLag), _) => Verdict::Mismatch(wrong_entry(&last, key)),
+            (Some(key), Some(Deadline::CatchUp), _) => Verdict::Overdue(wrong_entry(&last, key)),
+            (_, _, Some(mut differences)) if snapshots.is_empty() && search.rounds >= CONFIRMATIONS => {
+                Verdict::Mismatch(self.mismatch(request, (Kind::WrongReadResult, differences.swap_remove(0))))
+            }
+            (Some(_), ..) => Verdict::Lagging,
+            (None, _, Some(_)) => Verdict::Suspect,
+            (None, _, None) => Verdict::Agrees,
+        };
+        self.tables.get_mut(&search.table)?.lagging.insert(position, last.lagging);
+        Some(verdict)
+    }
+
+    pub(super) fn poll(&mut self, request: &Arc<Request>, poll: &Poll, outcome: &Outcome) -> Verdict {
+        let Some(table) = self.tables.get_mut(&poll.table).filter(|table| table.schema.stream.is_some())
+        else {
+            return Verdict::Unchecked;
+        };
+        if poll.iterator == Some(IteratorType::Latest) {
+            table.stream.forgive();
+        }
+        let Outcome::Response(response) = outcome else { return Verdict::Unchecked };
+        let mut stream = std::mem::take(&mut table.stream);
+        // A lenient server may have stored a key that no valid request can name.
+        let is_tracked = |key: &Item| table.is_valid_key(key) || !table.may_have_invalid_keys;
+        let wrong = stream.deliver(&response.records, is_tracked);
+        let owed = stream.owed();
+        table.stream = stream;
+        if let Some(error) = response.error().filter(|_| wrong.is_none()) {
+            let difference = Difference::new(Aspect::Outcome, [SUCCESS], error);
+            return Verdict::Mismatch(self.mismatch(request, (Kind::ValidRequestRejected, difference)));
+        }
+        match (wrong, owed, poll.deadline) {
+            (Some(wrong), ..) => Verdict::Mismatch(self.wrong_record(poll, wrong)),
+            (None, None, _) => Verdict::Agrees,
+            (None, Some(owed), Some(Deadline::MaxLag)) if !response.unfinished => {
+                Verdict::Mismatch(self.wrong_record(poll, owed))
+            }
+            (None, Some(owed), Some(_)) => Verdict::Overdue(self.wrong_record(poll, owed)),
+            (None, Some(_), None) => Verdict::Lagging,
+        }
+    }
+
+    fn wrong_record(&self, poll: &Poll, wrong: WrongRecord) -> Box<Mismatch> {
+        let read = |iterator| {
+            Arc::new(Call::Poll(Poll { table: poll.table.clone(), iterator, deadline: None }).into())
+        };
+        // Its record shows that those before it are not merely late.
+        let later = Change::Put([("later".into(), AttributeValue::Bool(true))].into());
+        let later = Arc::new(Call::Write(Write::new(&poll.table, wrong.key, later)).into());
+        let then = match wrong.iterator {
+            Some(_) => vec![read(None), read(wrong.iterator), later, read(None)],
+            None => vec![later, read(None)],
+        };
+        let defect = (Kind::WrongStreamContent, wrong.difference);
+        let mut mismatch = match &wrong.origin {
+            Some(origin) => self.mismatch_after(origin, then, defect),
+            None => Box::new(Mismatch { sequence: then, ..*self.mismatch(&read(None), defect) }),
+        };
+        if wrong.iterator.is_some() {
+            mismatch.features = Features::of(&read(wrong.iterator));
+        }
+        mismatch
+    }
+}
+
+fn place(write: &Write) -> (Text, Item) {
+    (write.table.clone(), write.canonical_key())
+}
+
+/// Whether the item that was read is what a put or delete of this request would leave.
+fn is_result_of(request: &Request, difference: &Difference) -> bool {
+    request.writes().iter().any(|write| match &write.change {
+        Change::Put(attributes) => {
+            let item: Item = canonical(attributes).into_iter().chain(write.canonical_key()).collect();
+            serde_json::to_value(item).is_ok_and(|item| item == difference.actual)
+        }
+        Change::Delete => difference.actual.is_null(),
+        Change::Update(_) | Change::Check => false,
+    })
+}

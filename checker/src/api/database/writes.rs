@@ -1,0 +1,238 @@
+//! Checks and applies single writes, batches and transactions.
+
+use std::sync::Arc;
+
+use super::{Database, Verdict, check_validity};
+use crate::api::evaluation::Obstacle;
+use crate::api::mismatch::{Aspect, Defect, Difference, Kind, Origin, SUCCESS};
+use crate::api::request::{Call, Change, Request, Syntax, Write};
+use crate::api::response::{
+    CANCELED, CONDITION_FAILED, DUPLICATE_ITEM, Outcome, Reason, Response, Responses, Unprocessed,
+};
+use crate::api::table::Content;
+use crate::api::value::Item;
+use crate::api::write::{Prediction, Reply};
+
+/// What became of one member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fate {
+    Applied,
+    Rejected,
+    Indeterminate,
+}
+
+impl Database {
+    pub(super) fn write(&mut self, op: u64, request: &Arc<Request>, outcome: &Outcome) -> Verdict {
+        let writes = request.writes();
+        let keys: Vec<Item> = writes.iter().map(Write::canonical_key).collect();
+        let predictions = self.predict(request, &keys);
+        let (fates, defect) = match outcome {
+            Outcome::Response(response) => self.check_write(request, &predictions, response),
+            Outcome::Failed => (vec![Fate::Rejected; writes.len()], None),
+            Outcome::Indeterminate => (vec![Fate::Indeterminate; writes.len()], None),
+        };
+        let is_stale = request.tables().any(|name| self.table(name).is_some_and(|table| table.is_stale));
+        let verdict = match defect {
+            Some(defect) => Verdict::Mismatch(self.mismatch(request, defect)),
+            None if is_stale || !matches!(outcome, Outcome::Response(_)) => Verdict::Unchecked,
+            None => Verdict::Agrees,
+        };
+        let kind = if let Verdict::Mismatch(mismatch) = &verdict { Some(mismatch.kind) } else { None };
+        // Members of an invalid batch may have been applied in any order.
+        let is_unknown = matches!(kind, Some(Kind::InvalidRequestAccepted(_)))
+            || (fates.contains(&Fate::Indeterminate) && self.invalidity(request).is_some());
+        let results = predictions.into_iter().map(|prediction| prediction.after.ok().filter(|_| !is_unknown));
+        self.apply(op, request, &keys, results.zip(fates).collect());
+        if kind.is_some_and(Kind::is_violation) {
+            self.lose_track(request);
+        }
+        verdict
+    }
+
+    /// Applies a request as a correct server would. False if its result is unspecified.
+    pub fn assume(&mut self, request: &Arc<Request>) -> bool {
+        let keys: Vec<Item> = request.writes().iter().map(Write::canonical_key).collect();
+        let predictions = self.predict(request, &keys);
+        let is_open = |one: &Prediction<'_>| {
+            one.after == Err(Obstacle::Unspecified) || (one.holds.is_none() && one.invalid().is_none())
+        };
+        if predictions.iter().any(is_open) {
+            return false;
+        }
+        let applies = |one: &Prediction<'_>| one.holds == Some(true) && one.after.is_ok();
+        let all_apply = self.invalidity(request).is_none() && predictions.iter().all(applies);
+        let is_atomic = !is_statement_batch(request);
+        let result = |one: Prediction<'_>| {
+            let fate =
+                if all_apply || (!is_atomic && applies(&one)) { Fate::Applied } else { Fate::Rejected };
+            (one.after.ok(), fate)
+        };
+        let results = predictions.into_iter().map(result).collect();
+        self.apply(0, request, &keys, results);
+        true
+    }
+
+    fn lose_track(&mut self, request: &Request) {
+        for name in request.tables() {
+            self.tables.get_mut(name).into_iter().for_each(|table| table.is_stale = true);
+        }
+    }
+
+    fn predict<'a>(&'a self, request: &'a Request, keys: &[Item]) -> Vec<Prediction<'a>> {
+        let predict = |(write, key): (&'a Write, &Item)| {
+            let table = self.table(&write.table);
+            let before = table.and_then(|table| table.content(key).certain());
+            Prediction::new(write, request, table.map(|table| &*table.schema), before)
+        };
+        request.writes().iter().zip(keys).map(predict).collect()
+    }
+
+    /// `results` has each member's item afterwards, if that is known, and its fate.
+    fn apply(
+        &mut self,
+        op: u64,
+        request: &Arc<Request>,
+        keys: &[Item],
+        results: Vec<(Option<Option<Item>>, Fate)>,
+    ) {
+        let members = || request.writes().iter().zip(keys);
+        let before = members().map(|(write, key)| match self.table(&write.table)?.content(key) {
+            Content::Certain(version) => version.clone(),
+            _ => None,
+        });
+        let origin = Arc::new(Origin { op, request: Arc::clone(request), before: before.collect() });
+        for ((write, key), (after, fate)) in members().zip(results) {
+            let Some(table) = self.tables.get_mut(&write.table) else { continue };
+            match (fate, &write.change) {
+                (Fate::Rejected, _) | (Fate::Applied, Change::Check) => {
+                    table.cell(key).rejected = Some(Arc::clone(&origin));
+                }
+                // A late transaction must meet the items that it was predicted for.
+                (Fate::Indeterminate, Change::Check) => table.cell(key).is_frozen = true,
+                _ => table.write(key, after, &origin, fate == Fate::Applied),
+            }
+        }
+    }
+
+    fn check_write(
+        &self,
+        request: &Request,
+        predictions: &[Prediction<'_>],
+        response: &Response,
+    ) -> (Vec<Fate>, Option<Defect>) {
+        let fate = if response.error.is_none() { Fate::Applied } else { Fate::Rejected };
+        let mut fates = vec![fate; predictions.len()];
+        let defect = match &request.call {
+            Call::Write(_) => predictions[0].check(Reply::of(response)),
+            Call::TransactWrite(_) => self.check_transaction(request, predictions, response),
+            _ if is_statement_batch(request) && fate == Fate::Applied => {
+                check_statements(predictions, response, &mut fates)
+            }
+            _ => {
+                for (write, fate) in request.writes().iter().zip(&mut fates) {
+                    let unprocessed = response.unprocessed_items.get(&write.table).into_iter().flatten();
+                    let mut keys = unprocessed.filter_map(|member| {
+                        let (Unprocessed::PutRequest { item } | Unprocessed::DeleteRequest { key: item }) =
+                            member;
+                        Some(self.schema(&write.table)?.key.extract(item))
+                    });
+                    if keys.any(|key| key == write.canonical_key()) {
+                        *fate = Fate::Rejected;
+                    }
+                }
+                let may_be_invalid = predictions.iter().any(|one| one.after.is_err());
+                check_validity(&self.validate(request), response.error(), may_be_invalid)
+            }
+        };
+        (fates, defect)
+    }
+
+    fn check_transaction(
+        &self,
+        request: &Request,
+        predictions: &[Prediction<'_>],
+        response: &Response,
+    ) -> Option<Defect> {
+        let (validation, reasons) = (self.validate(request), &response.cancellation_reasons);
+        let outcome = |kind, expected: &str| {
+            Some((kind, Difference::new(Aspect::Outcome, [expected], response.error().unwrap_or(SUCCESS))))
+        };
+        let invalid = predictions.iter().find_map(Prediction::invalid);
+        let must_fail = predictions.iter().any(|one| one.holds == Some(false));
+        let may_fail = predictions.iter().any(|one| one.outcomes() != [SUCCESS]);
+        match response.error() {
+            // Some checks come before the transaction starts, and some are reasons to cancel it.
+            Some(CANCELED) if !validation.invalid.is_empty() || reasons.iter().any(Reason::is_transient) => {
+                None
+            }
+            error if !validation.invalid.is_empty() => check_validity(&validation, error, false),
+            None if must_fail => outcome(Kind::WrongConditionResult, CANCELED),
+            None => outcome(Kind::InvalidRequestAccepted(invalid?), CANCELED),
+            Some(CANCELED) if reasons.iter().all(|reason| reason.error().is_none()) => {
+                if may_fail {
+                    None
+                } else {
+                    outcome(Kind::ValidRequestRejected, SUCCESS)
+                }
+            }
+            Some(CANCELED) if reasons.len() != predictions.len() => Some((
+                Kind::WrongWriteResult,
+                Difference::new(Aspect::Members, [predictions.len()], reasons.len()),
+            )),
+            // A member without a reason may not have been evaluated.
+            Some(CANCELED) => {
+                predictions.iter().zip(reasons).enumerate().find_map(|(at, (prediction, reason))| {
+                    let (kind, difference) = prediction.check(member_reply(prediction, reason)?)?;
+                    Some((kind, difference.of_member(at)))
+                })
+            }
+            Some(CONDITION_FAILED | DUPLICATE_ITEM) if may_fail => {
+                outcome(Kind::WrongErrorType(None), CANCELED)
+            }
+            Some(CONDITION_FAILED | DUPLICATE_ITEM) => outcome(Kind::WrongConditionResult, SUCCESS),
+            error => check_validity(&validation, error, predictions.iter().any(|one| one.after.is_err())),
+        }
+    }
+}
+
+/// A PartiQL batch, whose statements succeed or fail one by one.
+fn is_statement_batch(request: &Request) -> bool {
+    request.syntax == Syntax::Partiql && matches!(request.call, Call::BatchWrite(_))
+}
+
+fn member_reply<'a>(prediction: &Prediction<'_>, reason: &'a Reason) -> Option<Reply<'a>> {
+    let error = reason.error()?;
+    // The code of an INSERT that meets an item differs between batches and transactions.
+    let is_duplicate = prediction.outcomes().contains(&DUPLICATE_ITEM);
+    Some(Reply { error: Some(if is_duplicate { DUPLICATE_ITEM } else { error }), item: reason.item.as_ref() })
+}
+
+fn check_statements(
+    predictions: &[Prediction<'_>],
+    response: &Response,
+    fates: &mut [Fate],
+) -> Option<Defect> {
+    let members =
+        if let Some(Responses::ByMember(members)) = &response.responses { &members[..] } else { &[] };
+    if members.len() != predictions.len() {
+        return Some((
+            Kind::WrongWriteResult,
+            Difference::new(Aspect::Members, [predictions.len()], members.len()),
+        ));
+    }
+    let mut defects = Vec::new();
+    for (at, (prediction, member)) in predictions.iter().zip(members).enumerate() {
+        let reply = match &member.error {
+            None => Some(Reply { error: None, item: None }),
+            Some(reason) => member_reply(prediction, reason),
+        };
+        fates[at] = match reply {
+            Some(Reply { error: None, .. }) => Fate::Applied,
+            Some(_) => Fate::Rejected,
+            None => Fate::Indeterminate,
+        };
+        let defect = reply.and_then(|reply| prediction.check(reply));
+        defects.extend(defect.map(|(kind, difference)| (kind, difference.of_member(at))));
+    }
+    defects.into_iter().min_by_key(|(kind, _)| *kind)
+}

@@ -1,0 +1,144 @@
+//! A response that the model does not allow.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::feature::Features;
+use super::request::Request;
+use super::validation::Invalid;
+
+/// What a request was, instead of an error's type.
+pub(super) const SUCCESS: &str = "success";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    WrongItem,
+    RejectedRequestApplied,
+    WrongConditionResult,
+    WrongWriteResult,
+    WrongReadResult,
+    WrongIndexEntry,
+    WrongStreamContent,
+    MissingTable,
+    InvalidRequestAccepted(Invalid),
+    /// Also an option that was ignored without returning wrong data.
+    ValidRequestRejected,
+    /// The request had to fail: for this reason, or else by its condition.
+    WrongErrorType(Option<Invalid>),
+}
+
+impl Kind {
+    /// Whether data is wrong. Otherwise the server only draws the line between valid and invalid elsewhere.
+    #[must_use]
+    pub fn is_violation(self) -> bool {
+        !matches!(
+            self,
+            Self::InvalidRequestAccepted(_) | Self::ValidRequestRejected | Self::WrongErrorType(_)
+        )
+    }
+}
+
+/// A part of a response. Items are canonical, and an empty one counts as none.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Aspect {
+    /// `"success"`, or the error's type. That of a member is named like the error of a single request.
+    Outcome,
+    /// The item that was read, or that came with a failed condition. Null if there is none.
+    Item,
+    /// What `ReturnValues` or `RETURNING` gave. Null if nothing.
+    Attributes,
+    /// The items of all pages, in any order. With a member: those that BatchGetItem returned for its table.
+    Items,
+    /// The items of all pages, cut into lists of the expected lengths. Each list holds items with equal sort keys.
+    Order,
+    /// The sum of `Count` over all pages.
+    Count,
+    /// The sum of `ScannedCount` over all pages.
+    ScannedCount,
+    /// The most items that a page returned or evaluated. The expected value is an upper bound.
+    PageSize,
+    /// The length of `Responses` or `CancellationReasons`.
+    Members,
+    /// The items of an unpaged Scan of the global index, in any order.
+    Index,
+    /// The next stream record of an item. Null if there is none.
+    Record,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Difference {
+    pub aspect: Aspect,
+    /// The member of a batch or transaction that it is about, from 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub member: Option<usize>,
+    /// Each of these would be right.
+    pub expected: Vec<Value>,
+    pub actual: Value,
+}
+
+impl Difference {
+    pub(super) fn new<T: Serialize>(
+        aspect: Aspect,
+        expected: impl IntoIterator<Item = T>,
+        actual: impl Serialize,
+    ) -> Self {
+        let expected = expected.into_iter().map(json).collect();
+        Self { aspect, member: None, expected, actual: json(actual) }
+    }
+
+    /// The difference, unless the two are equal.
+    pub(super) fn between<T: Serialize + PartialEq>(
+        aspect: Aspect,
+        expected: &T,
+        actual: &T,
+    ) -> Option<Self> {
+        (expected != actual).then(|| Self::new(aspect, [expected], actual))
+    }
+
+    pub(super) fn of_member(self, member: usize) -> Self {
+        Self { member: Some(member), ..self }
+    }
+}
+
+fn json(value: impl Serialize) -> Value {
+    serde_json::to_value(value).unwrap_or_default()
+}
+
+/// A mismatch before it has a context.
+pub(super) type Defect = (Kind, Difference);
+
+#[derive(Debug, Clone)]
+pub struct Mismatch {
+    pub kind: Kind,
+    pub difference: Difference,
+    /// The earlier write whose result is wrong, if the mismatch is not in the request's own.
+    pub origin: Option<u64>,
+    /// The features of the request that is suspected.
+    pub features: Features,
+    /// Requests that should show it on empty tables: puts of the items, the origin, and the request itself.
+    pub sequence: Vec<Arc<Request>>,
+}
+
+impl Mismatch {
+    /// Whether this, in a trial that began with operation `start`, shows a mismatch of the `original` kind again. A wrong
+    /// item may show in several ways.
+    #[must_use]
+    pub fn reproduces(&self, original: Kind, start: u64) -> bool {
+        let is_about_items = |kind: Kind| kind.is_violation() && kind != Kind::WrongStreamContent;
+        (self.kind == original || (is_about_items(self.kind) && is_about_items(original)))
+            && self.origin.is_none_or(|origin| origin >= start)
+    }
+}
+
+/// A write request, as the suspect of a later mismatch.
+#[derive(Debug)]
+pub(super) struct Origin {
+    pub(super) op: u64,
+    pub(super) request: Arc<Request>,
+    /// What each of its members met.
+    pub(super) before: Vec<Option<Arc<super::value::Item>>>,
+}

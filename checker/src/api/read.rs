@@ -1,0 +1,79 @@
+//! Checks reads by key: GetItem, BatchGetItem, TransactGetItems, and their forms in PartiQL.
+
+use std::collections::BTreeMap;
+
+use super::evaluation::project;
+use super::expression::Path;
+use super::mismatch::{Aspect, Difference};
+use super::request::{Call, Get, Request, Syntax};
+use super::response::{Response, Responses, returned};
+use super::table::Table;
+use super::validation::projection_of;
+use super::value::{Item, Text, canonical, sorted};
+
+type Tables = BTreeMap<Text, Table>;
+
+/// What a read of one key may return. None if anything.
+fn allowed(tables: &Tables, get: &Get, projection: &[Path]) -> Option<Vec<Option<Item>>> {
+    let versions = tables.get(&get.table)?.content(&canonical(&get.key)).versions()?;
+    let projected = versions.iter().map(|item| item.as_ref().map(|item| project(item, projection)));
+    Some(projected.map(|item| item.filter(|item| !item.is_empty())).collect())
+}
+
+fn check_item(tables: &Tables, get: &Get, actual: Option<&Item>) -> Option<Difference> {
+    let (allowed, actual) = (allowed(tables, get, &get.projection)?, returned(actual));
+    (!allowed.contains(&actual)).then(|| Difference::new(Aspect::Item, allowed, actual))
+}
+
+/// Checks a successful response to a valid request. Members with an error are skipped.
+pub(super) fn check(tables: &Tables, request: &Request, response: &Response) -> Option<Difference> {
+    let gets = request.gets();
+    match (&request.call, &response.responses) {
+        (Call::Get(_), _) if response.items.len() > 1 => {
+            Some(Difference::new(Aspect::PageSize, [1], response.items.len()))
+        }
+        (Call::Get(get), _) => check_item(tables, get, response.item.as_ref().or(response.items.first())),
+        (Call::BatchGet(_), _) if request.syntax != Syntax::Partiql => {
+            let is_first = |at: &usize| gets[..*at].iter().all(|earlier| earlier.table != gets[*at].table);
+            let check =
+                |at: usize| Some(check_table(tables, request, response, &gets[at].table)?.of_member(at));
+            (0..gets.len()).filter(is_first).find_map(check)
+        }
+        (_, Some(Responses::ByMember(members))) if members.len() == gets.len() => {
+            let served =
+                gets.iter().zip(members).enumerate().filter(|(_, (_, member))| member.error.is_none());
+            served.into_iter().find_map(|(at, (get, member))| {
+                Some(check_item(tables, get, member.item.as_ref())?.of_member(at))
+            })
+        }
+        (_, Some(Responses::ByMember(members))) => {
+            Some(Difference::new(Aspect::Members, [gets.len()], members.len()))
+        }
+        _ => Some(Difference::new(Aspect::Members, [gets.len()], 0)),
+    }
+}
+
+/// The items that BatchGetItem returned for one table.
+fn check_table(tables: &Tables, request: &Request, response: &Response, table: &Text) -> Option<Difference> {
+    let unprocessed = response.unprocessed_keys.get(table).into_iter().flat_map(|keys| &keys.keys);
+    let unprocessed: Vec<Item> = unprocessed.map(canonical).collect();
+    let items = match &response.responses {
+        Some(Responses::ByTable(by_table)) => by_table.get(table).map_or(&[][..], Vec::as_slice),
+        _ => &[],
+    };
+    let mut actual: Vec<Item> = items.iter().filter_map(|item| returned(Some(item))).collect();
+    let (mut expected, mut uncertain) = (Vec::new(), Vec::new());
+    let gets = request.gets().iter().filter(|get| get.table == *table);
+    for get in gets.filter(|get| !unprocessed.contains(&canonical(&get.key))) {
+        let allowed = allowed(tables, get, projection_of(request, get))?;
+        let list = if allowed.len() == 1 { &mut expected } else { &mut uncertain };
+        list.extend(allowed.into_iter().flatten());
+    }
+    let count = |list: &[Item], item: &Item| list.iter().filter(|one| *one == item).count();
+    for item in uncertain {
+        if count(&actual, &item) > count(&expected, &item) {
+            actual.iter().position(|one| *one == item).into_iter().for_each(|at| drop(actual.remove(at)));
+        }
+    }
+    Difference::between(Aspect::Items, &sorted(expected), &sorted(actual))
+}

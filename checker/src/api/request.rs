@@ -1,0 +1,411 @@
+//! Tables and requests, as a history records them (`docs/api.md#histories`).
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::expression::{Action, Condition, Path};
+use super::value::{Item, Text, Type, canonical};
+
+/// Every [`Request::operation`]. They are the functions of a history.
+pub const OPERATIONS: [&str; 15] = [
+    "CreateTable",
+    "PutItem",
+    "UpdateItem",
+    "DeleteItem",
+    "GetItem",
+    "Query",
+    "Scan",
+    "BatchWriteItem",
+    "BatchGetItem",
+    "TransactWriteItems",
+    "TransactGetItems",
+    "ExecuteStatement",
+    "BatchExecuteStatement",
+    "ExecuteTransaction",
+    "GetRecords",
+];
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// The definition of a table.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Schema {
+    pub name: Text,
+    pub key: KeySchema,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub indexes: Vec<Index>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stream: Option<ViewType>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct KeySchema {
+    pub partition: Attribute,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sort: Option<Attribute>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Attribute {
+    pub name: Text,
+    #[serde(rename = "type")]
+    pub kind: Type,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Index {
+    pub name: Text,
+    pub is_global: bool,
+    pub key: KeySchema,
+    pub projection: Projection,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+pub enum Projection {
+    All,
+    KeysOnly,
+    Include(Vec<Text>),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+#[rustfmt::skip]
+pub enum ViewType { KeysOnly, NewImage, OldImage, NewAndOldImages }
+
+impl KeySchema {
+    pub fn attributes(&self) -> impl Iterator<Item = &Attribute> {
+        std::iter::once(&self.partition).chain(&self.sort)
+    }
+
+    #[must_use]
+    pub fn has(&self, name: &str) -> bool {
+        self.attributes().any(|attribute| attribute.name == name)
+    }
+
+    /// The key attributes that an item has, in canonical form.
+    #[must_use]
+    pub fn extract(&self, item: &Item) -> Item {
+        let value = |key: &Attribute| Some((key.name.clone(), item.get(&key.name)?.canonical()));
+        self.attributes().filter_map(value).collect()
+    }
+}
+
+impl Schema {
+    #[must_use]
+    pub fn index(&self, name: &str) -> Option<&Index> {
+        self.indexes.iter().find(|index| index.name == name)
+    }
+
+    /// Whether the entries of an index hold this attribute.
+    #[must_use]
+    pub fn projects(&self, index: &Index, name: &str) -> bool {
+        self.key.has(name)
+            || index.key.has(name)
+            || match &index.projection {
+                Projection::All => true,
+                Projection::KeysOnly => false,
+                Projection::Include(names) => names.iter().any(|included| included == name),
+            }
+    }
+
+    /// An item's entry in an index. It has none if it lacks a key of the index.
+    pub(super) fn entry(&self, index: &Index, item: &Item) -> Option<Item> {
+        let projected = item.iter().filter(|(name, _)| self.projects(index, name));
+        let is_indexed = index.key.attributes().all(|key| item.contains_key(&key.name));
+        is_indexed.then(|| projected.map(|(name, value)| (name.clone(), value.clone())).collect())
+    }
+}
+
+/// The value of an invocation.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Recorded {
+    pub request: Arc<Request>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trial: Option<Trial>,
+}
+
+/// The place of a request in an attempt to reproduce a mismatch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trial {
+    /// The index of the operation that had the mismatch.
+    pub of: u64,
+    pub number: u32,
+    /// A read that waits for an index or stream repeats its step.
+    pub step: usize,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Request {
+    pub call: Call,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub syntax: Syntax,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub style: Style,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Call {
+    CreateTable(Schema),
+    Write(Write),
+    Get(Get),
+    Search(Search),
+    BatchWrite(Vec<Write>),
+    /// Outside PartiQL, the first read of each table gives the projection for all.
+    BatchGet(Vec<Get>),
+    TransactWrite(Vec<Write>),
+    TransactGet(Vec<Get>),
+    Poll(Poll),
+}
+
+/// The language in which a request is written.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Syntax {
+    #[default]
+    Expression,
+    /// `Expected`, `AttributeUpdates` and the other parameters from before expressions.
+    Legacy,
+    Partiql,
+}
+
+/// Spellings that do not change a request's meaning.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Style {
+    #[default]
+    Plain,
+    /// Names without placeholders where that is legal, and in PartiQL, values as literals.
+    Inline,
+    /// Keywords in lower case, and no optional spaces.
+    Compact,
+    /// Parentheses around every operand of AND, OR and NOT.
+    Parenthesized,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Write {
+    pub table: Text,
+    pub key: Item,
+    pub change: Change,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub condition: Option<Condition>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub returns: Option<ReturnValues>,
+    /// `ReturnValuesOnConditionCheckFailure` is `ALL_OLD`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub returns_on_failure: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flaw: Option<Flaw>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Change {
+    /// The attributes beside the key. In PartiQL this is INSERT, which fails if the item exists.
+    Put(Item),
+    /// In PartiQL it fails if the item does not exist.
+    Update(Vec<Action>),
+    Delete,
+    /// A transaction's `ConditionCheck`.
+    Check,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+#[rustfmt::skip]
+pub enum ReturnValues { None, AllOld, AllNew, UpdatedOld, UpdatedNew }
+
+/// A mistake in the text of a write's condition, which a syntax tree cannot hold. Each makes the request invalid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[rustfmt::skip]
+pub enum Flaw { UnusedName, UnusedValue, UndefinedName, UndefinedValue, ReservedWord, Syntax, MixedWithLegacy }
+
+/// A strongly consistent read of one item.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Get {
+    pub table: Text,
+    pub key: Item,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub projection: Vec<Path>,
+}
+
+/// A Query, or without a key condition a Scan, with all its pages.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Search {
+    pub table: Text,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub index: Option<Text>,
+    /// The parts of the key condition.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub key: Vec<Condition>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub filter: Option<Condition>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub projection: Vec<Path>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub select: Option<Select>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limit: Option<u32>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub descending: bool,
+    /// PartiQL's ORDER BY. Without it, SELECT has no order.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub order_by: Option<Text>,
+    /// The first page's `ExclusiveStartKey`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub start: Option<Item>,
+    /// `TotalSegments`. Each segment is read in turn.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub segments: Option<u32>,
+    /// It reads a global index so many times, between unpaged Scans of that index. With 0, the read is strongly consistent.
+    #[serde(skip_serializing_if = "is_default")]
+    pub rounds: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deadline: Option<Deadline>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+#[rustfmt::skip]
+pub enum Select { AllAttributes, AllProjectedAttributes, SpecificAttributes, Count }
+
+/// A read of the new records in all shards of a table's stream. The first starts at `TRIM_HORIZON`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Poll {
+    pub table: Text,
+    /// It first replaces its iterators, from the last record that it read in each shard.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub iterator: Option<IteratorType>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deadline: Option<Deadline>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+#[rustfmt::skip]
+pub enum IteratorType { TrimHorizon, Latest, AtSequenceNumber, AfterSequenceNumber }
+
+/// Marks the last read of an index or stream that has not caught up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Deadline {
+    /// `--max-lag` has passed, so what is missing is a violation.
+    MaxLag,
+    /// `--catch-up` has passed, so what is missing is undecided.
+    CatchUp,
+}
+
+impl From<Call> for Request {
+    fn from(call: Call) -> Self {
+        Self { call, syntax: Syntax::Expression, style: Style::Plain }
+    }
+}
+
+impl Write {
+    /// An unconditional write that returns nothing.
+    #[must_use]
+    pub fn new(table: &Text, key: Item, change: Change) -> Self {
+        let table = table.clone();
+        Self { table, key, change, condition: None, returns: None, returns_on_failure: false, flaw: None }
+    }
+
+    /// A put of this item.
+    #[must_use]
+    pub fn put(schema: &Schema, item: &Item) -> Self {
+        let (key, attributes) = item.clone().into_iter().partition(|(name, _)| schema.key.has(name));
+        Self::new(&schema.name, key, Change::Put(attributes))
+    }
+
+    #[must_use]
+    pub fn canonical_key(&self) -> Item {
+        canonical(&self.key)
+    }
+}
+
+impl Get {
+    #[must_use]
+    pub fn new(table: &Text, key: Item) -> Self {
+        Self { table: table.clone(), key, projection: Vec::new() }
+    }
+}
+
+impl Search {
+    /// A Scan of a whole table, without options.
+    #[must_use]
+    pub fn scan(table: &Text) -> Self {
+        Self { table: table.clone(), ..Self::default() }
+    }
+}
+
+impl Request {
+    /// DynamoDB's name for its operation.
+    #[must_use]
+    pub fn operation(&self) -> &'static str {
+        match (&self.call, self.syntax) {
+            (Call::CreateTable(_), _) => "CreateTable",
+            (Call::Poll(_), _) => "GetRecords",
+            (Call::Write(_) | Call::Get(_) | Call::Search(_), Syntax::Partiql) => "ExecuteStatement",
+            (Call::BatchWrite(_) | Call::BatchGet(_), Syntax::Partiql) => "BatchExecuteStatement",
+            (Call::TransactWrite(_) | Call::TransactGet(_), Syntax::Partiql) => "ExecuteTransaction",
+            (Call::Write(Write { change: Change::Put(_), .. }), _) => "PutItem",
+            (Call::Write(Write { change: Change::Delete, .. }), _) => "DeleteItem",
+            (Call::Write(_), _) => "UpdateItem",
+            (Call::Get(_), _) => "GetItem",
+            (Call::Search(search), _) if search.key.is_empty() => "Scan",
+            (Call::Search(_), _) => "Query",
+            (Call::BatchWrite(_), _) => "BatchWriteItem",
+            (Call::BatchGet(_), _) => "BatchGetItem",
+            (Call::TransactWrite(_), _) => "TransactWriteItems",
+            (Call::TransactGet(_), _) => "TransactGetItems",
+        }
+    }
+
+    #[must_use]
+    pub fn writes(&self) -> &[Write] {
+        match &self.call {
+            Call::Write(write) => std::slice::from_ref(write),
+            Call::BatchWrite(writes) | Call::TransactWrite(writes) => writes,
+            _ => &[],
+        }
+    }
+
+    #[must_use]
+    pub fn gets(&self) -> &[Get] {
+        match &self.call {
+            Call::Get(get) => std::slice::from_ref(get),
+            Call::BatchGet(gets) | Call::TransactGet(gets) => gets,
+            _ => &[],
+        }
+    }
+
+    /// The tables that it names, perhaps repeatedly.
+    pub fn tables(&self) -> impl Iterator<Item = &Text> {
+        let own = match &self.call {
+            Call::CreateTable(Schema { name: table, .. })
+            | Call::Search(Search { table, .. })
+            | Call::Poll(Poll { table, .. }) => Some(table),
+            _ => None,
+        };
+        let written = self.writes().iter().map(|write| &write.table);
+        own.into_iter().chain(written).chain(self.gets().iter().map(|get| &get.table))
+    }
+
+    /// Whether it is a GetItem or Scan without options, which shows the stored items as they are.
+    #[must_use]
+    pub fn is_plain_read(&self) -> bool {
+        self.syntax != Syntax::Partiql
+            && match &self.call {
+                Call::Get(get) => get.projection.is_empty(),
+                Call::Search(search) => *search == Search::scan(&search.table),
+                _ => false,
+            }
+    }
+}

@@ -1,0 +1,160 @@
+//! Responses, as a history records them: DynamoDB's JSON, with a few fields for operations of several requests.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use super::request::IteratorType;
+use super::value::{Item, Text, canonical};
+
+pub(super) const CONDITION_FAILED: &str = "ConditionalCheckFailedException";
+pub(super) const DUPLICATE_ITEM: &str = "DuplicateItemException";
+pub(super) const VALIDATION: &str = "ValidationException";
+pub(super) const NOT_FOUND: &str = "ResourceNotFoundException";
+pub(super) const CANCELED: &str = "TransactionCanceledException";
+
+/// How a request ended.
+#[derive(Debug, Clone)]
+pub enum Outcome {
+    /// The server executed it, or rejected it for what it says.
+    Response(Box<Response>),
+    /// It had no effect, for a reason that passes, such as throttling.
+    Failed,
+    /// It may take effect, now or later.
+    Indeterminate,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Response {
+    /// The error's type, if the request was rejected.
+    pub(super) error: Option<Text>,
+    pub(super) item: Option<Item>,
+    pub(super) attributes: Option<Item>,
+    /// What a PartiQL statement on one item returns.
+    pub(super) items: Vec<Item>,
+    pub(super) cancellation_reasons: Vec<Reason>,
+    pub(super) responses: Option<Responses>,
+    pub(super) unprocessed_items: BTreeMap<Text, Vec<Unprocessed>>,
+    pub(super) unprocessed_keys: BTreeMap<Text, Keys>,
+    /// The distinct results of a Query or Scan.
+    pub(super) reads: Vec<Read>,
+    /// The distinct contents of a global index, from the unpaged Scans around those.
+    pub(super) snapshots: Vec<Vec<Item>>,
+    pub(super) records: Vec<Delivery>,
+    /// The poll failed after these records.
+    pub(super) unfinished: bool,
+}
+
+impl Response {
+    #[must_use]
+    pub fn error(&self) -> Option<&str> {
+        self.error.as_deref()
+    }
+
+    /// The item that a GetItem returned, in canonical form.
+    #[must_use]
+    pub fn item(&self) -> Option<Item> {
+        returned(self.item.as_ref())
+    }
+
+    /// Whether the server evaluated the request: it succeeded, or failed by a condition.
+    #[must_use]
+    pub fn is_served(&self) -> bool {
+        matches!(self.error(), None | Some(CONDITION_FAILED | DUPLICATE_ITEM | CANCELED))
+    }
+}
+
+/// Why one member of a transaction or a PartiQL batch failed.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(super) struct Reason {
+    pub(super) code: Option<Text>,
+    pub(super) item: Option<Item>,
+}
+
+impl Reason {
+    /// The error that a single request would have had. None if the code is `None`, or about load or the server.
+    pub(super) fn error(&self) -> Option<&'static str> {
+        match self.code.as_deref()?.trim_end_matches("Exception") {
+            "ConditionalCheckFailed" => Some(CONDITION_FAILED),
+            "DuplicateItem" => Some(DUPLICATE_ITEM),
+            "ValidationError" | "Validation" => Some(VALIDATION),
+            "ResourceNotFound" => Some(NOT_FOUND),
+            _ => None,
+        }
+    }
+
+    /// Whether it says nothing about the request, like a conflict or throttling.
+    pub(super) fn is_transient(&self) -> bool {
+        self.error().is_none() && self.code.as_deref().is_some_and(|code| code != "None")
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Deserialize)]
+#[serde(untagged)]
+pub(super) enum Responses {
+    ByMember(Vec<Member>),
+    ByTable(BTreeMap<Text, Vec<Item>>),
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(super) struct Member {
+    pub(super) item: Option<Item>,
+    pub(super) error: Option<Reason>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Deserialize)]
+#[serde(rename_all_fields = "PascalCase")]
+pub(super) enum Unprocessed {
+    PutRequest { item: Item },
+    DeleteRequest { key: Item },
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(super) struct Keys {
+    pub(super) keys: Vec<Item>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(super) struct Read {
+    pub(super) pages: Vec<Page>,
+    /// The client stopped before the last page.
+    pub(super) unfinished: bool,
+}
+
+impl Read {
+    pub(super) fn items(&self) -> impl Iterator<Item = Item> {
+        self.pages.iter().flat_map(|page| &page.items).map(canonical)
+    }
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(super) struct Page {
+    pub(super) items: Vec<Item>,
+    pub(super) count: Option<usize>,
+    pub(super) scanned_count: Option<usize>,
+}
+
+/// A stream record, and where it came from.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(super) struct Delivery {
+    pub(super) shard: Text,
+    /// The type of its iterator, if it is the first record since GetShardIterator.
+    pub(super) iterator: Option<IteratorType>,
+    pub(super) event_name: Text,
+    pub(super) sequence_number: Text,
+    pub(super) keys: Item,
+    pub(super) old_image: Option<Item>,
+    pub(super) new_image: Option<Item>,
+}
+
+/// A returned item in canonical form. Servers differ in whether they omit an empty one, so that is none.
+pub(super) fn returned(item: Option<&Item>) -> Option<Item> {
+    item.filter(|item| !item.is_empty()).map(canonical)
+}

@@ -1,0 +1,232 @@
+//! Checks a Query or Scan with all its pages. Scan order, the order of ties and the ends of pages are free.
+//!
+//! A global index may lag, and its replicas may differ. So a read of one is compared with the unpaged Scans around it, and
+//! those with every entry that the index ever had to hold. A stale replica cannot tell the two kinds of read apart. If the
+//! Scans agree [`CONFIRMATIONS`] times, and the read differs from them every time, lag is not the cause.
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::evaluation::{holds, project};
+use super::mismatch::{Aspect, Difference};
+use super::request::{Index, KeySchema, Search, Select, Syntax};
+use super::response::{Page, Read};
+use super::table::{Content, Table};
+use super::value::{AttributeValue, Item, canonical, sorted};
+
+/// If a fraction q of the reads is stale, chance gives the pattern with probability (q (1 − q))^n ≤ 4^−n.
+pub const CONFIRMATIONS: u32 = 12;
+
+/// What a read must return.
+#[derive(Default)]
+pub(super) struct Expectation {
+    /// The items that match, each with its sort key.
+    items: Vec<(Option<AttributeValue>, Item)>,
+    /// Items that may come as well.
+    optional: Vec<Item>,
+    /// So many further items may be anything.
+    unknown: usize,
+    /// The items in the key range, if that is certain.
+    scanned: usize,
+    is_inexact: bool,
+}
+
+struct Reader<'a> {
+    table: &'a Table,
+    search: &'a Search,
+    syntax: Syntax,
+    index: Option<&'a Index>,
+    keys: &'a KeySchema,
+    expectation: Expectation,
+}
+
+impl<'a> Reader<'a> {
+    fn new(table: &'a Table, search: &'a Search, syntax: Syntax) -> Self {
+        let index = search.index.as_ref().and_then(|name| table.schema.index(name));
+        let keys = index.map_or(&table.schema.key, |index| &index.key);
+        Self { table, search, syntax, index, keys, expectation: Expectation::default() }
+    }
+
+    fn sort_key<'i>(&self, item: &'i Item) -> Option<&'i AttributeValue> {
+        item.get(&self.keys.sort.as_ref()?.name)
+    }
+
+    fn is_in_range(&self, item: &Item) -> bool {
+        let after = if self.search.descending { Ordering::Less } else { Ordering::Greater };
+        let is_after = |start: &Item| {
+            self.sort_key(item).zip(self.sort_key(start)).and_then(|(own, start)| own.compare(start))
+                == Some(after)
+        };
+        self.keys.attributes().all(|key| item.contains_key(&key.name))
+            && self.search.key.iter().all(|part| holds(part, item, Syntax::Expression) == Some(true))
+            && self.search.start.as_ref().is_none_or(is_after)
+    }
+
+    fn add(&mut self, item: &Item, is_certain: bool) {
+        if !self.is_in_range(item) {
+            return;
+        }
+        let search = self.search;
+        let entry = self.index.and_then(|index| self.table.schema.entry(index, item));
+        let entry = entry.as_ref().unwrap_or(item);
+        // A local index fetches other attributes from the table. No source says that it does so for a filter.
+        let passes = search.filter.as_ref().map_or(Some(true), |filter| {
+            holds(filter, item, self.syntax)
+                .filter(|passes| holds(filter, entry, self.syntax) == Some(*passes))
+        });
+        let fetches = !search.projection.is_empty() || search.select == Some(Select::AllAttributes);
+        let returned = project(if fetches { item } else { entry }, &search.projection);
+        let sort_key = self.sort_key(item).cloned();
+        let expectation = &mut self.expectation;
+        expectation.scanned += 1;
+        expectation.is_inexact |= !is_certain || passes.is_none();
+        match passes {
+            Some(false) => {}
+            Some(true) if is_certain => expectation.items.push((sort_key, returned)),
+            _ => expectation.optional.push(returned),
+        }
+    }
+
+    /// An item that may be anything, unless its key rules it out.
+    fn add_unknown(&mut self, key: &Item) {
+        if self.index.is_some() || !self.table.is_valid_key(key) || self.is_in_range(key) {
+            // It may move between two pages, and be read twice.
+            self.expectation.unknown += 2;
+            self.expectation.is_inexact = true;
+        }
+    }
+}
+
+impl Expectation {
+    /// For a strongly consistent read of the table or a local index.
+    pub(super) fn of_table(table: &Table, search: &Search, syntax: Syntax) -> Self {
+        let mut reader = Reader::new(table, search, syntax);
+        for (key, cell) in &table.cells {
+            match cell.content.versions() {
+                Some(all) => all.iter().flatten().for_each(|item| reader.add(item, all.len() == 1)),
+                None => reader.add_unknown(key),
+            }
+        }
+        reader.expectation
+    }
+
+    /// For a read of a global index with these entries.
+    pub(super) fn of_entries(table: &Table, search: &Search, syntax: Syntax, entries: &[Item]) -> Self {
+        let mut reader = Reader::new(table, search, syntax);
+        for entry in entries {
+            let key = table.schema.key.extract(entry);
+            match table.content(&key) {
+                Content::Unknown => reader.add_unknown(&key),
+                content => reader.add(entry, content.certain().is_some()),
+            }
+        }
+        reader.expectation
+    }
+
+    pub(super) fn check(&self, search: &Search, syntax: Syntax, read: &Read) -> Option<Difference> {
+        let total = |count: fn(&Page) -> Option<usize>| read.pages.iter().map(count).sum::<Option<usize>>();
+        let is_exact = !self.is_inexact && !read.unfinished;
+        let count = |aspect, expected: usize, actual: Option<usize>| {
+            Difference::between(aspect, &expected, &actual.filter(|_| is_exact)?)
+        };
+        // Servers differ in whether they return an item of which nothing is projected.
+        let actual: Vec<Item> = read.items().filter(|item| !item.is_empty()).collect();
+        let lists_items = search.select != Some(Select::Count);
+        let is_ordered = !search.key.is_empty() && (syntax != Syntax::Partiql || search.order_by.is_some());
+        let size = |page: &Page| page.items.len().max(page.scanned_count.max(page.count).unwrap_or(0));
+        let (largest, limit) = (read.pages.iter().map(size).max()?, search.limit.map(|limit| limit as usize));
+        (lists_items.then(|| self.check_items(&actual, read.unfinished)).flatten())
+            .or_else(|| (lists_items && is_ordered && is_exact).then(|| self.check_order(search, &actual))?)
+            .or_else(|| count(Aspect::Count, self.items.len(), total(|page| page.count)))
+            .or_else(|| count(Aspect::ScannedCount, self.scanned, total(|page| page.scanned_count)))
+            .or_else(|| {
+                Some(Difference::new(Aspect::PageSize, [limit.filter(|limit| largest > *limit)?], largest))
+            })
+    }
+
+    fn returned(&self) -> impl Iterator<Item = &(Option<AttributeValue>, Item)> {
+        self.items.iter().filter(|(_, item)| !item.is_empty())
+    }
+
+    fn check_items(&self, actual: &[Item], is_unfinished: bool) -> Option<Difference> {
+        let expected: Vec<&Item> = self.returned().map(|(_, item)| item).collect();
+        let (mut missing, mut optional) = (expected.clone(), self.optional.iter().collect::<Vec<_>>());
+        let (mut unknown, mut judged, mut has_extra) = (self.unknown, Vec::new(), false);
+        for item in actual {
+            let take = |list: &mut Vec<&Item>| {
+                list.iter().position(|one| *one == item).map(|at| list.remove(at).len())
+            };
+            if take(&mut missing).is_some() {
+                judged.push(item);
+            } else if take(&mut optional).is_none() {
+                has_extra |= unknown == 0;
+                judged.extend((unknown == 0).then_some(item));
+                unknown = unknown.saturating_sub(1);
+            }
+        }
+        (has_extra || (!missing.is_empty() && !is_unfinished))
+            .then(|| Difference::new(Aspect::Items, [sorted(expected)], sorted(judged)))
+    }
+
+    fn check_order(&self, search: &Search, actual: &[Item]) -> Option<Difference> {
+        let mut items: Vec<_> = self.returned().collect();
+        items.sort_by(|(a, _), (b, _)| {
+            let order = a.as_ref().zip(b.as_ref()).and_then(|(a, b)| a.compare(b)).unwrap_or(Ordering::Equal);
+            if search.descending { order.reverse() } else { order }
+        });
+        let ties = items.chunk_by(|(a, _), (b, _)| a == b);
+        let expected: Vec<Vec<&Item>> =
+            ties.map(|tie| sorted(tie.iter().map(|(_, item)| item).collect())).collect();
+        let mut rest = actual.iter();
+        let actual = expected.iter().map(|tie| sorted(rest.by_ref().take(tie.len()).collect())).collect();
+        Difference::between(Aspect::Order, &expected, &actual)
+    }
+}
+
+/// An unpaged Scan of a global index, compared with the table.
+pub(super) struct Snapshot {
+    pub(super) entries: Vec<Item>,
+    /// The key of an entry that the index never had to hold.
+    pub(super) wrong: Option<Item>,
+    /// The keys whose entries are out of date.
+    pub(super) lagging: BTreeSet<Item>,
+}
+
+impl Snapshot {
+    pub(super) fn new(table: &Table, index: &Index, entries: &[Item]) -> Self {
+        let entries: Vec<Item> = entries.iter().map(canonical).collect();
+        let mut by_key: BTreeMap<Item, Vec<&Item>> =
+            table.cells.keys().map(|key| (key.clone(), Vec::new())).collect();
+        entries
+            .iter()
+            .for_each(|entry| by_key.entry(table.schema.key.extract(entry)).or_default().push(entry));
+        let (mut wrong, mut lagging) = (None, BTreeSet::new());
+        for (key, shown) in by_key {
+            let Some(versions) = table.content(&key).versions() else { continue };
+            let is_current = |version: &super::table::Version| {
+                version
+                    .as_ref()
+                    .and_then(|item| table.schema.entry(index, item))
+                    .iter()
+                    .eq(shown.iter().copied())
+            };
+            if !shown.iter().all(|entry| table.ever_had(index, entry)) {
+                wrong = Some(key);
+            } else if !versions.iter().any(is_current) {
+                lagging.insert(key);
+            }
+        }
+        Self { entries, wrong, lagging }
+    }
+
+    /// Its difference from the table, without the items that are uncertain.
+    pub(super) fn difference(&self, table: &Table, index: &Index) -> Difference {
+        let expected = table.items().filter_map(|item| table.schema.entry(index, item)).collect();
+        let is_certain = |entry: &&Item| table.content(&table.schema.key.extract(entry)).certain().is_some();
+        Difference::new(
+            Aspect::Index,
+            [sorted(expected)],
+            sorted(self.entries.iter().filter(is_certain).collect()),
+        )
+    }
+}

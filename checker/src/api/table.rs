@@ -1,0 +1,250 @@
+//! What the model knows of one table: its items, the entries that its global indexes may show, and its stream.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
+
+use super::mismatch::Origin;
+use super::request::{Index, Request, Schema, Syntax};
+use super::stream::{ExpectedRecord, Record, Stream};
+use super::validation::Validation;
+use super::value::{AttributeValue, Item};
+
+/// An item, or its absence.
+pub(super) type Version = Option<Arc<Item>>;
+
+#[derive(Debug, Clone)]
+pub(super) enum Content {
+    Certain(Version),
+    /// Before and after an indeterminate write, which may still take effect.
+    Either([Version; 2]),
+    Unknown,
+}
+
+impl Content {
+    /// None if it may be anything.
+    pub(super) fn versions(&self) -> Option<&[Version]> {
+        match self {
+            Self::Certain(version) => Some(std::slice::from_ref(version)),
+            Self::Either(versions) => Some(versions),
+            Self::Unknown => None,
+        }
+    }
+
+    pub(super) fn certain(&self) -> Option<Option<&Item>> {
+        if let Self::Certain(version) = self { Some(version.as_deref()) } else { None }
+    }
+
+    pub(super) fn admits(&self, item: Option<&Item>) -> bool {
+        self.versions().is_none_or(|versions| versions.iter().any(|version| version.as_deref() == item))
+    }
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Cell {
+    pub(super) content: Content,
+    /// It had an indeterminate write, or its key is invalid. Further writes make it unknown.
+    pub(super) is_frozen: bool,
+    /// The last write that was applied, or may be.
+    pub(super) written: Option<Arc<Origin>>,
+    /// Whether a read has shown that write's result.
+    pub(super) is_verified: bool,
+    /// A rejected write since the last read.
+    pub(super) rejected: Option<Arc<Origin>>,
+}
+
+const ABSENT: Cell = Cell {
+    content: Content::Certain(None),
+    is_frozen: false,
+    written: None,
+    is_verified: true,
+    rejected: None,
+};
+
+#[derive(Debug)]
+pub struct Table {
+    pub schema: Arc<Schema>,
+    pub(super) cells: BTreeMap<Item, Cell>,
+    /// The model has lost track. Nothing is checked until a plain Scan shows the items.
+    pub(super) is_stale: bool,
+    /// Hashes of all entries that its global indexes ever had to hold. A lagging index may show any of them.
+    entries: HashSet<u64>,
+    /// The keys that were out of date in the last unpaged Scan of each global index.
+    pub(super) lagging: BTreeMap<usize, BTreeSet<Item>>,
+    pub(super) stream: Stream,
+    /// A write had an unknown result, such as an invalid one that was accepted.
+    pub(super) may_have_invalid_keys: bool,
+}
+
+impl Table {
+    pub(super) fn new(schema: Schema) -> Self {
+        Self {
+            schema: Arc::new(schema),
+            cells: BTreeMap::new(),
+            is_stale: false,
+            entries: HashSet::new(),
+            lagging: BTreeMap::new(),
+            stream: Stream::default(),
+            may_have_invalid_keys: false,
+        }
+    }
+
+    #[must_use]
+    pub fn is_stale(&self) -> bool {
+        self.is_stale
+    }
+
+    /// Whether the item with this canonical key must not be written again.
+    #[must_use]
+    pub fn is_frozen(&self, key: &Item) -> bool {
+        self.cells.get(key).is_some_and(|cell| cell.is_frozen)
+    }
+
+    /// The item with this canonical key, if it certainly exists.
+    #[must_use]
+    pub fn item(&self, key: &Item) -> Option<&Item> {
+        self.cells.get(key)?.content.certain()?
+    }
+
+    /// The items that certainly exist.
+    pub fn items(&self) -> impl Iterator<Item = &Item> {
+        self.cells.values().filter_map(|cell| cell.content.certain()?)
+    }
+
+    /// The keys of the items that may exist and can be deleted.
+    pub fn deletable(&self) -> impl Iterator<Item = &Item> {
+        let cells =
+            self.cells.iter().filter(|(_, cell)| !cell.is_frozen && cell.content.certain() != Some(None));
+        cells.map(|(key, _)| key)
+    }
+
+    /// The keys whose entries were out of date when a global index was last read.
+    pub fn lagging(&self) -> impl Iterator<Item = &Item> {
+        self.lagging.values().flatten()
+    }
+
+    /// Whether every record that the stream must deliver has arrived.
+    #[must_use]
+    pub fn has_stream_caught_up(&self) -> bool {
+        self.stream.owed().is_none()
+    }
+
+    /// The records that the stream has not delivered, in order for each item.
+    pub fn pending_records(&self) -> impl Iterator<Item = &ExpectedRecord> {
+        self.stream.pending()
+    }
+
+    pub(super) fn content(&self, key: &Item) -> &Content {
+        const NONE: &Content = &Content::Certain(None);
+        if self.is_stale { &Content::Unknown } else { self.cells.get(key).map_or(NONE, |cell| &cell.content) }
+    }
+
+    pub(super) fn cell(&mut self, key: &Item) -> &mut Cell {
+        self.cells.entry(key.clone()).or_insert(ABSENT)
+    }
+
+    pub(super) fn is_valid_key(&self, key: &Item) -> bool {
+        Validation::of_item(key, &self.schema).invalid.is_empty()
+    }
+
+    /// Records a write. `after` is none if its result is unknown.
+    pub(super) fn write(
+        &mut self,
+        key: &Item,
+        after: Option<Option<Item>>,
+        origin: &Arc<Origin>,
+        is_certain: bool,
+    ) {
+        let before = self.content(key).clone();
+        let after = after.filter(|_| !self.is_frozen(key)).map(|after| after.map(Arc::new));
+        after.iter().flatten().for_each(|item| self.note_entries(item));
+        if let Some(view) = self.schema.stream {
+            let expected = match (before.certain(), after.as_ref().map(Option::as_deref)) {
+                (Some(None), Some(None)) => None,
+                (Some(before), Some(after)) if before == after && is_silent(&origin.request, after) => None,
+                (Some(before), Some(after)) => Some(ExpectedRecord {
+                    record: Some(Record::new(view, key, before, after)),
+                    is_optional: !is_certain || before == after,
+                }),
+                _ => Some(ExpectedRecord { record: None, is_optional: true }),
+            };
+            expected.into_iter().for_each(|expected| self.stream.expect(key, expected, Some(origin)));
+        }
+        // An unknown result may have changed other items too, such as the one whose key it set.
+        self.is_stale |= after.is_none() && is_certain;
+        self.may_have_invalid_keys |= after.is_none();
+        let cell = self.cell(key);
+        cell.content = match (before, after) {
+            (_, Some(after)) if is_certain => Content::Certain(after),
+            (Content::Certain(before), Some(after)) if before == after => Content::Certain(before),
+            (Content::Certain(before), Some(after)) => Content::Either([before, after]),
+            _ => Content::Unknown,
+        };
+        cell.is_frozen |= !is_certain;
+        (cell.written, cell.is_verified, cell.rejected) = (Some(Arc::clone(origin)), false, None);
+    }
+
+    /// A read showed this item, which its content admits.
+    pub(super) fn verify(&mut self, key: &Item, item: Option<&Item>) {
+        let Some(cell) = self.cells.get_mut(key) else { return };
+        if let Content::Either([_, after]) = &cell.content
+            && after.as_deref() == item
+        {
+            cell.content = Content::Certain(after.clone());
+        }
+        (cell.is_verified, cell.rejected) = (true, None);
+    }
+
+    /// Takes the items of a complete Scan, by key, as the truth.
+    pub(super) fn adopt(&mut self, mut items: BTreeMap<Item, Item>) {
+        self.is_stale = false;
+        let keys: BTreeSet<Item> = self.cells.keys().chain(items.keys()).cloned().collect();
+        for key in keys {
+            let (item, content) = (items.remove(&key), self.content(&key));
+            let is_known = content.versions().is_some() && content.admits(item.as_ref());
+            item.iter().for_each(|item| self.note_entries(item));
+            if is_known {
+                self.verify(&key, item.as_ref());
+                continue;
+            }
+            self.stream.doubt(&key);
+            if self.schema.stream.is_some() {
+                self.stream.expect(&key, ExpectedRecord { record: None, is_optional: true }, None);
+            }
+            let is_valid =
+                item.as_ref().is_none_or(|item| Validation::of_item(item, &self.schema).invalid.is_empty());
+            let is_frozen = self.is_frozen(&key) || (item.is_some() && !self.is_valid_key(&key));
+            let content =
+                if is_valid && !is_frozen { Content::Certain(item.map(Arc::new)) } else { Content::Unknown };
+            *self.cell(&key) = Cell { content, is_frozen, ..ABSENT };
+        }
+        self.forget_absent();
+    }
+
+    /// Keeps memory in proportion to the items that exist.
+    pub(super) fn forget_absent(&mut self) {
+        self.cells.retain(|_, cell| cell.is_frozen || cell.content.certain() != Some(None));
+    }
+
+    fn note_entries(&mut self, item: &Item) {
+        for index in self.schema.indexes.iter().filter(|index| index.is_global) {
+            self.entries.extend(self.schema.entry(index, item).map(|entry| hash(index, &entry)));
+        }
+    }
+
+    /// Whether a global index may show this entry, now or while it lags.
+    pub(super) fn ever_had(&self, index: &Index, entry: &Item) -> bool {
+        self.entries.contains(&hash(index, entry))
+    }
+}
+
+fn hash(index: &Index, entry: &Item) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one((&index.name, entry))
+}
+
+/// Whether a write that changes nothing must have no stream record. No source says so for PartiQL, and equal maps may be
+/// stored differently.
+fn is_silent(request: &Request, item: Option<&Item>) -> bool {
+    let is_flat = |value: &AttributeValue| !matches!(value, AttributeValue::M(_) | AttributeValue::L(_));
+    request.syntax != Syntax::Partiql && item.is_some_and(|item| item.values().all(is_flat))
+}

@@ -1,0 +1,372 @@
+//! What makes a request invalid, whatever the items hold.
+
+use serde::{Deserialize, Serialize};
+
+use super::expression::{Action, Comparator, Condition, Operand, Path};
+use super::number::Number;
+use super::request::{
+    Attribute, Call, Change, Flaw, Get, Index, KeySchema, Projection, Request, ReturnValues, Schema, Search,
+    Select, Syntax, Write,
+};
+use super::response::{NOT_FOUND, VALIDATION};
+use super::value::{AttributeValue, Item, Type, canonical, sorted};
+
+const PARTITION_KEY_BYTES: usize = 2048;
+const SORT_KEY_BYTES: usize = 1024;
+const BATCH_WRITES_MAX: usize = 25;
+const MEMBERS_MAX: usize = 100;
+
+macro_rules! reasons {
+    ($($reason:ident: $text:literal,)+) => {
+        /// Why DynamoDB rejects a request.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[serde(rename_all = "kebab-case")]
+        pub enum Invalid { $($reason),+ }
+
+        impl Invalid {
+            /// What the request has, as a noun phrase.
+            #[must_use]
+            pub fn describe(self) -> &'static str {
+                match self { $(Self::$reason => $text),+ }
+            }
+        }
+    };
+}
+
+reasons! {
+    Table: "a table that does not exist",
+    Index: "an index that does not exist",
+    Key: "a key that does not match the schema",
+    EmptyKey: "an empty key value",
+    LongKey: "a key value that is too long",
+    IndexKey: "an index key that is empty or of the wrong type",
+    Number: "a number that is malformed, too precise or out of range",
+    EmptySet: "an empty set",
+    DuplicateElement: "a set with a duplicate",
+    LiteralType: "a value of a type that its operator does not take",
+    Bounds: "BETWEEN with reversed bounds, or bounds of two types",
+    TypeName: "an unknown type in attribute_type",
+    Overlap: "overlapping document paths",
+    KeyUpdate: "an update of a key attribute",
+    ReturnValues: "ReturnValues that the operation does not offer",
+    UnusedPlaceholder: "an unused placeholder",
+    UndefinedPlaceholder: "an undefined placeholder",
+    ReservedWord: "a reserved word as an attribute name",
+    Syntax: "a syntax error",
+    MixedWithLegacy: "both expressions and legacy parameters",
+    KeyCondition: "a key condition that does not fit the key schema",
+    KeyInFilter: "a key attribute in a Query's filter",
+    Select: "a Select that contradicts the projection or the index",
+    Unprojected: "a projection of an attribute that the global index lacks",
+    Limit: "a Limit or TotalSegments of 0",
+    ConsistentGlobalRead: "a strongly consistent read of a global index",
+    DuplicateItem: "two members on the same item",
+    MemberCount: "no members, or too many",
+    MissingOperand: "an operand that the item lacks",
+    OperandType: "a stored operand of the wrong type",
+    Overflow: "a sum that is too precise or out of range",
+    DocumentPath: "a document path whose parent is missing or of another type",
+}
+
+impl Invalid {
+    /// The type of DynamoDB's error.
+    #[must_use]
+    pub fn error(self) -> &'static str {
+        if self == Self::Table { NOT_FOUND } else { VALIDATION }
+    }
+}
+
+/// What is known of a request before any item is read.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Validation {
+    /// Every reason to reject it. The error may be that of any.
+    pub(super) invalid: Vec<Invalid>,
+    /// No source says whether it is valid. If it is accepted, its meaning is clear.
+    pub(super) is_doubtful: bool,
+}
+
+/// Finds the schema of a table.
+pub(super) type Schemas<'a> = &'a dyn Fn(&str) -> Option<&'a Schema>;
+
+impl Validation {
+    pub(super) fn of<'a>(request: &Request, schemas: Schemas<'a>) -> Self {
+        let mut all = Self::default();
+        request.writes().iter().for_each(|write| all.write(write, request.syntax, schemas(&write.table)));
+        for get in request.gets() {
+            all.get(get, projection_of(request, get), schemas(&get.table));
+        }
+        match &request.call {
+            Call::Search(search) => all.search(search, request.syntax, schemas(&search.table)),
+            Call::BatchWrite(_) => all.members(request, BATCH_WRITES_MAX),
+            Call::BatchGet(_) if request.syntax == Syntax::Partiql => all.members(request, BATCH_WRITES_MAX),
+            Call::BatchGet(_) | Call::TransactWrite(_) | Call::TransactGet(_) => {
+                all.members(request, MEMBERS_MAX)
+            }
+            Call::CreateTable(_) | Call::Write(_) | Call::Get(_) | Call::Poll(_) => {}
+        }
+        all
+    }
+
+    /// Of a stored item: one that a lenient server accepted may be invalid.
+    pub(super) fn of_item(item: &Item, schema: &Schema) -> Self {
+        let mut all = Self::default();
+        all.write(&Write::put(schema, item), Syntax::Expression, Some(schema));
+        all
+    }
+
+    fn reject_if(&mut self, condition: bool, reason: Invalid) {
+        if condition {
+            self.invalid.push(reason);
+        }
+    }
+
+    fn members(&mut self, request: &Request, most: usize) {
+        let written = request.writes().iter().map(|write| (&write.table, write.canonical_key()));
+        let read = request.gets().iter().map(|get| (&get.table, canonical(&get.key)));
+        let items = sorted(written.chain(read).collect());
+        self.reject_if(items.is_empty() || items.len() > most, Invalid::MemberCount);
+        self.reject_if(has_duplicate(&items), Invalid::DuplicateItem);
+    }
+
+    fn value(&mut self, value: &AttributeValue) {
+        match value {
+            AttributeValue::N(text) => self.reject_if(Number::parse(text).is_none(), Invalid::Number),
+            AttributeValue::Null(is_null) => self.is_doubtful |= !is_null,
+            AttributeValue::L(list) => list.iter().for_each(|element| self.value(element)),
+            AttributeValue::M(members) => members.values().for_each(|member| self.value(member)),
+            AttributeValue::Ss(_) | AttributeValue::Ns(_) | AttributeValue::Bs(_) => {
+                let elements = value.canonical().elements();
+                elements.iter().for_each(|element| self.value(element));
+                self.reject_if(elements.is_empty(), Invalid::EmptySet);
+                self.reject_if(has_duplicate(&elements), Invalid::DuplicateElement);
+            }
+            AttributeValue::S(_) | AttributeValue::B(_) | AttributeValue::Bool(_) => {}
+        }
+    }
+
+    fn key(&mut self, key: &Item, schema: Option<&Schema>) {
+        key.values().for_each(|value| self.value(value));
+        let Some(Schema { key: keys, .. }) = schema else { return self.invalid.push(Invalid::Table) };
+        let fits = |part: &Attribute| key.get(&part.name).is_some_and(|value| value.kind() == part.kind);
+        self.reject_if(key.len() != keys.attributes().count() || !keys.attributes().all(fits), Invalid::Key);
+        for (part, most) in keys.attributes().zip([PARTITION_KEY_BYTES, SORT_KEY_BYTES]) {
+            let length = key.get(&part.name).and_then(AttributeValue::bytes).map(<[u8]>::len);
+            self.reject_if(length == Some(0), Invalid::EmptyKey);
+            self.reject_if(length > Some(most), Invalid::LongKey);
+        }
+    }
+
+    pub(super) fn write(&mut self, write: &Write, syntax: Syntax, schema: Option<&Schema>) {
+        self.key(&write.key, schema);
+        write.condition.iter().for_each(|condition| self.condition(condition, syntax));
+        match &write.change {
+            Change::Put(attributes) => {
+                attributes.values().for_each(|value| self.value(value));
+                let has_bad_key = schema.is_some_and(|schema| has_bad_index_key(schema, attributes));
+                self.reject_if(has_bad_key, Invalid::IndexKey);
+            }
+            Change::Update(actions) => self.update(actions, syntax, schema),
+            Change::Delete | Change::Check => {}
+        }
+        let needs_update = !matches!(write.returns, None | Some(ReturnValues::None | ReturnValues::AllOld));
+        self.reject_if(needs_update && !matches!(write.change, Change::Update(_)), Invalid::ReturnValues);
+        self.invalid.extend(write.flaw.map(|flaw| match flaw {
+            Flaw::UnusedName | Flaw::UnusedValue => Invalid::UnusedPlaceholder,
+            Flaw::UndefinedName | Flaw::UndefinedValue => Invalid::UndefinedPlaceholder,
+            Flaw::ReservedWord => Invalid::ReservedWord,
+            Flaw::Syntax => Invalid::Syntax,
+            Flaw::MixedWithLegacy => Invalid::MixedWithLegacy,
+        }));
+    }
+
+    fn update(&mut self, actions: &[Action], syntax: Syntax, schema: Option<&Schema>) {
+        self.paths(&actions.iter().map(Action::path).collect::<Vec<_>>());
+        for action in actions {
+            let path = action.path();
+            self.reject_if(schema.is_some_and(|schema| schema.key.has(path.attribute())), Invalid::KeyUpdate);
+            // DynamoDB checks some updates of index keys before it reads the item.
+            let is_index_key =
+                |schema: &Schema| schema.indexes.iter().any(|one| one.key.has(path.attribute()));
+            self.is_doubtful |= schema.is_some_and(is_index_key)
+                && (path.is_nested() || matches!(action, Action::Delete(..)));
+            match action {
+                Action::Set(_, operand) => self.operand(operand),
+                Action::Remove(_) => {}
+                Action::Add(_, value) => {
+                    self.value(value);
+                    let kind = value.kind();
+                    let is_legal =
+                        kind == Type::N || kind.is_set() || (kind == Type::L && syntax == Syntax::Legacy);
+                    self.reject_if(!is_legal, Invalid::LiteralType);
+                }
+                Action::Delete(_, value) => {
+                    self.value(value);
+                    self.reject_if(!value.kind().is_set(), Invalid::LiteralType);
+                }
+            }
+        }
+    }
+
+    fn paths(&mut self, paths: &[&Path]) {
+        let overlaps = |(at, path): (usize, &&Path)| paths[..at].iter().any(|other| other.overlaps(path));
+        self.reject_if(paths.iter().enumerate().any(overlaps), Invalid::Overlap);
+    }
+
+    fn operand(&mut self, operand: &Operand) {
+        operand.literal().into_iter().for_each(|value| self.value(value));
+        for argument in operand.arguments() {
+            self.operand(argument);
+            let wanted = match operand {
+                Operand::ListAppend(_) => Type::L,
+                Operand::Plus(_) | Operand::Minus(_) => Type::N,
+                _ => continue,
+            };
+            self.reject_if(
+                argument.literal().is_some_and(|value| value.kind() != wanted),
+                Invalid::LiteralType,
+            );
+            self.is_doubtful |= matches!(argument, Operand::ListAppend(_))
+                || argument
+                    .arguments()
+                    .iter()
+                    .filter_map(Operand::literal)
+                    .any(|value| value.kind() != wanted);
+        }
+    }
+
+    fn condition(&mut self, condition: &Condition, syntax: Syntax) {
+        condition.parts().iter().for_each(|part| self.condition(part, syntax));
+        let operands = condition.operands();
+        operands.iter().for_each(|operand| self.operand(operand));
+        let has_literal = |is_wrong: fn(Type) -> bool| {
+            operands.iter().filter_map(|operand| operand.literal()).any(|value| is_wrong(value.kind()))
+        };
+        let is_unordered = has_literal(|kind| !kind.is_ordered());
+        let before = self.invalid.len();
+        match condition {
+            Condition::Compare(_, Comparator::Eq | Comparator::Ne, _) => {}
+            Condition::Compare(..) => self.reject_if(is_unordered, Invalid::LiteralType),
+            Condition::Between(_, low, high) => {
+                self.reject_if(is_unordered, Invalid::LiteralType);
+                let order = low.literal().zip(high.literal()).map(|(low, high)| low.compare(high));
+                self.reject_if(
+                    order.is_some_and(|order| order.is_none_or(std::cmp::Ordering::is_gt)),
+                    Invalid::Bounds,
+                );
+            }
+            Condition::In(_, list) => {
+                let kinds: Vec<_> =
+                    list.iter().filter_map(Operand::literal).map(AttributeValue::kind).collect();
+                let is_mixed = kinds.iter().any(|kind| *kind != kinds[0]);
+                self.is_doubtful |= is_unordered || (is_mixed && syntax != Syntax::Expression);
+            }
+            Condition::Contains(..) => self.is_doubtful |= is_unordered,
+            Condition::Type(_, name) => {
+                self.reject_if(Type::ALL.iter().all(|kind| kind.name() != name), Invalid::TypeName);
+            }
+            Condition::BeginsWith(..) => {
+                self.reject_if(has_literal(|kind| !matches!(kind, Type::S | Type::B)), Invalid::LiteralType);
+            }
+            _ => {}
+        }
+        // No source says which of these rules PartiQL has.
+        if syntax == Syntax::Partiql && self.invalid.len() > before {
+            self.invalid.truncate(before);
+            self.is_doubtful = true;
+        }
+        let subject = condition.subject();
+        let is_subject = |operand: &&&Operand| subject.is_some() && operand.path() == subject;
+        let is_function = matches!(condition, Condition::BeginsWith(..) | Condition::Contains(..));
+        self.is_doubtful |= operands.iter().filter(is_subject).count() + usize::from(is_function) > 1;
+        self.is_doubtful |= operands.iter().any(|operand| matches!(operand, Operand::Size(_)))
+            && has_literal(|kind| kind != Type::N);
+    }
+
+    pub(super) fn get(&mut self, get: &Get, projection: &[Path], schema: Option<&Schema>) {
+        self.key(&get.key, schema);
+        self.paths(&projection.iter().collect::<Vec<_>>());
+    }
+
+    fn search(&mut self, search: &Search, syntax: Syntax, schema: Option<&Schema>) {
+        self.paths(&search.projection.iter().collect::<Vec<_>>());
+        search.key.iter().chain(&search.filter).for_each(|condition| self.condition(condition, syntax));
+        self.reject_if(search.limit == Some(0) || search.segments == Some(0), Invalid::Limit);
+        let Some(schema) = schema else { return self.invalid.push(Invalid::Table) };
+        let index = search.index.as_ref().and_then(|name| schema.index(name));
+        if search.index.is_some() && index.is_none() {
+            return self.invalid.push(Invalid::Index);
+        }
+        self.select(search, schema, index);
+        let keys = index.map_or(&schema.key, |index| &index.key);
+        search.start.iter().for_each(|start| self.key(start, Some(schema)));
+        // A start key outside the key condition's range is invalid.
+        self.is_doubtful |= search.start.is_some() && (search.key.len() != 1 || keys.sort.is_none());
+        if search.key.is_empty() {
+            return;
+        }
+        self.key_condition(&search.key, keys);
+        if let Some(filter) = &search.filter {
+            self.reject_if(filter.reads(&|path| keys.has(path.attribute())), Invalid::KeyInFilter);
+            self.is_doubtful |= filter.reads(&|path| schema.key.has(path.attribute()));
+        }
+    }
+
+    fn select(&mut self, search: &Search, schema: &Schema, index: Option<&Index>) {
+        let global = index.filter(|index| index.is_global);
+        self.reject_if(global.is_some() && search.rounds == 0, Invalid::ConsistentGlobalRead);
+        let is_wrong = match search.select {
+            None => false,
+            Some(Select::SpecificAttributes) => search.projection.is_empty(),
+            Some(_) if !search.projection.is_empty() => true,
+            Some(Select::AllAttributes) => global.is_some_and(|index| index.projection != Projection::All),
+            Some(Select::AllProjectedAttributes) => index.is_none(),
+            Some(Select::Count) => false,
+        };
+        self.reject_if(is_wrong, Invalid::Select);
+        if let Some(index) = index {
+            let is_missing = |path: &Path| !schema.projects(index, path.attribute());
+            self.reject_if(index.is_global && search.projection.iter().any(is_missing), Invalid::Unprojected);
+            self.is_doubtful |= search.filter.as_ref().is_some_and(|filter| filter.reads(&is_missing));
+        }
+    }
+
+    fn key_condition(&mut self, parts: &[Condition], keys: &KeySchema) {
+        let on = |key: &Attribute| -> Vec<&Condition> {
+            parts.iter().filter(|part| part.subject() == Some(&Path::of(key.name.clone()))).collect()
+        };
+        let (partition, sort) = (on(&keys.partition), keys.sort.as_ref().map(on).unwrap_or_default());
+        let is_range = |part: &&Condition| match part {
+            Condition::Compare(_, comparator, _) => *comparator != Comparator::Ne,
+            other => matches!(other, Condition::Between(..) | Condition::BeginsWith(..)),
+        };
+        let is_legal = matches!(partition[..], [Condition::Compare(_, Comparator::Eq, _)])
+            && sort.len() <= 1
+            && sort.iter().all(is_range)
+            && partition.len() + sort.len() == parts.len();
+        self.reject_if(!is_legal, Invalid::KeyCondition);
+        for (key, parts) in keys.attributes().zip([partition, sort]) {
+            for value in parts.iter().flat_map(|part| part.operands()).filter_map(Operand::literal) {
+                self.reject_if(value.kind() != key.kind, Invalid::KeyCondition);
+                self.is_doubtful |= value.bytes().is_some_and(<[u8]>::is_empty);
+            }
+        }
+    }
+}
+
+/// The projection that applies to one read of a request.
+pub(super) fn projection_of<'a>(request: &'a Request, get: &'a Get) -> &'a [Path] {
+    let is_shared = matches!(request.call, Call::BatchGet(_)) && request.syntax != Syntax::Partiql;
+    &request.gets().iter().find(|first| is_shared && first.table == get.table).unwrap_or(get).projection
+}
+
+pub(super) fn has_bad_index_key(schema: &Schema, item: &Item) -> bool {
+    let is_bad = |key: &Attribute| {
+        let value = item.get(&key.name);
+        value.is_some_and(|value| value.kind() != key.kind || value.bytes().is_some_and(<[u8]>::is_empty))
+    };
+    schema.indexes.iter().flat_map(|index| index.key.attributes()).any(is_bad)
+}
+
+fn has_duplicate<T: PartialEq>(sorted: &[T]) -> bool {
+    sorted.windows(2).any(|pair| pair[0] == pair[1])
+}

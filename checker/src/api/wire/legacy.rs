@@ -1,0 +1,67 @@
+//! Writes syntax trees as the parameters from before expressions.
+//!
+//! They hold one comparison with literals for each top-level attribute. The generator draws nothing else for them.
+
+use serde_json::{Map, Value, json};
+
+use crate::api::expression::{Action, Condition, Operand};
+
+pub(super) fn updates(actions: &[Action]) -> Map<String, Value> {
+    let update = |action: &Action| match action {
+        Action::Set(_, operand) => json!({"Action": "PUT", "Value": operand.literal()}),
+        Action::Remove(_) => json!({"Action": "DELETE"}),
+        Action::Add(_, value) => json!({"Action": "ADD", "Value": value}),
+        Action::Delete(_, value) => json!({"Action": "DELETE", "Value": value}),
+    };
+    actions.iter().map(|action| (action.path().attribute().to_owned(), update(action))).collect()
+}
+
+/// Adds `Expected`, `QueryFilter` or `ScanFilter`, with its `ConditionalOperator`.
+pub(super) fn condition(body: &mut Map<String, Value>, name: &str, condition: &Condition) {
+    let parts = match condition {
+        Condition::And(parts) | Condition::Or(parts) => {
+            let operator = if matches!(condition, Condition::And(_)) { "AND" } else { "OR" };
+            body.insert("ConditionalOperator".to_owned(), operator.into());
+            parts
+        }
+        single => std::slice::from_ref(single),
+    };
+    let mut comparisons = comparisons(parts);
+    // Alone, these two are sent in the oldest form.
+    if let ("Expected", [part], Some(only)) = (name, parts, comparisons.values_mut().next()) {
+        match part {
+            Condition::NotExists(_) => *only = json!({"Exists": false}),
+            _ if only["ComparisonOperator"] == "EQ" => {
+                *only = json!({"Value": only["AttributeValueList"][0]})
+            }
+            _ => {}
+        }
+    }
+    body.insert(name.to_owned(), comparisons.into());
+}
+
+pub(super) fn comparisons(parts: &[Condition]) -> Map<String, Value> {
+    let comparison = |part: &Condition| {
+        let operator = match part {
+            Condition::Compare(_, comparator, _) => {
+                ["EQ", "NE", "LT", "LE", "GT", "GE"][*comparator as usize]
+            }
+            Condition::Between(..) => "BETWEEN",
+            Condition::In(..) => "IN",
+            Condition::Exists(_) => "NOT_NULL",
+            Condition::NotExists(_) => "NULL",
+            Condition::BeginsWith(..) => "BEGINS_WITH",
+            Condition::Contains(..) => "CONTAINS",
+            Condition::Not(_) => "NOT_CONTAINS",
+            Condition::Type(..) | Condition::And(_) | Condition::Or(_) => return None,
+        };
+        let part = part.parts().first().unwrap_or(part);
+        let values: Vec<_> = part.operands().into_iter().filter_map(Operand::literal).collect();
+        let mut comparison = json!({"ComparisonOperator": operator});
+        if !values.is_empty() {
+            comparison["AttributeValueList"] = json!(values);
+        }
+        Some((part.subject()?.attribute().to_owned(), comparison))
+    };
+    parts.iter().filter_map(comparison).collect()
+}

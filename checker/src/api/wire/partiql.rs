@@ -1,0 +1,188 @@
+//! Writes requests as PartiQL statements.
+
+use serde_json::{Value, json};
+
+use super::expression::{AND, Language, is_plain};
+use crate::api::expression::{Action, Condition, Operand, Path};
+use crate::api::request::{Call, Change, Get, Request, ReturnValues, Search, Style, Write};
+use crate::api::value::{AttributeValue, Item, Text};
+
+pub(super) fn body(request: &Request) -> Value {
+    let writes = request.writes().iter().map(|write| Statement::new(request.style).write(write));
+    let gets = request.gets().iter().map(|get| Statement::new(request.style).get(get));
+    let mut statements: Vec<Value> = writes.chain(gets).collect();
+    if matches!(request.call, Call::Get(_) | Call::BatchGet(_)) {
+        statements.iter_mut().for_each(|statement| statement["ConsistentRead"] = true.into());
+    }
+    match &request.call {
+        Call::Search(search) => Statement::new(request.style).search(search),
+        Call::BatchWrite(_) | Call::BatchGet(_) => json!({"Statements": statements}),
+        Call::TransactWrite(_) | Call::TransactGet(_) => json!({"TransactStatements": statements}),
+        _ => statements.pop().unwrap_or_default(),
+    }
+}
+
+/// The parameters of a statement, in the order of its text.
+struct Statement {
+    style: Style,
+    parameters: Vec<AttributeValue>,
+}
+
+impl Language for Statement {
+    const BRACKETS: [char; 2] = ['[', ']'];
+
+    fn style(&self) -> Style {
+        self.style
+    }
+
+    /// `a-1` and `a--1` would need a source.
+    fn space(&self) -> &'static str {
+        " "
+    }
+
+    fn name(&mut self, name: &Text) -> String {
+        if self.style == Style::Inline && is_plain(name) { name.to_string() } else { format!("\"{name}\"") }
+    }
+
+    fn literal(&mut self, value: &AttributeValue) -> String {
+        (self.style == Style::Inline).then(|| inline(value)).flatten().unwrap_or_else(|| {
+            self.parameters.push(value.clone());
+            "?".to_owned()
+        })
+    }
+
+    fn exists(&mut self, path: &Path, exists: bool) -> String {
+        format!("{} {}", self.path(path), self.keyword(if exists { "IS NOT MISSING" } else { "IS MISSING" }))
+    }
+}
+
+/// The literal of a value, if AWS documents one.
+fn inline(value: &AttributeValue) -> Option<String> {
+    let joined =
+        |values: &[AttributeValue]| Some(values.iter().map(inline).collect::<Option<Vec<_>>>()?.join(", "));
+    Some(match value {
+        AttributeValue::S(text) => quoted(text),
+        AttributeValue::N(text) => {
+            text.parse::<u32>().ok().filter(|number| number.to_string() == *text)?.to_string()
+        }
+        AttributeValue::Bool(value) => value.to_string(),
+        AttributeValue::Null(true) => "NULL".to_owned(),
+        AttributeValue::L(list) => format!("[{}]", joined(list)?),
+        AttributeValue::M(members) => {
+            let member = |(name, value): (&Text, _)| Some(format!("{}: {}", quoted(name), inline(value)?));
+            format!("{{{}}}", members.iter().map(member).collect::<Option<Vec<_>>>()?.join(", "))
+        }
+        AttributeValue::Ss(set) | AttributeValue::Ns(set) if !set.is_empty() => {
+            format!("<<{}>>", joined(&value.elements())?)
+        }
+        _ => return None,
+    })
+}
+
+fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
+}
+
+impl Statement {
+    fn new(style: Style) -> Self {
+        Self { style, parameters: Vec::new() }
+    }
+
+    fn finish(self, text: String) -> Value {
+        let mut statement = super::object("Statement", text);
+        if !self.parameters.is_empty() {
+            statement["Parameters"] = json!(self.parameters);
+        }
+        statement
+    }
+
+    fn filter<'a>(&mut self, key: &Item, others: impl IntoIterator<Item = &'a Condition>) -> String {
+        let mut parts: Vec<_> =
+            key.iter().map(|(name, value)| Condition::equals(name, value.clone())).collect();
+        parts.extend(others.into_iter().cloned());
+        match parts.is_empty() {
+            true => String::new(),
+            false => format!(" {} {}", self.keyword("WHERE"), self.joined(&parts, "AND", AND)),
+        }
+    }
+
+    fn select(&mut self, table: &str, index: Option<&Text>, projection: &[Path]) -> String {
+        let paths: Vec<_> = projection.iter().map(|path| self.path(path)).collect();
+        let paths = if paths.is_empty() { "*".to_owned() } else { self.list(&paths) };
+        let index = index.map(|index| format!(".\"{index}\"")).unwrap_or_default();
+        format!("{} {paths} {} \"{table}\"{index}", self.keyword("SELECT"), self.keyword("FROM"))
+    }
+
+    fn get(mut self, get: &Get) -> Value {
+        let text = self.select(&get.table, None, &get.projection) + &self.filter(&get.key, []);
+        self.finish(text)
+    }
+
+    fn search(mut self, search: &Search) -> Value {
+        let mut text = self.select(&search.table, search.index.as_ref(), &search.projection);
+        text += &self.filter(&Item::new(), search.key.iter().chain(&search.filter));
+        if let Some(name) = &search.order_by {
+            let direction = self.keyword(if search.descending { "DESC" } else { "ASC" });
+            text += &format!(" {} {} {direction}", self.keyword("ORDER BY"), self.name(name));
+        }
+        let mut body = self.finish(text);
+        if search.rounds == 0 {
+            body["ConsistentRead"] = true.into();
+        }
+        search.limit.into_iter().for_each(|limit| body["Limit"] = limit.into());
+        body
+    }
+
+    fn action(&mut self, action: &Action) -> String {
+        let path = self.path(action.path());
+        let right = match action {
+            Action::Remove(_) => return format!("{} {path}", self.keyword("REMOVE")),
+            Action::Set(_, operand) => self.operand(operand),
+            Action::Add(target, value) => {
+                self.call("set_add", Some(target), &[Operand::Value(value.clone())])
+            }
+            Action::Delete(target, value) => {
+                self.call("set_delete", Some(target), &[Operand::Value(value.clone())])
+            }
+        };
+        format!("{} {path} = {right}", self.keyword("SET"))
+    }
+
+    fn write(mut self, write: &Write) -> Value {
+        let table = &write.table;
+        let mut text = match &write.change {
+            Change::Put(attributes) => {
+                let item = super::whole(write, attributes);
+                let members =
+                    item.iter().map(|(name, value)| format!("{}: {}", quoted(name), self.literal(value)));
+                let members = members.collect::<Vec<_>>().join(", ");
+                let text = format!(
+                    "{} \"{table}\" {} {{{members}}}",
+                    self.keyword("INSERT INTO"),
+                    self.keyword("VALUE")
+                );
+                return self.finish(text);
+            }
+            Change::Update(actions) => {
+                let actions: Vec<_> = actions.iter().map(|action| self.action(action)).collect();
+                format!("{} \"{table}\" {}", self.keyword("UPDATE"), actions.join(" "))
+            }
+            Change::Delete => format!("{} \"{table}\"", self.keyword("DELETE FROM")),
+            Change::Check => format!("{}({}", self.keyword("EXISTS"), self.select(table, None, &[])),
+        };
+        text += &self.filter(&write.key, &write.condition);
+        text += &self.keyword(match write.returns {
+            _ if write.change == Change::Check => ")",
+            None | Some(ReturnValues::None) => "",
+            Some(ReturnValues::AllOld) => " RETURNING ALL OLD *",
+            Some(ReturnValues::AllNew) => " RETURNING ALL NEW *",
+            Some(ReturnValues::UpdatedOld) => " RETURNING MODIFIED OLD *",
+            Some(ReturnValues::UpdatedNew) => " RETURNING MODIFIED NEW *",
+        });
+        let mut body = self.finish(text);
+        if write.returns_on_failure {
+            body["ReturnValuesOnConditionCheckFailure"] = "ALL_OLD".into();
+        }
+        body
+    }
+}

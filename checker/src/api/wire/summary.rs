@@ -1,0 +1,124 @@
+//! Writes a request for people, in one line, with names and values in place of placeholders.
+
+use serde_json::{Value, json};
+
+use super::expression::{AND, Language, is_plain};
+use crate::api::expression::Path;
+use crate::api::request::{Call, Change, Get, Request, Search, Style, Syntax, Write};
+use crate::api::value::{AttributeValue, Item, Text};
+
+struct Prose;
+
+impl Language for Prose {
+    const BRACKETS: [char; 2] = ['(', ')'];
+
+    fn style(&self) -> Style {
+        Style::Plain
+    }
+
+    fn name(&mut self, name: &Text) -> String {
+        if is_plain(name) { name.to_string() } else { format!("{name:?}") }
+    }
+
+    fn literal(&mut self, value: &AttributeValue) -> String {
+        let mut all = |values: &[AttributeValue]| {
+            values.iter().map(|one| self.literal(one)).collect::<Vec<_>>().join(", ")
+        };
+        match value {
+            AttributeValue::S(text) => format!("{text:?}"),
+            AttributeValue::N(text) => text.to_string(),
+            AttributeValue::B(binary) => {
+                binary.0.iter().fold("0x".to_owned(), |text, byte| format!("{text}{byte:02x}"))
+            }
+            AttributeValue::Bool(value) => value.to_string(),
+            AttributeValue::Null(_) => "null".to_owned(),
+            AttributeValue::L(list) => format!("[{}]", all(list)),
+            AttributeValue::M(members) => self.item(members),
+            set => format!("<<{}>>", all(&set.elements())),
+        }
+    }
+
+    fn exists(&mut self, path: &Path, exists: bool) -> String {
+        self.call(if exists { "attribute_exists" } else { "attribute_not_exists" }, Some(path), &[])
+    }
+}
+
+/// A string without its quotes, or other JSON.
+fn word(value: impl serde::Serialize) -> String {
+    match json!(value) {
+        Value::String(text) => text,
+        other => other.to_string(),
+    }
+}
+
+impl Prose {
+    fn item(&mut self, item: &Item) -> String {
+        let members =
+            item.iter().map(|(name, value)| format!("{}: {}", self.name(name), self.literal(value)));
+        format!("{{{}}}", members.collect::<Vec<_>>().join(", "))
+    }
+
+    fn projection(&mut self, paths: &[Path]) -> Option<String> {
+        let paths: Vec<_> = paths.iter().map(|path| self.path(path)).collect();
+        (!paths.is_empty()).then(|| format!("projection {}", paths.join(", ")))
+    }
+
+    fn write(&mut self, write: &Write, is_member: bool) -> String {
+        let (verb, item, update) = match &write.change {
+            Change::Put(attributes) => ("put", super::whole(write, attributes), None),
+            Change::Update(actions) => ("update", write.key.clone(), Some(self.update(actions))),
+            Change::Delete => ("delete", write.key.clone(), None),
+            Change::Check => ("check", write.key.clone(), None),
+        };
+        words([
+            is_member.then(|| verb.to_owned()),
+            Some(self.item(&item)),
+            update,
+            write.condition.as_ref().map(|condition| format!("if {}", self.condition(condition))),
+            write.returns.map(|returns| format!("returning {}", word(returns))),
+            write.returns_on_failure.then(|| "returning ALL_OLD on failure".to_owned()),
+            write.flaw.map(|flaw| format!("({})", word(flaw).replace('_', " "))),
+        ])
+    }
+
+    fn get(&mut self, get: &Get) -> String {
+        words([Some(self.item(&get.key)), self.projection(&get.projection)])
+    }
+
+    fn search(&mut self, search: &Search) -> String {
+        words([
+            search.index.as_ref().map(|index| format!("index {index}")),
+            Some(self.joined(&search.key, "AND", AND)),
+            search.filter.as_ref().map(|filter| format!("filter {}", self.condition(filter))),
+            self.projection(&search.projection),
+            search.select.map(|select| format!("Select {}", word(select))),
+            search.limit.map(|limit| format!("Limit {limit}")),
+            search.descending.then(|| "descending".to_owned()),
+            search.start.as_ref().map(|start| format!("after {}", self.item(start))),
+            search.segments.map(|segments| format!("in {segments} segments")),
+        ])
+    }
+}
+
+fn words<const N: usize>(parts: [Option<String>; N]) -> String {
+    parts.into_iter().flatten().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
+}
+
+impl Request {
+    /// Such as `UpdateItem {pk: "a"} REMOVE l[0] if n > 1`. It omits table names and spelling.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        let is_member = self.syntax == Syntax::Partiql || !matches!(self.call, Call::Write(_));
+        let writes = self.writes().iter().map(|write| Prose.write(write, is_member));
+        let members: Vec<_> = writes.chain(self.gets().iter().map(|get| Prose.get(get))).collect();
+        let details = match &self.call {
+            Call::CreateTable(schema) => schema.name.to_string(),
+            Call::Search(search) => Prose.search(search),
+            Call::Poll(poll) => poll.iterator.map(word).unwrap_or_default(),
+            Call::Write(_) | Call::Get(_) => members.concat(),
+            _ => format!("[{}]", members.join(" | ")),
+        };
+        let legacy = (self.syntax == Syntax::Legacy).then(|| "(legacy parameters)".to_owned());
+        words([Some(self.operation().to_owned()), Some(details), legacy])
+    }
+}

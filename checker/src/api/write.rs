@@ -1,0 +1,235 @@
+//! What one write does to one item, and which responses that allows.
+
+use super::evaluation::{Obstacle, holds, project, update};
+use super::expression::Action;
+use super::mismatch::{Aspect, Defect, Difference, Kind, SUCCESS};
+use super::request::{Call, Change, Request, ReturnValues, Schema, Syntax, Write};
+use super::response::{CONDITION_FAILED, DUPLICATE_ITEM, Response, VALIDATION, returned};
+use super::validation::{Invalid, Validation, has_bad_index_key};
+use super::value::{Item, canonical};
+
+/// What a server said about one write.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Reply<'a> {
+    pub(super) error: Option<&'a str>,
+    /// The returned attributes, or the item that failed the condition.
+    pub(super) item: Option<&'a Item>,
+}
+
+impl<'a> Reply<'a> {
+    pub(super) fn of(response: &'a Response) -> Self {
+        let item = match response.error {
+            None => response.attributes.as_ref().or(response.items.first()),
+            Some(_) => response.item.as_ref(),
+        };
+        Self { error: response.error(), item }
+    }
+}
+
+/// What a correct server does with one write.
+#[derive(Debug)]
+pub(super) struct Prediction<'a> {
+    write: &'a Write,
+    syntax: Syntax,
+    pub(super) validation: Validation,
+    /// The item before, if it is known.
+    before: Option<Option<&'a Item>>,
+    /// Whether its condition holds, if that is specified.
+    pub(super) holds: Option<bool>,
+    /// The item after, if the condition holds.
+    pub(super) after: Result<Option<Item>, Obstacle>,
+}
+
+impl<'a> Prediction<'a> {
+    pub(super) fn new(
+        write: &'a Write,
+        request: &Request,
+        schema: Option<&Schema>,
+        before: Option<Option<&'a Item>>,
+    ) -> Self {
+        let (mut validation, syntax) = (Validation::default(), request.syntax);
+        validation.write(write, syntax, schema);
+        let (holds, after) = match (schema, validation.invalid.first()) {
+            (Some(schema), None) => (passes(write, syntax, before), effect(write, request, schema, before)),
+            (_, reason) => (None, Err(reason.copied().unwrap_or(Invalid::Table).into())),
+        };
+        Self { write, syntax, validation, before, holds, after }
+    }
+
+    /// Why it must be rejected even if its condition holds.
+    pub(super) fn invalid(&self) -> Option<Invalid> {
+        if let Err(Obstacle::Invalid(reason)) = self.after { Some(reason) } else { None }
+    }
+
+    /// The error of a false condition.
+    fn failure(&self) -> &'static str {
+        let is_insert = self.syntax == Syntax::Partiql && matches!(self.write.change, Change::Put(_));
+        if is_insert { DUPLICATE_ITEM } else { CONDITION_FAILED }
+    }
+
+    /// The outcomes that are right, the most likely first.
+    pub(super) fn outcomes(&self) -> Vec<&'static str> {
+        if !self.validation.invalid.is_empty() {
+            return self.validation.invalid.iter().map(|reason| reason.error()).collect();
+        }
+        let may_succeed = self.holds != Some(false) && self.invalid().is_none();
+        let may_be_invalid = self.after.is_err() || self.validation.is_doubtful;
+        let all = [
+            (may_succeed, SUCCESS),
+            (self.holds != Some(true), self.failure()),
+            (may_be_invalid, VALIDATION),
+        ];
+        all.into_iter().filter_map(|(is_right, outcome)| is_right.then_some(outcome)).collect()
+    }
+
+    pub(super) fn check(&self, reply: Reply<'_>) -> Option<Defect> {
+        let (outcomes, outcome) = (self.outcomes(), reply.error.unwrap_or(SUCCESS));
+        if outcomes.contains(&outcome) {
+            return match outcome {
+                SUCCESS => self.check_attributes(reply.item),
+                CONDITION_FAILED => self.check_failed_item(reply.item),
+                _ => None,
+            };
+        }
+        let kind = match (outcome, self.invalid()) {
+            (SUCCESS, _) if self.holds == Some(false) => Kind::WrongConditionResult,
+            (SUCCESS, Some(reason)) => Kind::InvalidRequestAccepted(reason),
+            (_, Some(reason)) => Kind::WrongErrorType(Some(reason)),
+            (CONDITION_FAILED | DUPLICATE_ITEM, None) if self.holds == Some(true) => {
+                Kind::WrongConditionResult
+            }
+            (CONDITION_FAILED | DUPLICATE_ITEM, None) => Kind::WrongErrorType(None),
+            _ => Kind::ValidRequestRejected,
+        };
+        Some((kind, Difference::new(Aspect::Outcome, outcomes, outcome)))
+    }
+
+    fn check_attributes(&self, actual: Option<&Item>) -> Option<Defect> {
+        let actions = if let Change::Update(actions) = &self.write.change { &actions[..] } else { &[] };
+        let image = match self.write.returns {
+            None | Some(ReturnValues::None) => None,
+            Some(ReturnValues::AllOld | ReturnValues::UpdatedOld) => self.before?,
+            Some(ReturnValues::AllNew | ReturnValues::UpdatedNew) => self.after.as_ref().ok()?.as_ref(),
+        };
+        let expected = match self.write.returns {
+            Some(ReturnValues::UpdatedOld | ReturnValues::UpdatedNew) => {
+                if actions.is_empty() {
+                    return None;
+                }
+                image
+                    .map(|item| project(item, actions.iter().map(Action::path)))
+                    .filter(|item| !item.is_empty())
+            }
+            _ => image.cloned(),
+        };
+        Some((Kind::WrongWriteResult, Difference::between(Aspect::Attributes, &expected, &returned(actual))?))
+    }
+
+    fn check_failed_item(&self, actual: Option<&Item>) -> Option<Defect> {
+        let expected = self.before?.filter(|_| self.write.returns_on_failure).cloned();
+        let actual = returned(actual);
+        // A server from before this option ignores it, and returns nothing wrong.
+        let kind = if actual.is_none() { Kind::ValidRequestRejected } else { Kind::WrongWriteResult };
+        Some((kind, Difference::between(Aspect::Item, &expected, &actual)?))
+    }
+}
+
+fn passes(write: &Write, syntax: Syntax, before: Option<Option<&Item>>) -> Option<bool> {
+    if syntax == Syntax::Partiql {
+        match (&write.change, before?) {
+            (Change::Put(_), before) => return Some(before.is_none()),
+            (Change::Update(_) | Change::Check, None) => return Some(false),
+            (Change::Delete, None) => return Some(true),
+            _ => {}
+        }
+    }
+    let Some(condition) = &write.condition else { return Some(true) };
+    holds(condition, before?.unwrap_or(&Item::new()), syntax)
+}
+
+fn effect(
+    write: &Write,
+    request: &Request,
+    schema: &Schema,
+    before: Option<Option<&Item>>,
+) -> Result<Option<Item>, Obstacle> {
+    let (syntax, is_member) = (request.syntax, !matches!(request.call, Call::Write(_)));
+    let before = before.ok_or(Obstacle::Unspecified);
+    match &write.change {
+        Change::Put(attributes) => {
+            Ok(Some(canonical(attributes).into_iter().chain(write.canonical_key()).collect()))
+        }
+        Change::Delete => Ok(None),
+        Change::Check => Ok(before?.cloned()),
+        Change::Update(actions) => {
+            let only = |test: fn(&Action) -> bool| !actions.is_empty() && actions.iter().all(test);
+            let only_removes = only(|action| matches!(action, Action::Remove(_)));
+            let adds_nothing = only(|action| matches!(action, Action::Remove(_) | Action::Delete(..)));
+            let removes_inside = |action: &Action| matches!(action, Action::Remove(path) if path.is_nested());
+            let after = match before? {
+                Some(item) => update(actions, item, syntax)?,
+                None if adds_nothing && syntax == Syntax::Legacy => return Ok(None),
+                None if only_removes && !is_member => return Ok(None),
+                None if adds_nothing || actions.iter().any(removes_inside) => {
+                    return Err(Obstacle::Unspecified);
+                }
+                // Unlike the condition, operands see the key.
+                None => update(actions, &write.canonical_key(), syntax)?,
+            };
+            if has_bad_index_key(schema, &after) { Err(Invalid::IndexKey.into()) } else { Ok(Some(after)) }
+        }
+    }
+}
+
+/// What a request does to an item.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Transition {
+    /// The item cannot have given this response.
+    Impossible,
+    Unchanged,
+    Changed(Option<Item>),
+    /// The item may now be anything.
+    Unspecified,
+}
+
+/// One step of a single item under a Get or Write. `before` is none if it may be anything, and `response` if there was none.
+/// A write without a response is taken to apply if it can. Any other rejection than a failed condition says nothing about the item.
+#[must_use]
+pub fn transition(
+    schema: &Schema,
+    before: Option<Option<&Item>>,
+    request: &Request,
+    response: Option<&Response>,
+) -> Transition {
+    let error = response.and_then(Response::error);
+    match (&request.call, response) {
+        _ if error.is_some_and(|error| !matches!(error, CONDITION_FAILED | DUPLICATE_ITEM)) => {
+            Transition::Unchanged
+        }
+        (Call::Get(get), Some(response)) => {
+            let actual = returned(response.item.as_ref().or(response.items.first()));
+            let expected =
+                before.map(|item| returned(item.map(|item| project(item, &get.projection)).as_ref()));
+            if expected.is_some_and(|expected| expected != actual) {
+                Transition::Impossible
+            } else {
+                Transition::Unchanged
+            }
+        }
+        (Call::Write(write), _) => {
+            let prediction = Prediction::new(write, request, Some(schema), before);
+            match response.and_then(|response| prediction.check(Reply::of(response))) {
+                Some((Kind::ValidRequestRejected, _)) | None => {}
+                Some((Kind::WrongErrorType(_), _)) if prediction.holds != Some(true) => {}
+                Some(_) => return Transition::Impossible,
+            }
+            match prediction.after {
+                _ if error.is_some() || prediction.holds == Some(false) => Transition::Unchanged,
+                Ok(after) => Transition::Changed(after),
+                Err(Obstacle::Invalid(_)) => Transition::Unchanged,
+                Err(Obstacle::Unspecified) => Transition::Unspecified,
+            }
+        }
+        _ => Transition::Unchanged,
+    }
+}

@@ -1,0 +1,115 @@
+//! The facts of a difference from the reference model of DynamoDB. They hold a counterexample that needs no history.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::anomaly::Anomaly;
+use crate::api::{Aspect, Difference, ExpectedRecord, Features, Kind, Request, Schema};
+use crate::finding::narrator::Narrator;
+use crate::finding::op::{Cites, facts};
+
+/// Characters of a request or a value that a sentence quotes.
+const QUOTED: usize = 300;
+
+facts! {
+    enum ApiFacts {
+        /// `features` are those of the suspected request. `reproduced`: the counterexample was sent as it stands, and
+        /// showed the difference again. Otherwise the model derived it from the history.
+        Mismatch { kind: Kind, features: Features, reproduced: bool, counterexample: Counterexample },
+    }
+}
+
+/// Requests to empty tables, of which the last gets a wrong response.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "internal, and most names suffice")]
+pub struct Counterexample {
+    pub tables: Vec<Schema>,
+    pub requests: Vec<Arc<Request>>,
+    pub difference: Difference,
+    /// If a stream is wrong: all records that these requests must cause in it, in order for each item.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub records: Vec<ExpectedRecord>,
+}
+
+impl Cites for Kind {}
+impl Cites for Features {}
+impl Cites for Counterexample {}
+
+impl ApiFacts {
+    pub(super) fn explain(&self, _: &Narrator<'_, '_>, _: &Anomaly) -> String {
+        let Self::Mismatch { kind, features, reproduced, counterexample } = self;
+        let Counterexample { requests, difference, .. } = counterexample;
+        let requests: Vec<_> = requests.iter().map(|request| clip(request.summary())).collect();
+        let repeat = match reproduced {
+            true => "",
+            false => {
+                " One client did not reproduce this, so it may depend on a fault, on timing or on other requests."
+            }
+        };
+        format!(
+            "{}. Requests: {}. {}.{repeat}",
+            headline(*kind, *features),
+            requests.join("; "),
+            compare(difference)
+        )
+    }
+}
+
+/// What is wrong, as a sentence without its full stop.
+pub(crate) fn headline(kind: Kind, features: Features) -> String {
+    match kind {
+        Kind::WrongItem => format!("An item is wrong after {features}"),
+        Kind::RejectedRequestApplied => {
+            format!("An item changed after a request that must not change it ({features})")
+        }
+        Kind::WrongConditionResult => format!("A condition was decided wrongly in {features}"),
+        Kind::WrongWriteResult | Kind::WrongReadResult => format!("The response to {features} is wrong"),
+        Kind::WrongIndexEntry => "A global index does not match its table".to_owned(),
+        Kind::WrongStreamContent => format!("A stream is wrong after {features}"),
+        Kind::MissingTable => "A table is gone".to_owned(),
+        Kind::InvalidRequestAccepted(reason) => format!("A request with {} was accepted", reason.describe()),
+        Kind::ValidRequestRejected => format!("{features} is not supported"),
+        Kind::WrongErrorType(Some(reason)) => {
+            format!("A request with {} got the wrong error", reason.describe())
+        }
+        Kind::WrongErrorType(None) => format!("A failed condition in {features} got the wrong error"),
+    }
+}
+
+pub(crate) fn compare(difference: &Difference) -> String {
+    let subject = match difference.aspect {
+        Aspect::Outcome => "outcome",
+        Aspect::Item => "item",
+        Aspect::Attributes => "returned attributes",
+        Aspect::Items => "items",
+        Aspect::Order => "order",
+        Aspect::Count => "Count",
+        Aspect::ScannedCount => "ScannedCount",
+        Aspect::PageSize => "page size",
+        Aspect::Members => "number of results",
+        Aspect::Index => "index",
+        Aspect::Record => "next record",
+    };
+    let member = difference.member.map(|at| format!(" for member {}", at + 1)).unwrap_or_default();
+    let quote = |value: &Value| match value {
+        Value::Null => "none".to_owned(),
+        Value::String(text) => clip(text.clone()),
+        other => clip(other.to_string()),
+    };
+    let expected: Vec<_> = difference.expected.iter().map(quote).collect();
+    let bound = if difference.aspect == Aspect::PageSize { "at most " } else { "" };
+    format!(
+        "Expected the {subject}{member} to be {bound}{}, but got {}",
+        expected.join(" or "),
+        quote(&difference.actual)
+    )
+}
+
+fn clip(mut text: String) -> String {
+    if let Some((end, _)) = text.char_indices().nth(QUOTED) {
+        text.replace_range(end.., "…");
+    }
+    text
+}

@@ -1,0 +1,88 @@
+//! The models `api` and `api-concurrent`: DynamoDB's own operations, checked against the [reference model](crate::api).
+//!
+//! In `api`, an event's key names a client with tables of its own. In `api-concurrent`, it names an item.
+
+mod concurrent;
+mod sequential;
+
+use serde::de::Error as _;
+
+use super::descriptor::{ANY, Access, Descriptor, Function, Initial, READS_AND_WRITES, Staleness, one};
+use crate::api::{OPERATIONS, Outcome, Recorded};
+use crate::history::{Event, EventType, Operation};
+use crate::linearizability::modelled::VocabularyError;
+
+/// The functions with which both workloads read the final state.
+pub const FINAL_READS: [&str; 2] = ["Scan", "GetItem"];
+
+/// The promise under which warnings are violations.
+const EXACT: &str = "dynamodb-exact";
+
+const FUNCTIONS: [Function; OPERATIONS.len()] = {
+    let mut functions = [const { Function { name: "", access: Access::Conditional, argument: ANY, result: ANY } };
+        OPERATIONS.len()];
+    let mut at = 0;
+    while at < OPERATIONS.len() {
+        functions[at].name = OPERATIONS[at];
+        at += 1;
+    }
+    functions
+};
+
+pub(super) const SEQUENTIAL: Descriptor = Descriptor {
+    name: "api",
+    about: "DynamoDB's tables, each used by one client: `CreateTable`, `PutItem`, `Query` and the other operations",
+    functions: &FUNCTIONS,
+    single_key: None,
+    is_inferred: |used| used.contains("Scan"),
+    initial: Initial::Unsupported,
+    validate: |history| Ok(history.operations().iter().try_for_each(|one| request(one, "api").map(drop))?),
+    promises: &["dynamodb-region", EXACT],
+    default_promise: "dynamodb-region",
+    checks: |promise| one(sequential::Api { is_exact: promise == EXACT }),
+    replicated: None,
+    provenance: None,
+    staleness: Staleness::Unchecked,
+    why_vacuous: |_| None,
+    test_needs: READS_AND_WRITES,
+};
+
+pub(super) const CONCURRENT: Descriptor = Descriptor {
+    name: "api-concurrent",
+    about: "DynamoDB's items, shared by clients: `CreateTable`, `PutItem`, `UpdateItem`, `DeleteItem`, `GetItem`",
+    is_inferred: |used| !used.contains("Scan"),
+    promises: &["linearizable", "dynamodb-region"],
+    default_promise: "linearizable",
+    checks: |_| one(concurrent::Concurrent),
+    ..SEQUENTIAL
+};
+
+fn request(operation: &Operation<'_>, model: &'static str) -> Result<Recorded, VocabularyError> {
+    let recorded = operation.invocation.value.parse::<Recorded>().and_then(|recorded| {
+        let sent = recorded.request.operation();
+        if sent == operation.f() {
+            Ok(recorded)
+        } else {
+            Err(serde_json::Error::custom(format!("one of {sent}")))
+        }
+    });
+    recorded.map_err(|error| VocabularyError::Shape {
+        index: operation.index,
+        f: operation.f().to_owned(),
+        model,
+        expected: "a request (docs/api.md)",
+        found: format!("this value ({error})"),
+    })
+}
+
+/// How a request ended, given its completion.
+///
+/// # Errors
+/// If its response does not have DynamoDB's form.
+pub fn outcome(completion: Option<&Event>) -> Result<Outcome, serde_json::Error> {
+    Ok(match completion.map(|event| (event.kind, &event.value)) {
+        Some((EventType::Ok, response)) => Outcome::Response(response.parse()?),
+        Some((EventType::Fail, _)) => Outcome::Failed,
+        _ => Outcome::Indeterminate,
+    })
+}
