@@ -1,5 +1,6 @@
 //! The built-in workloads, one module for each workload or family of workloads.
 
+mod api;
 mod append;
 mod bank;
 mod cart;
@@ -44,4 +45,6 @@ pub const WORKLOADS: &[&Descriptor] = &[
     &global_table::GLOBAL_TABLE,
     &register::strong::GLOBAL_TABLE_STRONG,
     &restore::RESTORE,
+    &api::API,
+    &api::API_CONCURRENT,
 ];

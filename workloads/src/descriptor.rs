@@ -123,6 +123,11 @@ pub enum TableKind {
     StrongGlobal,
     /// An indexed table that is backed up and restored.
     Restored,
+    /// Several tables with drawn keys.
+    Generated {
+        /// Whether they also have indexes and streams.
+        has_indexes: bool,
+    },
 }
 
 /// The guarantee of DynamoDB that a workload tests in an audit. The fields are those of [`crate::audit::Guarantee`].

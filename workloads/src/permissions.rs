@@ -15,7 +15,7 @@ use crate::workload::Description;
 const ON_STREAMS: [&str; 3] = ["DescribeStream", "GetRecords", "GetShardIterator"];
 
 /// Actions on a table's indexes.
-const ON_INDEXES: [&str; 2] = ["Query", "Scan"];
+const ON_INDEXES: [&str; 3] = ["PartiQLSelect", "Query", "Scan"];
 
 /// What growler never does to an existing table, beside reading its stream.
 const ONLY_ON_OWN: [&str; 5] = ["CreateTable", "DeleteTable", "Scan", "UpdateTable", "UpdateTimeToLive"];
@@ -26,7 +26,8 @@ const ON_ANY: &str = "ListBackups";
 fn names(workload: &Description, existing: bool) -> BTreeSet<&'static str> {
     // The canary's.
     let mut names = BTreeSet::from(["GetItem", "PutItem"]);
-    if existing && workload.is_opt_in() {
+    if existing && (workload.is_opt_in() || matches!(table_kind(workload), Some(TableKind::Generated { .. })))
+    {
         // It does not run in an existing table.
         return names;
     }
@@ -79,9 +80,17 @@ impl Policy {
             all.partition(|name| ON_STREAMS.contains(name));
         let anywhere = tables.take(ON_ANY).into_iter().collect();
         let mut kinds = workloads.iter().filter_map(|workload| table_kind(workload));
-        let has_indexes =
-            existing.is_none() && kinds.any(|kind| matches!(kind, TableKind::Indexed | TableKind::Restored));
-        let indexes = ON_INDEXES.into_iter().filter(|_| has_indexes).collect();
+        let has_indexes = existing.is_none()
+            && kinds.any(|kind| {
+                matches!(
+                    kind,
+                    TableKind::Indexed | TableKind::Restored | TableKind::Generated { has_indexes: true }
+                )
+            });
+        let indexes = ON_INDEXES
+            .into_iter()
+            .filter(|name| has_indexes && (!name.starts_with("PartiQL") || tables.contains(name)))
+            .collect();
         let statement = |(names, resource): (BTreeSet<&str>, String)| Statement {
             effect: "Allow",
             action: names.into_iter().map(action).collect(),

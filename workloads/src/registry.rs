@@ -43,11 +43,13 @@ impl Description {
     /// How many regions it runs in. None if it uses one region and no replicas.
     #[must_use]
     pub fn regions(&self) -> Option<RangeInclusive<usize>> {
-        use TableKind::{Expiring, Global, Indexed, Neighbours, Plain, Restored, Streamed, StrongGlobal};
+        use TableKind::{
+            Expiring, Generated, Global, Indexed, Neighbours, Plain, Restored, Streamed, StrongGlobal,
+        };
         match table_kind(self)? {
             Global => Some(2..=usize::MAX),
             StrongGlobal => Some(3..=3),
-            Plain { .. } | Indexed | Streamed | Expiring | Neighbours | Restored => None,
+            Plain { .. } | Generated { .. } | Indexed | Streamed | Expiring | Neighbours | Restored => None,
         }
     }
 

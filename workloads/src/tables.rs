@@ -18,6 +18,7 @@ use std::borrow::Cow;
 
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::Layout;
+use growler_checker::internal::api;
 use serde::Serialize;
 
 pub(crate) use backups::Copies;
@@ -70,6 +71,13 @@ impl Tables {
             Some(table) => Place::Existing(Existing::new(table.clone(), &name, owner, sorted)),
         };
         Table { place, layout }
+    }
+
+    /// A table with any keys, indexes and stream. An existing table cannot take its place.
+    pub(crate) fn defined(&self, owner: &'static str, schema: &api::Schema) -> Table {
+        let mut table = self.table(owner, false, None);
+        table.redefine(schema);
+        table
     }
 }
 
@@ -139,6 +147,14 @@ impl Table {
         match &mut self.place {
             Place::Own(own) => own.indexes = indexes,
             Place::Existing(existing) => existing.lacks = Some("indexes"),
+        }
+    }
+
+    /// Sets its name and all that it is created with.
+    pub(crate) fn redefine(&mut self, schema: &api::Schema) {
+        if let Place::Own(own) = &mut self.place {
+            own.name = schema.name.to_string();
+            own.definition = Some(api::Request::from(api::Call::CreateTable(schema.clone())).body());
         }
     }
 

@@ -398,6 +398,8 @@ pub struct Options {
     pub table_wait: Duration,
     /// How long `ttl` waits for the server to delete an expired item.
     pub ttl_wait: Duration,
+    /// Whether the endpoint is on another machine, where tables may be slow to create and cost money.
+    pub is_remote: bool,
 }
 
 impl Default for Options {
@@ -412,6 +414,7 @@ impl Default for Options {
             table_wait: TABLE_WAIT,
             // Some servers sweep once a minute, and may miss an item once.
             ttl_wait: Duration::from_secs(150),
+            is_remote: false,
         }
     }
 }

@@ -100,7 +100,9 @@ pub(crate) fn hourly_outlook(window: &TestSpec, caps: [Option<u64>; 3]) -> Optio
 
 /// The tables that a run uses on an endpoint.
 fn tables(spec: &TestSpec, endpoints: &Endpoints) -> String {
-    use TableKind::{Expiring, Global, Indexed, Neighbours, Plain, Restored, Streamed, StrongGlobal};
+    use TableKind::{
+        Expiring, Generated, Global, Indexed, Neighbours, Plain, Restored, Streamed, StrongGlobal,
+    };
     if let Some(table) = &endpoints.table {
         return format!(
             "tables: items with run-specific keys are written to {table}, and removed at the end"
@@ -121,6 +123,11 @@ fn tables(spec: &TestSpec, endpoints: &Endpoints) -> String {
             "tables: growler-<run>-{name} with point-in-time recovery, its backups, the tables restored from it and \
              growler-<run>-canary are created, and removed at the end; AWS bills backups and restores by size"
         ),
+        Some(Generated { .. }) => {
+            format!(
+                "tables: several named growler-<run>-{name}-<n>, and growler-<run>-canary, are created, and removed at the end"
+            )
+        }
         Some(Plain { .. } | Indexed | Streamed | Expiring) | None => {
             format!(
                 "tables: growler-<run>-{name} and growler-<run>-canary are created, and removed at the end"

@@ -406,11 +406,14 @@ impl Run {
 
 /// What the final reads of this workload wait for.
 fn lagging(workload: &Description) -> Option<&'static str> {
-    use TableKind::{Expiring, Global, Indexed, Neighbours, Plain, Restored, Streamed, StrongGlobal};
+    use TableKind::{
+        Expiring, Generated, Global, Indexed, Neighbours, Plain, Restored, Streamed, StrongGlobal,
+    };
     match table_kind(workload)? {
         Streamed => Some("the stream"),
         Global => Some("the regions"),
         Indexed => Some("global indexes"),
+        Generated { has_indexes } => has_indexes.then_some("global indexes and streams"),
         Plain { .. } | Expiring | Neighbours | StrongGlobal | Restored => None,
     }
 }

@@ -10,7 +10,7 @@ use growler_workloads::workload::{Mode, Options, Shape};
 
 use crate::clock::RunClock;
 use crate::judge::terms;
-use crate::spec::TestSpec;
+use crate::spec::{Endpoints, TestSpec};
 
 /// The shape of the load, which writes to these tables.
 pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
@@ -39,6 +39,7 @@ pub(crate) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options 
     options.restore_transactions = spec.restores.transactions;
     options.table_wait = spec.deadlines.tables;
     options.ttl_wait = spec.deadlines.ttl;
+    options.is_remote = spec.target.endpoints().is_some_and(Endpoints::is_remote);
     options
 }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Key, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION, objects_of};
+use growler_checker::internal::api;
 use serde::{Deserialize, Serialize};
 
 use crate::text::words::count;
@@ -64,7 +65,8 @@ impl Ending {
     /// The coverage of a history whose final reads began at `from_ns`.
     #[must_use]
     pub fn of(operations: &[Operation<'_>], from_ns: u64, ours: bool) -> Self {
-        Self::with_reads(operations, from_ns, ours, &["read", FINAL_READ, REPLICA_READ, POLL])
+        let reads = [&["read", FINAL_READ, REPLICA_READ, POLL][..], &api::FINAL_READS].concat();
+        Self::with_reads(operations, from_ns, ours, &reads)
     }
 
     /// The same for a model whose read-only functions are `reads`.

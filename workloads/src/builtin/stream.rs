@@ -5,10 +5,11 @@
 //! the stream has caught up with that item.
 
 mod closing;
-mod consumer;
+pub(super) mod consumer;
 mod generator;
 
 use growler_checker::dynamodb::deadline;
+use growler_checker::dynamodb::stream::StreamRecord;
 use growler_checker::history::POLL;
 use serde_json::json;
 use tokio::sync::Mutex;
@@ -101,6 +102,7 @@ impl Streamed {
         let (records, drained) =
             self.consumer.lock().await.poll(client, node, deadline::is_argument(&op.value)).await;
         let outcome = drained.map_or_else(Outcome::Fail, |()| Outcome::Ok(Value::Null));
+        let records: Vec<_> = records.iter().map(|one| StreamRecord::new(&one.shard, &one.record)).collect();
         Completion { value: json!(records), ..Answer::from(outcome).completion(op) }
     }
 }

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant, SystemTime};
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HOST, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Response};
+use serde_json::Value;
 
 use super::auth::credential_cache::CredentialCache;
 use super::auth::credentials::Identity;
@@ -289,12 +290,21 @@ impl Client {
 
     /// As [`Client::send`], with the extensions of a store that keeps versions.
     pub async fn ask<R: Request>(&self, node: usize, request: &R, ask: &Ask<'_>) -> Answer<R::Output> {
-        self.transmit(node, request, ask, Some(&*self.shared.caps)).await
+        self.transmit(node, request, ask, Some(&*self.shared.caps)).await.0
+    }
+
+    /// As [`Client::send`], for a [verbatim](Request::IS_VERBATIM) request. Also returns the body, even that of an error.
+    pub(crate) async fn send_keeping_body<R: Request>(
+        &self,
+        node: usize,
+        request: &R,
+    ) -> (Answer<R::Output>, Option<Value>) {
+        self.transmit(node, request, &Ask::default(), Some(&*self.shared.caps)).await
     }
 
     /// As [`Client::send`], beyond the caps.
     pub(crate) async fn send_uncapped<R: Request>(&self, node: usize, request: &R) -> Answer<R::Output> {
-        self.transmit(node, request, &Ask::default(), None).await
+        self.transmit(node, request, &Ask::default(), None).await.0
     }
 
     async fn transmit<R: Request>(
@@ -303,11 +313,11 @@ impl Client {
         request: &R,
         ask: &Ask<'_>,
         caps: Option<&Caps>,
-    ) -> Answer<R::Output> {
+    ) -> (Answer<R::Output>, Option<Value>) {
         let failed = |seen, failure| Outcome::failed(seen, R::KIND.only_reads(), failure);
         let mut body = match serde_json::to_vec(request) {
             Ok(body) => Bytes::from(body),
-            Err(e) => return failed(Seen::Unsendable, Failure::new("", e.to_string())).into(),
+            Err(e) => return (failed(Seen::Unsendable, Failure::new("", e.to_string())).into(), None),
         };
         let signer = self.shared.credentials.fresh_signer().await;
         let node = self.stand_in(node);
@@ -338,6 +348,7 @@ impl Client {
         if let Ok(reservation) = reservation {
             reservation.settle(answer.outcome.failure(), parsed.as_ref());
         }
+        let (parsed, kept) = if R::IS_VERBATIM { (None, parsed) } else { (parsed, None) };
         exchange::record(|| Exchange {
             api: R::OPERATION,
             node,
@@ -349,7 +360,7 @@ impl Client {
             parsed,
             truncated: false,
         });
-        answer
+        (answer, kept)
     }
 
     /// As [`Client::exchange`], if the caps have room for its cost.

@@ -64,6 +64,33 @@ pub(crate) fn mend(members: &mut Map<String, Value>) -> Odd {
     odd
 }
 
+/// Mends only what is not DynamoDB's JSON at all: `null`, and numbers that are not strings.
+pub(crate) fn mend_json(members: &mut Map<String, Value>) -> Odd {
+    fn mend(members: &mut Map<String, Value>, odd: &mut Odd) {
+        let before = members.len();
+        members.retain(|_, value| !value.is_null());
+        odd.extend((members.len() < before).then_some("`null` instead of an absent field"));
+        for (name, value) in members {
+            let values =
+                if let Value::Array(elements) = value { elements } else { std::slice::from_mut(value) };
+            for value in values {
+                match value {
+                    Value::Object(inner) => mend(inner, odd),
+                    Value::Null => *value = json!({}),
+                    Value::Number(number) if name == "N" || name == "NS" => {
+                        *value = Value::from(number.to_string());
+                        odd.insert("a number that is not a string");
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+    let mut odd = Odd::new();
+    mend(members, &mut odd);
+    odd
+}
+
 /// Adds the empty fields that a server may omit from a successful response.
 pub(crate) fn complete(operation: &str, answer: &mut Map<String, Value>, odd: &mut Odd) {
     match operation {

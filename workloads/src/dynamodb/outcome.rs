@@ -121,6 +121,7 @@ pub const TABLE: &[Row] = &[
     refused("ResourceNotFoundException"),
     refused("ResourceInUseException"),
     rejected("LimitExceededException"),
+    refused("DuplicateItemException"),
     refused("ItemCollectionSizeLimitExceededException"),
     refused("AccessDeniedException"),
     refused("UnrecognizedClientException"),

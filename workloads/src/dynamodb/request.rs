@@ -18,6 +18,9 @@ pub trait Request: Serialize + Send + Sync {
     const KIND: RequestKind;
     /// The API that it is one of, with its version.
     const API: &'static str = "DynamoDB_20120810";
+    /// Whether the response keeps its empty items and the spelling of its numbers, because a model judges them.
+    #[doc(hidden)]
+    const IS_VERBATIM: bool = false;
 }
 
 /// What an operation does, which decides how its failures are classified and its cost is counted.

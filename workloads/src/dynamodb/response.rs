@@ -44,7 +44,7 @@ pub(crate) fn read<R: Request>(
     response: &Response<Bytes>,
     shapes: &OddShapes,
 ) -> (Result<R::Output, Unsuccessful>, Option<Value>) {
-    match members(response, shapes, R::OPERATION) {
+    match members(response, shapes, R::OPERATION, R::IS_VERBATIM) {
         Ok((members, None)) => match R::Output::deserialize(&members) {
             Ok(output) => (Ok(output), Some(members.into())),
             Err(e) => (Err(garbage(R::OPERATION, response.body(), &e.to_string())), None),
@@ -65,6 +65,7 @@ fn members(
     response: &Response<Bytes>,
     shapes: &OddShapes,
     operation: &'static str,
+    is_verbatim: bool,
 ) -> Result<(Map<String, Value>, Option<Unsuccessful>), Unsuccessful> {
     let body = response.body();
     let checksum = header(response.headers(), &CHECKSUM).and_then(|value| value.parse::<u32>().ok());
@@ -91,7 +92,8 @@ fn members(
             return Err(refusal(status, Failure::new(name, beginning(body))));
         }
     };
-    let mut odd = normalization::mend(&mut members);
+    let mut odd =
+        if is_verbatim { normalization::mend_json(&mut members) } else { normalization::mend(&mut members) };
     let name = error_name(response.headers(), &members, &mut odd);
     let answer = match name {
         None if is_good && COMPLAINTS.iter().any(|name| members.contains_key(*name)) => {

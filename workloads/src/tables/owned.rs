@@ -35,19 +35,15 @@ pub(super) struct Own {
     pub(super) has_stream: bool,
     /// Its provisioned read units, and write units. None: it is billed on demand.
     pub(super) units: Option<u32>,
+    /// The whole CreateTable request, instead of one from the fields above.
+    pub(super) definition: Option<Value>,
     /// By region. A table of this name may exist in each.
     existence: Mutex<BTreeMap<Option<String>, Existence>>,
 }
 
-/// A [`CreateTable`], which may provision capacity.
+/// The body of a [`CreateTable`], which may have more fields than that type.
 #[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct Creation<'a> {
-    #[serde(flatten)]
-    table: CreateTable<'a>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    provisioned_throughput: Option<Value>,
-}
+struct Creation<'a>(&'a Value);
 
 request!(Creation as CreateTable, Control, IgnoredAny);
 
@@ -70,6 +66,7 @@ impl Own {
             indexes: &[],
             has_stream: false,
             units: None,
+            definition: None,
             existence: Mutex::default(),
         }
     }
@@ -113,8 +110,8 @@ impl Own {
         Ok(())
     }
 
-    /// Sends one CreateTable, and returns the failure unless the table now exists.
-    async fn ask_for(&self, client: &Client, node: usize) -> Option<Failure> {
+    /// The CreateTable request that its fields describe.
+    fn creation(&self) -> Value {
         let parts = if self.sorted { 2 } else { 1 };
         let part = |attribute_name, key_type| KeySchema { attribute_name, key_type };
         let keys = self
@@ -145,8 +142,17 @@ impl Own {
             }),
             billing_mode: if self.units.is_some() { "PROVISIONED" } else { "PAY_PER_REQUEST" },
         };
-        let throughput = |units| json!({"ReadCapacityUnits": units, "WriteCapacityUnits": units});
-        let request = Creation { table: request, provisioned_throughput: self.units.map(throughput) };
+        let mut body = json!(request);
+        if let Some(units) = self.units {
+            body["ProvisionedThroughput"] = json!({"ReadCapacityUnits": units, "WriteCapacityUnits": units});
+        }
+        body
+    }
+
+    /// Sends one CreateTable, and returns the failure unless the table now exists.
+    async fn ask_for(&self, client: &Client, node: usize) -> Option<Failure> {
+        let body = self.definition.clone().unwrap_or_else(|| self.creation());
+        let request = Creation(&body);
         let before = self.existence(client);
         // Before it is sent: an interruption drops this future in the middle.
         self.leave(client, Existence::Unknown);

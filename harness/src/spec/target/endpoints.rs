@@ -79,6 +79,11 @@ impl Endpoints {
         self.settings().map(drop)
     }
 
+    /// Whether any is on another machine.
+    pub(crate) fn is_remote(&self) -> bool {
+        self.urls.iter().any(|url| is_loopback(url).is_ok_and(|is_local| !is_local))
+    }
+
     /// As [`Endpoints::check`], for an external client: a URL may have any scheme, and credentials.
     pub(crate) fn check_for_client(&self, allow_remote: bool) -> anyhow::Result<()> {
         for url in &self.urls {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use std::vec::IntoIter;
 
 use futures_util::future::join_all;
-use growler_checker::dynamodb::stream::StreamRecord;
+use growler_checker::internal::api::IteratorType;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -56,7 +56,7 @@ const PAGE_MAX: usize = 1_000;
 
 /// GetRecords, with every field of its records.
 #[derive(Serialize)]
-struct Fetch<'a>(GetRecords<'a>);
+struct Fetch<'a, const IS_VERBATIM: bool>(GetRecords<'a>);
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -66,16 +66,27 @@ struct Page {
     next_shard_iterator: Option<String>,
 }
 
-impl Request for Fetch<'_> {
+impl<const IS_VERBATIM: bool> Request for Fetch<'_, IS_VERBATIM> {
     type Output = Page;
     const OPERATION: &'static str = GetRecords::OPERATION;
     const KIND: RequestKind = GetRecords::KIND;
     const API: &'static str = GetRecords::API;
+    const IS_VERBATIM: bool = IS_VERBATIM;
+}
+
+/// A record, as GetRecords returned it.
+pub(in crate::builtin) struct Delivery {
+    pub(in crate::builtin) shard: String,
+    /// The type of its iterator, if it is the first record from that.
+    pub(in crate::builtin) iterator: Option<IteratorType>,
+    pub(in crate::builtin) record: Value,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Consumer {
+pub(in crate::builtin) struct Consumer {
     stream: String,
+    /// Whether records keep the spelling of their numbers.
+    is_verbatim: bool,
     shards: BTreeMap<String, Position>,
     /// When the last call of `DescribeStream` ended.
     described: Option<Instant>,
@@ -89,6 +100,10 @@ struct Position {
     parent: Option<String>,
     iterator: Option<String>,
     sequence: Option<String>,
+    /// The type of the next iterator, if not the usual one.
+    wanted: Option<IteratorType>,
+    /// The type of the iterator, until it has given a record.
+    opened: Option<IteratorType>,
     is_closed: bool,
     /// When its last turn began.
     turn: Option<Instant>,
@@ -98,7 +113,8 @@ struct Position {
 struct Poll<'a> {
     client: &'a Client,
     node: usize,
-    records: Mutex<Vec<StreamRecord>>,
+    is_verbatim: bool,
+    records: Mutex<Vec<Delivery>>,
     /// The first failure, after which no shard begins its turn.
     failure: Mutex<Option<Failure>>,
 }
@@ -109,7 +125,7 @@ fn limit_reached() -> Failure {
 
 impl<'a> Poll<'a> {
     fn new(client: &'a Client, node: usize) -> Self {
-        Self { client, node, records: Mutex::default(), failure: Mutex::default() }
+        Self { client, node, is_verbatim: false, records: Mutex::default(), failure: Mutex::default() }
     }
 
     async fn send<R: Request>(&self, request: &R) -> Result<R::Output, Failure> {
@@ -146,15 +162,27 @@ impl<'a> Poll<'a> {
         let (mut had_backlog, mut is_fresh) = (false, false);
         loop {
             let Some(shard_iterator) = &shard.iterator else {
-                let sequence_number = shard.sequence.as_deref();
-                let shard_iterator_type =
-                    if sequence_number.is_some() { "AFTER_SEQUENCE_NUMBER" } else { "TRIM_HORIZON" };
+                let (kind, shard_iterator_type, sequence_number) =
+                    match (shard.wanted.take(), shard.sequence.as_deref()) {
+                        (Some(kind @ IteratorType::Latest), _) => (kind, "LATEST", None),
+                        (Some(kind @ IteratorType::AtSequenceNumber), at @ Some(_)) => {
+                            (kind, "AT_SEQUENCE_NUMBER", at)
+                        }
+                        (_, after @ Some(_)) => {
+                            (IteratorType::AfterSequenceNumber, "AFTER_SEQUENCE_NUMBER", after)
+                        }
+                        (_, None) => (IteratorType::TrimHorizon, "TRIM_HORIZON", None),
+                    };
                 let request = GetShardIterator { stream_arn, shard_id, shard_iterator_type, sequence_number };
                 shard.iterator = Some(self.send(&request).await?.shard_iterator);
-                is_fresh = true;
+                (is_fresh, shard.opened) = (true, Some(kind));
                 continue;
             };
-            let page = match self.send(&Fetch(GetRecords { shard_iterator })).await {
+            let page = match self.is_verbatim {
+                true => self.send(&Fetch::<true>(GetRecords { shard_iterator })).await,
+                false => self.send(&Fetch::<false>(GetRecords { shard_iterator })).await,
+            };
+            let page = match page {
                 Err(failure) if failure.error == "ExpiredIteratorException" && !is_fresh => {
                     shard.iterator = None;
                     continue;
@@ -168,13 +196,16 @@ impl<'a> Poll<'a> {
                 let why = format!("GetRecords returned {} records", page.records.len());
                 return Err(Failure::new("garbled-answer", why));
             }
-            self.records.lock().extend(page.records.iter().map(|record| StreamRecord::new(shard_id, record)));
             if let Some(last) = page.records.last() {
                 shard.sequence = last["dynamodb"]["SequenceNumber"].as_str().map(str::to_owned);
             }
+            let is_small = page.records.len() < BACKLOG;
+            let deliver =
+                |record| Delivery { shard: shard_id.to_owned(), iterator: shard.opened.take(), record };
+            self.records.lock().extend(page.records.into_iter().map(deliver));
             shard.iterator = page.next_shard_iterator;
             shard.is_closed = shard.iterator.is_none();
-            if page.records.len() < BACKLOG || shard.is_closed {
+            if is_small || shard.is_closed {
                 return Ok(had_backlog);
             }
             had_backlog = true;
@@ -188,8 +219,18 @@ impl Consumer {
         Self { stream, ..Self::default() }
     }
 
+    /// The same, for a model that judges the records as they come.
+    pub(in crate::builtin) fn verbatim(stream: String) -> Self {
+        Self { is_verbatim: true, ..Self::new(stream) }
+    }
+
+    /// Makes the next poll replace each shard's iterator by one of this type.
+    pub(in crate::builtin) fn reposition(&mut self, kind: IteratorType) {
+        self.shards.values_mut().for_each(|shard| (shard.iterator, shard.wanted) = (None, Some(kind)));
+    }
+
     /// Sends each kind of request once, and consumes nothing.
-    pub(super) async fn probe(&mut self, client: &Client) -> Result<(), Failure> {
+    pub(in crate::builtin) async fn probe(&mut self, client: &Client) -> Result<(), Failure> {
         let poll = Poll::new(client, client.home());
         let (shards, _) = self.describe(&poll, None).await?;
         let Some(shard) = shards.first() else { return Ok(()) };
@@ -197,14 +238,16 @@ impl Consumer {
     }
 
     /// The new records, and whether every shard had its turn. `is_final`: no poll follows, so this one reads past empty pages.
-    pub(super) async fn poll(
+    pub(in crate::builtin) async fn poll(
         &mut self,
         client: &Client,
         node: usize,
         is_final: bool,
-    ) -> (Vec<StreamRecord>, Result<(), Failure>) {
-        let poll = Poll::new(client, node);
+    ) -> (Vec<Delivery>, Result<(), Failure>) {
+        let poll = Poll { is_verbatim: self.is_verbatim, ..Poll::new(client, node) };
         let drained = self.drain(&poll, is_final).await;
+        // Later, LATEST would skip the writes in between.
+        self.shards.values_mut().for_each(|shard| shard.wanted = None);
         (poll.records.into_inner(), drained)
     }
 
