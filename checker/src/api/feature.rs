@@ -51,7 +51,7 @@ features! {
     Limit: "Limit", Descending: "descending order", Start: "ExclusiveStartKey", Segments: "parallel Scan",
     LocalIndex: "local index", GlobalIndex: "global index",
     Latest: "LATEST", AtSequenceNumber: "AT_SEQUENCE_NUMBER", AfterSequenceNumber: "AFTER_SEQUENCE_NUMBER",
-    Number: "number", LongNumber: "long number", NumberSpelling: "number spelling", Binary: "binary",
+    Number: "number", LongNumber: "long number", Fraction: "fraction", NumberSpelling: "number spelling", Binary: "binary",
     Bool: "BOOL", Null: "NULL", List: "list", Map: "map", SetValue: "set", Unicode: "Unicode", Empty: "empty value",
     Inline: "inline names and literals", Compact: "compact spelling", Parentheses: "parentheses",
 }
@@ -263,7 +263,12 @@ impl Features {
                 self.add(Feature::Number);
                 let is_long = Number::parse(text).is_some_and(|number| number.precision() > DOUBLE_DIGITS);
                 self.add_if(is_long, Feature::LongNumber);
-                self.add_if(value.canonical() != *value, Feature::NumberSpelling);
+                let canonical = value.canonical();
+                self.add_if(
+                    matches!(&canonical, AttributeValue::N(text) if text.contains('.')),
+                    Feature::Fraction,
+                );
+                self.add_if(canonical != *value, Feature::NumberSpelling);
             }
             AttributeValue::B(_) => self.add(Feature::Binary),
             AttributeValue::Bool(_) => self.add(Feature::Bool),

@@ -58,7 +58,8 @@ impl ApiFacts {
 }
 
 /// What is wrong, as a sentence without its full stop.
-pub(crate) fn headline(kind: Kind, features: Features) -> String {
+#[must_use]
+pub fn headline(kind: Kind, features: Features) -> String {
     match kind {
         Kind::WrongItem => format!("An item is wrong after {features}"),
         Kind::RejectedRequestApplied => {
