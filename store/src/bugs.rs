@@ -82,6 +82,12 @@ pub enum Bug {
     RestoreMissesTail,
     RestoreTearsTransaction,
     RestoreSkipsIndex,
+    UpdateReadsOwnWrites,
+    ParenthesesIgnored,
+    FilterBeforeLimit,
+    NegativeKeysReversed,
+    NestedUpdateNotAtomic,
+    SetsReplayedAsLists,
 }
 
 /// What the catalogue says about a bug.
@@ -114,7 +120,7 @@ pub fn catalogue() -> &'static [BugInfo] {
 
 impl Bug {
     /// The bugs that replace how a leader proposes and reads. At most one can be enabled.
-    pub(crate) const OF_LEADERS: [Self; 7] = [
+    pub(crate) const OF_LEADERS: [Self; 8] = [
         Self::AckBeforeQuorum,
         Self::StaleLeaderRead,
         Self::SplitBrain,
@@ -122,6 +128,7 @@ impl Bug {
         Self::DecidedEarly,
         Self::AddNotAtomic,
         Self::UpdateInHalves,
+        Self::NestedUpdateNotAtomic,
     ];
 
     fn replaces_proposals(self) -> bool {

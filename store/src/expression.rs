@@ -13,6 +13,7 @@ pub mod key_condition;
 mod lexer;
 mod parser;
 pub mod placeholders;
+mod planted_bugs;
 pub mod projection;
 mod reserved;
 pub mod update;

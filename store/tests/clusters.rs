@@ -1,5 +1,6 @@
 //! Whole clusters of either style, in one process, on simulated disks, networks and clocks.
 
+mod api_bugs;
 mod backups;
 mod capacity;
 mod cells;

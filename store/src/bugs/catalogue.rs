@@ -5,6 +5,7 @@
 //! suspected without a fault, and the bug would then rightly appear. A bug that breaks only a session guarantee is checked
 //! against `sessions`, allowing what a healthy store does not guarantee under the same settings.
 
+mod api;
 mod backups;
 mod capacity;
 mod cells;
@@ -45,6 +46,7 @@ pub(super) static CATALOGUE: LazyLock<Vec<BugInfo>> = LazyLock::new(|| {
         cells::BUGS,
         regions::BUGS,
         backups::BUGS,
+        api::BUGS,
         quorum::BUGS,
         ring::BUGS,
     ];

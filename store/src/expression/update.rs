@@ -70,7 +70,7 @@ impl Update {
 }
 
 impl SetValue {
-    fn evaluate(&self, old: &Item) -> Result<AttributeValue, UpdateError> {
+    pub(super) fn evaluate(&self, old: &Item) -> Result<AttributeValue, UpdateError> {
         let (left, right, plus) = match self {
             Self::Operand(operand) => return operand.evaluate(old),
             Self::Plus(left, right) => (left, right, true),

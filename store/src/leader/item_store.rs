@@ -25,11 +25,11 @@ use crate::api::backend::{
     Written,
 };
 use crate::api::{Ask, BackendError, Consistency};
-use crate::bugs::Bug;
-use crate::item::PrimaryKey;
+use crate::bugs::{Bug, Bugs};
 use crate::item::index::IndexId;
 use crate::item::key::{KeyRange, hashes};
 use crate::item::size::item_size;
+use crate::item::{Item, KeyValue, Number, PrimaryKey};
 use crate::mutation::Mutation;
 
 /// Serves requests on items.
@@ -54,6 +54,37 @@ impl LeaderItems {
             page.items.remove(0);
         }
         page
+    }
+
+    /// Planted bug `negative-keys-reversed`: a page in the order of an encoding that does not complement negative numbers.
+    async fn query_by_magnitude(
+        &self,
+        range: QueryRange,
+        consistency: Consistency,
+    ) -> Result<Page, StoreError> {
+        let QueryRange { forward, max_items, max_bytes, .. } = range;
+        let rank = |key: &PrimaryKey| match key.range {
+            Some(KeyValue::N(n)) if n.is_negative() => {
+                (false, Number::ZERO.checked_sub(&n).ok().map(KeyValue::N))
+            }
+            _ => (true, key.range.clone()),
+        };
+        let shape = PageShape { forward, max_items: usize::MAX, max_bytes, ..PageShape::default() };
+        let keys = range.sort.storage_range(&range.hash);
+        let mut page = self.items(&range.table, &keys, shape, consistency).await?;
+        let table = self.tables.entry(&range.table).await?;
+        let rank_of = |item: &Item| table.schema.key_of_item(item).ok().as_ref().map(rank);
+        page.items.sort_by_key(rank_of);
+        if !forward {
+            page.items.reverse();
+        }
+        if let Some(start) = &range.start {
+            let start = Some(rank(start));
+            page.items.retain(|item| if forward { rank_of(item) > start } else { rank_of(item) < start });
+        }
+        page.more = page.items.len() >= max_items;
+        page.items.truncate(max_items);
+        Ok(page)
     }
 
     /// The table, if it is a strongly consistent global table and the request needs the other regions.
@@ -301,6 +332,9 @@ impl ItemStore for LeaderItems {
     }
 
     async fn query(&self, range: QueryRange, consistency: Consistency) -> Result<Page, StoreError> {
+        if self.router.bugs.has(Bug::NegativeKeysReversed) {
+            return Box::pin(self.query_by_magnitude(range, consistency)).await;
+        }
         let QueryRange { forward, max_items, max_bytes, .. } = range;
         let shape = PageShape { forward, max_items, max_bytes, ..PageShape::default() };
         let page = self.items(&range.table, &range.storage_range(), shape, consistency).await?;
@@ -319,5 +353,9 @@ impl ItemStore for LeaderItems {
         let page =
             PageShape { index: Some(index), whole, is_synchronized: false, forward, max_items, max_bytes };
         self.pages(&table, &keys, page, consistency).await
+    }
+
+    fn bugs(&self) -> Bugs {
+        self.router.bugs
     }
 }

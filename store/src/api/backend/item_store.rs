@@ -6,6 +6,7 @@ use super::{
     Ask, Consistency, Got, IndexRange, Page, QueryRange, ScanRange, StoreError, Together, Transacted,
     Transaction, Written,
 };
+use crate::bugs::Bugs;
 use crate::item::PrimaryKey;
 use crate::mutation::Mutation;
 
@@ -25,6 +26,9 @@ pub(crate) trait ItemStore: Send + Sync {
     async fn query(&self, range: QueryRange, consistency: Consistency) -> Result<Page, StoreError>;
     async fn scan(&self, range: ScanRange, consistency: Consistency) -> Result<Page, StoreError>;
     async fn index(&self, range: IndexRange, consistency: Consistency) -> Result<Page, StoreError>;
+
+    /// The node's planted bugs, for those that are in the API's handlers.
+    fn bugs(&self) -> Bugs;
 }
 
 /// Keeps the private trait out of the public one's signature.

@@ -19,6 +19,7 @@ use crate::api::request::parameters::{ParameterSet, check_scalars, consistency, 
 use crate::api::request::start_key;
 use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage};
 use crate::api::response::reply::{Reply, reply};
+use crate::bugs::Bug;
 use crate::expression::{
     Condition, KeyCondition, Placeholders, Projection, parse_condition, parse_projection,
 };
@@ -56,6 +57,9 @@ pub(crate) struct PageRequest {
     pub(crate) scan_filter: Option<Comparisons>,
     pub(crate) attributes_to_get: Option<Vec<String>>,
     pub(crate) conditional_operator: Option<String>,
+    /// Planted bug `filter-before-limit`: takes the place of `limit`.
+    #[serde(skip)]
+    pub(crate) most_matches: Option<usize>,
 }
 
 #[derive(Serialize)]
@@ -115,6 +119,7 @@ pub(crate) async fn query(backend: &dyn Backend, mut request: PageRequest) -> Re
         None => legacy::key_condition(keys.unwrap_or_default(), reads_index)?,
     };
     let schema = schema(backend, request.table()).await?;
+    request.limit_matches(backend, &shape);
     let found = request.query(backend, &schema, &key_condition, &shape, start).await?;
     request.answer(found, &shape)
 }
@@ -129,6 +134,7 @@ pub(crate) async fn scan(backend: &dyn Backend, mut request: PageRequest) -> Res
     let mut placeholders = request.placeholders()?;
     request.read_expressions(&mut shape, &mut placeholders)?;
     let schema = schema(backend, request.table()).await?;
+    request.limit_matches(backend, &shape);
     let found = request.scan(backend, &schema, &shape, start, segment).await?;
     request.answer(found, &shape)
 }
@@ -340,6 +346,14 @@ impl PageRequest {
         Ok(placeholders.all_used()?)
     }
 
+    /// Planted bug `filter-before-limit`: applies `Limit` to the items that match.
+    fn limit_matches(&mut self, backend: &dyn Backend, shape: &PageFilter) {
+        let has_bug = || backend.item_store().is_some_and(|items| items.0.bugs().has(Bug::FilterBeforeLimit));
+        if shape.filter.is_some() && has_bug() {
+            self.most_matches = self.limit.take().and_then(|limit| usize::try_from(limit).ok());
+        }
+    }
+
     fn max_items(&self) -> usize {
         self.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)
     }
@@ -364,11 +378,18 @@ impl PageRequest {
 impl PageResult {
     fn new(
         request: &PageRequest,
-        page: Page,
+        mut page: Page,
         schema: &TableSchema,
         shape: &PageFilter,
         consistency: Consistency,
     ) -> Result<Self, ApiError> {
+        if let (Some(most), Some(filter)) = (request.most_matches, &shape.filter) {
+            let mut matches = (0..page.items.len()).filter(|at| filter.holds(&page.items[*at]));
+            if let Some(last) = matches.nth(most.saturating_sub(1)) {
+                page.more |= last + 1 < page.items.len();
+                page.items.truncate(last + 1);
+            }
+        }
         let last = page.items.last().filter(|_| page.more);
         let used = Usage::by_page(schema, request.index_name.as_deref(), &page.items, consistency);
         Ok(Self {

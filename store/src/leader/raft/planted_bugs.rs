@@ -108,6 +108,9 @@ impl Planted {
             Bug::DecidedEarly if self.is_due(mutation) => self.decide_early(write).await,
             Bug::AddNotAtomic if is_plain_update(mutation) => self.read_and_put(write).await,
             Bug::UpdateInHalves if is_plain_update(mutation) => self.update_in_halves(write).await,
+            Bug::NestedUpdateNotAtomic if is_nested_update(mutation) && self.is_caught_up() => {
+                self.read_and_put(write).await
+            }
             _ => propose(&self.raft, &self.context, command).await,
         }
     }
@@ -118,7 +121,7 @@ impl Planted {
         propose(&self.raft, &self.context, command).await
     }
 
-    /// `add-not-atomic`: evaluates an update on the current item outside the log, and proposes the result as a put.
+    /// `add-not-atomic` and `nested-update-not-atomic`: evaluates an update outside the log, and proposes the result as a put.
     async fn read_and_put(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
         let (reply, change) = self.decide(write, self.stored(write)?.as_ref());
         let Change::Put(item) = change else { return Ok(reply) };
@@ -149,7 +152,7 @@ impl Planted {
     /// `decided-early`: one conditional write in so many, on a leader that has applied what came before it.
     fn is_due(&self, mutation: &Mutation) -> bool {
         mutation.condition.is_some()
-            && self.leading().is_some_and(|leading| leading.caught_up)
+            && self.is_caught_up()
             && self.conditional.fetch_add(1, Ordering::Relaxed) % EARLY == EARLY - 1
     }
 
@@ -168,13 +171,13 @@ impl Planted {
     /// Whether strong reads are answered without proof of leadership.
     pub(crate) fn reads_anyway(&self) -> bool {
         match self.bug {
-            Bug::StaleLeaderRead => self.leading().is_some_and(|leading| leading.caught_up),
+            Bug::StaleLeaderRead => self.is_caught_up(),
             Bug::SplitBrain => self.cut_off(),
             Bug::LeaseOnWallClock if self.options.reads == Reads::Lease => {
                 let lease = i64::try_from(self.options.timing.read_lease().as_nanos()).unwrap_or(i64::MAX);
                 let valid =
                     self.acknowledged.lock().is_some_and(|at| self.clock.wall() < at.saturating_add(lease));
-                valid && self.leading().is_some_and(|leading| leading.caught_up)
+                valid && self.is_caught_up()
             }
             _ => false,
         }
@@ -186,6 +189,11 @@ impl Planted {
             return None;
         }
         self.alone.lock().get(&(table, key.clone())).cloned()
+    }
+
+    /// Whether this node leads, and has applied the entries of earlier terms.
+    fn is_caught_up(&self) -> bool {
+        self.leading().is_some_and(|leading| leading.caught_up)
     }
 
     fn leading(&self) -> Option<LeaderState> {
@@ -267,6 +275,10 @@ impl Planted {
 
 fn is_plain_update(mutation: &Mutation) -> bool {
     matches!(mutation.action, Action::Update(_)) && mutation.condition.is_none()
+}
+
+fn is_nested_update(mutation: &Mutation) -> bool {
+    matches!(&mutation.action, Action::Update(update) if update.targets().any(|path| !path.steps.is_empty()))
 }
 
 /// Notes the wall-clock time of each acknowledgement by a quorum, as a store would that measures its

@@ -9,9 +9,10 @@ use super::index_entries;
 use super::load::Heat;
 use crate::bugs::{Bug, Bugs};
 use crate::engine::{GroupRows, GroupWrite, TableId as EngineTable};
+use crate::expression::Condition;
 use crate::item::global::Mode;
 use crate::item::index::IndexId;
-use crate::item::{EntryChange, Item};
+use crate::item::{AttributeValue, EntryChange, Item};
 use crate::leader::protocol::command::{Reply, TableId};
 use crate::leader::protocol::derived::Tally;
 use crate::leader::protocol::global_items::update::{Trailer, Update};
@@ -29,6 +30,8 @@ pub(crate) struct Items {
     pub(crate) heat: Arc<Heat>,
     /// Planted bug `no-replay`: writes below this index are not made again.
     forgotten: u64,
+    /// Planted bug `sets-replayed-as-lists`: entries below this index are replayed.
+    replayed: u64,
     graveyard: Vec<Buried>,
     /// Planted bug `local-index-apart`: entries that are not written yet.
     put_off: Vec<(TableId, IndexId, EntryChange)>,
@@ -71,8 +74,9 @@ struct Buried {
 impl Items {
     /// `forgotten` is the end of what was applied before the restart.
     pub(crate) fn new(bugs: Bugs, forgotten: u64, heat: Arc<Heat>) -> Self {
+        let replayed = if bugs.has(Bug::SetsReplayedAsLists) { forgotten } else { 0 };
         let forgotten = if bugs.has(Bug::NoReplay) { forgotten } else { 0 };
-        Self { bugs, heat, forgotten, graveyard: Vec::new(), put_off: Vec::new(), has_news: false }
+        Self { bugs, heat, forgotten, replayed, graveyard: Vec::new(), put_off: Vec::new(), has_news: false }
     }
 
     /// Called when a snapshot has replaced the state.
@@ -99,7 +103,16 @@ impl Items {
         if self.bugs.has(Bug::ConditionIgnored) && cause.entry % 16 == 5 {
             mutation.condition = None;
         }
+        if self.bugs.has(Bug::ParenthesesIgnored) {
+            mutation.condition = mutation.condition.take().map(Condition::without_parentheses);
+        }
         let key = mutation.key.storage_key();
+        if self.bugs.has(Bug::UpdateReadsOwnWrites) {
+            let old = item(rows, entry.id, &key)?.unwrap_or_else(|| entry.schema.key_map(&mutation.key));
+            if let Action::Update(update) = &mut mutation.action {
+                update.evaluate_in_order(old);
+            }
+        }
         self.heat.note(&key);
         if is_held(rows, entry, &key)? {
             return Ok(Outcome::Applied(Reply::Written(Err(MutationRefused::Conflict))));
@@ -124,8 +137,13 @@ impl Items {
         old: Option<&Item>,
         change: &Change,
     ) -> io::Result<()> {
+        let recovered;
         let new = match change {
             Change::Keep => return Ok(()),
+            Change::Put(item) if cause.entry < self.replayed => {
+                recovered = sets_as_lists(item);
+                Some(&recovered)
+            }
             Change::Put(item) => Some(item),
             Change::Delete => None,
         };
@@ -228,6 +246,22 @@ impl Items {
         }
         Ok(())
     }
+}
+
+/// Planted bug `sets-replayed-as-lists`: the item after a round trip through a format without sets.
+fn sets_as_lists(item: &Item) -> Item {
+    fn convert(value: &AttributeValue) -> AttributeValue {
+        use AttributeValue::{B, Bs, L, M, N, Ns, S, Ss};
+        match value {
+            Ss(set) => L(set.iter().cloned().map(S).collect()),
+            Ns(set) => L(set.iter().copied().map(N).collect()),
+            Bs(set) => L(set.iter().cloned().map(B).collect()),
+            L(list) => L(list.iter().map(convert).collect()),
+            M(map) => M(sets_as_lists(map)),
+            scalar => scalar.clone(),
+        }
+    }
+    item.iter().map(|(name, value)| (name.clone(), convert(value))).collect()
 }
 
 /// The outcome of a write that the table's state rules out. The node that sent it may have a stale catalogue.
