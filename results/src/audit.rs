@@ -39,6 +39,12 @@ pub struct Audit {
     /// Those of `skipped` that are optional and that no option excluded, each with the reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub left_out: BTreeMap<String, String>,
+    /// The guarantees that `--expect-file` lacks, by workload. They are reported, and do not fail the audit.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unlisted: Vec<String>,
+    /// The number of checked requests of the workload `api` that used each feature of the API.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub features: BTreeMap<String, u64>,
     /// Each run's share of the time and the caps, and the deadlines of its waits, as sentences.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub limits: Vec<String>,
@@ -55,6 +61,8 @@ impl From<AuditFile> for Audit {
             reasons: Vec::new(),
             skipped: Vec::new(),
             left_out: BTreeMap::new(),
+            unlisted: Vec::new(),
+            features: BTreeMap::new(),
             limits: Vec::new(),
         }
     }
@@ -168,6 +176,9 @@ pub struct FindingCount {
     pub side_effect: bool,
     /// The explanation of the first one.
     pub example: String,
+    /// For the workload `api`, the features of the request at fault, its operation first. Other features have another entry.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub features: Vec<String>,
 }
 
 /// A guarantee and its result. A plain name for [`Asked`].

@@ -38,13 +38,20 @@ pub(crate) fn evaluate(
     };
     let outcomes: Vec<_> = selection.guarantees().into_iter().map(read).collect();
     let mut findings = outcome::findings(&outcomes);
+    let unlisted = earlier.map(|earlier| expectation::unlisted(selection, earlier)).unwrap_or_default();
     if let Some(earlier) = earlier {
-        expectation::mark_known(&mut findings, earlier);
+        expectation::mark_known(&mut findings, earlier, &unlisted);
     }
     let mut rows = Vec::new();
     for outcome in &outcomes {
         let mut row = summary::row(outcome, &findings);
         let mut verdict = outcome.verdict(&findings);
+        if unlisted.contains(&outcome.guarantee.workload) {
+            let mut own = outcome.run.also.iter().copied().chain([verdict]);
+            verdict = own
+                .find(|own| matches!(own, Verdict::Internal | Verdict::Interrupted))
+                .unwrap_or(Verdict::Pass);
+        }
         let is_undecided =
             matches!(verdict, Verdict::Unknown | Verdict::Vacuous | Verdict::Environment | Verdict::Usage);
         // CI gates from before the optional guarantees existed must keep passing.
@@ -70,6 +77,8 @@ pub(crate) fn evaluate(
             by_workload.entry(outcome.guarantee.workload.to_owned()).or_default().push(note.to_string());
         }
     }
+    audit.features = outcomes.iter().flat_map(Outcome::features).collect();
+    audit.unlisted = unlisted.into_iter().map(str::to_owned).collect();
     audit.reasons = reasons;
     audit.skipped = selection.skipped();
     audit

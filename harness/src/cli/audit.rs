@@ -58,7 +58,7 @@ pub(crate) struct AuditCommand {
     #[arg(long)]
     dry_run: bool,
 
-    /// The audit.json of an earlier audit: its anomalies do not fail this one, and what it kept must still be offered
+    /// The audit.json of an earlier audit: its anomalies and the guarantees it lacks do not fail this one, and what it kept must still be offered
     #[arg(long, value_name = "FILE")]
     expect_file: Option<PathBuf>,
 

@@ -16,8 +16,9 @@ use crate::text::words::{self, clip, count, counted, grouped};
 
 const TEMPLATES: [(&str, &str); 1] = [("audit.html", include_str!("audit.html"))];
 
-/// Limits that keep the text on one screen: the causes, the characters of a line, and those of a reason.
+/// Limits that keep the text on one screen: the causes, the wrong requests of one, the characters of a line, and those of a reason.
 const CAUSES_MAX: usize = 5;
+const REQUESTS_MAX: usize = 3;
 const LINE_CHARS_MAX: usize = 118;
 const REASON_CHARS_MAX: usize = 236;
 
@@ -74,6 +75,15 @@ impl CauseGroup {
         if self.breaks.is_empty() { "no listed guarantee".to_owned() } else { self.breaks.join(", ") }
     }
 
+    /// For each kind of request that has a wrong result, its description and an example.
+    fn requests(&self) -> Vec<(String, String)> {
+        let findings =
+            self.findings.iter().filter(|finding| !finding.features.is_empty() && !finding.side_effect);
+        findings
+            .map(|one| (format!("{}: {}", one.anomaly, one.features.join(", ")), one.example.clone()))
+            .collect()
+    }
+
     /// The labelled details of a cause.
     fn facts(&self) -> Vec<(&'static str, String)> {
         let anomalies = |side_effect| {
@@ -103,11 +113,21 @@ impl Audit {
         };
         let names = ["workload", "result", "guarantee", "evidence"].map(str::to_owned);
         let rows: Vec<_> = self.table.promises.iter().map(cells).collect();
-        summary::with_table(suite, &self.preamble(), &names, &rows)
+        let lines: Vec<_> = self.preamble().into_iter().chain(self.exercised()).collect();
+        summary::with_table(suite, &lines, &names, &rows)
     }
 
     fn number(&self, answer: Answer) -> usize {
         self.table.promises.iter().filter(|row| row.answer == answer).count()
+    }
+
+    /// Which features of the API were exercised, in a line. None if no run says.
+    fn exercised(&self) -> Option<String> {
+        let missed =
+            self.features.iter().filter(|(_, requests)| **requests == 0).map(|(name, _)| name.as_str());
+        let (missed, all): (Vec<_>, _) = (missed.collect(), self.features.len());
+        let except = if missed.is_empty() { String::new() } else { format!("; not {}", missed.join(", ")) };
+        (all > 0).then(|| format!("api exercised {} of {all} features{except}", all - missed.len()))
     }
 
     /// The lines below the verdict in every report.
@@ -115,7 +135,12 @@ impl Audit {
         let mut lines = self.reasons.clone();
         let (unasked, asked): (Vec<_>, Vec<_>) =
             self.skipped.iter().map(String::as_str).partition(|name| self.left_out.contains_key(*name));
-        for (label, names) in [("left out by --only or --skip", asked), ("optional, and not run", unasked)] {
+        let unlisted = self.unlisted.iter().map(String::as_str).collect();
+        for (label, names) in [
+            ("not in --expect-file, so reported without failing the audit", unlisted),
+            ("left out by --only or --skip", asked),
+            ("optional, and not run", unasked),
+        ] {
             lines.extend((!names.is_empty()).then(|| format!("{label}: {}", names.join(", "))));
         }
         lines
@@ -146,10 +171,22 @@ impl Audit {
         let counts = [Answer::Kept, Answer::Broken, Answer::NotShown, Answer::NotOffered]
             .map(|answer| format!("{} {}", self.number(answer), answer.words()));
         lines.push(counts.join(", "));
+        lines.extend(self.exercised().map(|line| clip(&line, LINE_CHARS_MAX)));
         for (number, group) in (1..).zip(self.causes.iter().take(CAUSES_MAX)) {
             let known = if group.known { " (known)" } else { "" };
             let line = format!("cause {number}{known}: {}; breaks {}", group.summary, group.broken());
             lines.push(clip(&line, LINE_CHARS_MAX));
+            let requests = group.requests();
+            lines.extend(
+                requests
+                    .iter()
+                    .take(REQUESTS_MAX)
+                    .map(|(what, _)| clip(&format!("  {what}"), LINE_CHARS_MAX)),
+            );
+            lines.extend(
+                (requests.len() > REQUESTS_MAX)
+                    .then(|| format!("  and {} more", requests.len() - REQUESTS_MAX)),
+            );
         }
         let more = self.causes.len().saturating_sub(CAUSES_MAX);
         let (notes, omitted) =
@@ -183,7 +220,7 @@ impl Audit {
             let found_by =
                 |row: &&Asked| group.findings.iter().any(|finding| finding.workload == row.workload);
             let runs: Vec<_> = table.promises.iter().filter(found_by).cloned().collect();
-            Value::from(Serde((group.clone(), group.facts(), runs)))
+            Value::from(Serde((group.clone(), group.facts(), runs, group.requests())))
         };
         let page = context! {
             style => Value::from_safe_string(format!("{STYLE}\n{SUITE_STYLE}")),
@@ -192,6 +229,8 @@ impl Audit {
             verdict => table.verdict.name(),
             sign => table.verdict.sign(),
             preamble => self.preamble(),
+            exercised => self.exercised(),
+            features => Value::from(Serde(Vec::from_iter(self.features.clone()))),
             limits => self.limits.clone(),
             kept => number(Answer::Kept),
             broken => number(Answer::Broken),

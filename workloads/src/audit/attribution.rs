@@ -43,23 +43,33 @@ const NOT_SIDE_EFFECTS: [(Cause, Cause); 2] =
 #[must_use]
 pub fn attribute(findings: &[Evidence]) -> Vec<Attribution> {
     let causes: Vec<_> = findings.iter().map(Evidence::cause).collect();
-    let is_certain = |at: usize| matches!(findings[at].rule(), CauseRule::Certain(_) | CauseRule::Response);
+    let is_certain = |at: usize| {
+        matches!(findings[at].rule(), CauseRule::Certain(_) | CauseRule::Response)
+            || findings[at].request.as_ref().is_some_and(|request| request.is_reproduced)
+    };
+    // What one client can provoke is no race, and proves nothing else.
+    let requests: Vec<_> = findings.iter().filter_map(|finding| finding.request.as_ref()).collect();
+    let (explained, mut order): (Vec<_>, Vec<_>) = (0..findings.len()).partition(|&at| {
+        let Evidence { run, calls, .. } = &findings[at];
+        requests.iter().any(|request| request.explains(run.workload, calls, causes[at]))
+    });
     // A cause that its own workload missed is doubtful, so every other explanation is tried first.
     let confirms = |&at: &usize| is_certain(at) || findings[at].run.causes.contains(&causes[at]);
-    let mut confirmed: BTreeSet<_> = (0..findings.len()).filter(confirms).map(|at| causes[at]).collect();
+    let mut confirmed: BTreeSet<_> = order.iter().copied().filter(confirms).map(|at| causes[at]).collect();
     // `register` overwrites so quickly that it may see lost writes only as stale images. Two other workloads confirm them too.
     let is_loss = |&at: &usize| causes[at] == Cause::LostWrites && !findings[at].calls.contains(&CONDITIONAL);
     let lossy: BTreeSet<_> =
-        (0..findings.len()).filter(is_loss).map(|at| findings[at].run.workload).collect();
+        order.iter().copied().filter(is_loss).map(|at| findings[at].run.workload).collect();
     confirmed.extend((lossy.len() > 1).then_some(Cause::LostWrites));
-    let mut order: Vec<_> = (0..findings.len()).collect();
     order.sort_by_cached_key(|&at| {
         let rank = BASIC.iter().chain(Cause::ALL).position(|cause| *cause == causes[at]);
-        (!is_certain(at), !confirmed.contains(&causes[at]), rank)
+        // A wrong result that did not recur may follow from any other defect.
+        (!is_certain(at), causes[at] == Cause::Requests, !confirmed.contains(&causes[at]), rank)
     });
 
     let mut proven = Proven::default();
     let mut roots = vec![None; findings.len()];
+    explained.into_iter().for_each(|at| roots[at] = Some(Cause::Requests));
     for same_cause in order.chunk_by(|&a, &b| causes[a] == causes[b]) {
         let root = |proven: &Proven, at: usize| {
             proven.explanation(&findings[at], causes[at]).filter(|_| !is_certain(at))

@@ -4,9 +4,11 @@ use growler_checker::anomaly::descriptor::{CauseRule, Defect, Descriptor};
 use growler_checker::anomaly::{Anomaly, Facet, LOST_WRITE};
 use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{INDEX_READ, Operation};
+use growler_checker::internal::facts::api::ApiFacts;
 
 use super::cause::{CONDITIONAL, Cause};
 use super::guarantee::Guarantee;
+use super::request_defect::RequestDefect;
 
 /// What attribution needs to know about a finding.
 #[derive(Debug, Clone)]
@@ -18,6 +20,8 @@ pub struct Evidence {
     pub(super) facet: Option<Facet>,
     /// The API calls of its proof, the disputed one first. A read of an index is [`INDEX_READ`].
     pub(super) calls: Vec<&'static str>,
+    /// For a finding of the workload `api`, the request at fault.
+    pub(super) request: Option<RequestDefect>,
 }
 
 impl Evidence {
@@ -37,7 +41,13 @@ impl Evidence {
                 calls.push(CONDITIONAL);
             }
         }
-        Self { run, name: anomaly.kind.clone(), facet: disputed.map(|dropped| dropped.facet), calls }
+        Self {
+            run,
+            name: anomaly.kind.clone(),
+            facet: disputed.map(|dropped| dropped.facet),
+            calls,
+            request: None,
+        }
     }
 
     /// Describes a finding with its facts. A loss that the API calls suggest counts as that loss, even if the finding is named
@@ -45,11 +55,27 @@ impl Evidence {
     #[doc(hidden)]
     #[must_use]
     pub fn of(run: &'static Guarantee, finding: &Finding, operations: &[Operation<'_>]) -> Self {
-        let evidence = Self::new(run, &finding.anomaly, operations);
-        match &finding.diagnosis {
-            Facts::Diagnosis(diagnosis) => Self { name: diagnosis.name().to_owned(), ..evidence },
+        let request = RequestDefect::of(finding);
+        let evidence = Self { request, ..Self::new(run, &finding.anomaly, operations) };
+        match (&finding.diagnosis, &finding.facts) {
+            (Facts::Diagnosis(diagnosis), _) => Self { name: diagnosis.name().to_owned(), ..evidence },
+            (_, Facts::Api(ApiFacts::Mismatch { counterexample, .. })) => {
+                let calls = counterexample.requests.iter().rev().map(|request| request.operation());
+                Self { calls: calls.collect(), ..evidence }
+            }
             _ => evidence,
         }
+    }
+
+    /// For a finding of the workload `api`, the names of the features of the request at fault.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn request_features(&self) -> Vec<&'static str> {
+        self.request
+            .iter()
+            .flat_map(|request| request.features.iter())
+            .map(|feature| feature.name())
+            .collect()
     }
 
     pub(super) fn rule(&self) -> CauseRule {

@@ -80,7 +80,12 @@ pub(crate) static API: Descriptor = Descriptor {
         PARTIQL[3],
     ],
     cost: |_| Cost::new(spending(1.4, 0.8, 0.1, 0.9), REMOTE.0 as f64, spending(6.0, 0.0, 0.0, 3.0)),
-    audit: None,
+    audit: Some(Audited {
+        position: 21,
+        statement: "with one client, each request has the documented effect and response",
+        source: "API Reference, and Developer Guide, Using expressions in DynamoDB",
+        causes: &[Cause::Requests],
+    }),
     external: None,
 };
 

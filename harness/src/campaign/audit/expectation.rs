@@ -6,6 +6,7 @@ use growler_checker::anomaly::admits;
 use growler_checker::anomaly::dynamodb::is_specific;
 use growler_results::audit::{Answer, Asked, Audit};
 use growler_results::verdict::Verdict;
+use growler_workloads::audit::Cause;
 
 use super::outcome::Finding;
 use super::selection::Selection;
@@ -17,11 +18,9 @@ pub(super) fn enforce(row: &mut Asked, selection: &Selection, earlier: Option<&A
         Answer::NotOffered => Verdict::Violation,
         Answer::NotShown => Verdict::Vacuous,
     };
-    let mut before = earlier.iter().flat_map(|earlier| &earlier.table.promises);
-    let was_kept = before.any(|before| before.workload == row.workload && before.answer == Answer::Kept);
     let demand = if selection.requires(&row.workload) {
         "required by --require"
-    } else if was_kept && !row.known {
+    } else if earlier.is_some_and(|earlier| was_kept(&row.workload, earlier)) && !row.known {
         "kept in --expect-file"
     } else {
         return Verdict::Pass;
@@ -31,27 +30,53 @@ pub(super) fn enforce(row: &mut Asked, selection: &Selection, earlier: Option<&A
     verdict
 }
 
+fn was_kept(workload: &str, earlier: &Audit) -> bool {
+    earlier.table.promises.iter().any(|row| row.workload == workload && row.answer == Answer::Kept)
+}
+
+/// The selected guarantees that the earlier audit has no row for, and that `--require` does not name. They cannot fail this one.
+pub(super) fn unlisted(selection: &Selection, earlier: &Audit) -> Vec<&'static str> {
+    let is_listed = |name: &str| earlier.table.promises.iter().any(|row| row.workload == name);
+    let selected = selection.guarantees().into_iter().map(|guarantee| guarantee.workload);
+    selected.filter(|name| !is_listed(name) && !selection.names_as_required(name)).collect()
+}
+
 /// Marks the findings that the earlier audit covers.
-pub(super) fn mark_known(findings: &mut [Finding<'_>], earlier: &Audit) {
+pub(super) fn mark_known(findings: &mut [Finding<'_>], earlier: &Audit, unlisted: &[&str]) {
     // The same anomaly with the same meaning is one defect, whichever workload or check finds it this time.
     let defect = |finding: &Finding<'_>| {
-        (finding.attribution.cause, finding.name.to_owned(), finding.attribution.breaks.clone())
+        let Finding { attribution, name, features, .. } = finding;
+        (attribution.cause, (*name).to_owned(), attribution.breaks.clone(), features.clone())
     };
     let known: BTreeSet<_> =
         findings.iter().filter(|finding| is_listed(finding, earlier)).map(defect).collect();
-    let proofs = findings.iter().filter(|finding| !finding.attribution.side_effect);
-    let new_causes: BTreeSet<_> =
-        proofs.map(defect).filter(|defect| !known.contains(defect)).map(|(cause, ..)| cause).collect();
-    for finding in findings {
-        finding.known = if finding.attribution.side_effect {
-            !new_causes.contains(&finding.attribution.cause)
-        } else {
-            known.contains(&defect(finding))
-        };
+    let (mut new_causes, mut failing_causes) = (BTreeSet::new(), BTreeSet::new());
+    for finding in findings.iter_mut().filter(|finding| !finding.attribution.side_effect) {
+        finding.known = known.contains(&defect(finding));
+        let mut rows = finding.attribution.breaks.iter().chain([&finding.workload]);
+        let fails = !finding.known && rows.any(|row| !unlisted.contains(row));
+        new_causes.extend((!finding.known).then_some(finding.attribution.cause));
+        failing_causes.extend(fails.then_some(finding.attribution.cause));
+    }
+    for finding in findings.iter_mut().filter(|finding| finding.attribution.side_effect) {
+        let cause = finding.attribution.cause;
+        // A known defect may strike another run this time, unless it strikes whenever a request has its features.
+        let may_spread = !new_causes.contains(&cause) && cause != Cause::Requests;
+        finding.known =
+            may_spread || !(failing_causes.contains(&cause) || was_kept(finding.workload, earlier));
     }
 }
 
 fn is_listed(finding: &Finding<'_>, earlier: &Audit) -> bool {
+    if !finding.features.is_empty() {
+        // One name covers many defects of requests. Shrinking may end at another name, or at more or fewer features.
+        let mut listed =
+            earlier.causes.iter().flat_map(|group| &group.findings).map(|listed| &listed.features);
+        return listed.any(|listed| {
+            let shared = listed.iter().filter(|name| finding.features.contains(&name.as_str())).count();
+            shared > 0 && shared == listed.len().min(finding.features.len())
+        });
+    }
     // A listed name is one that was found, not a category. Only a name that replaced it matches too.
     let matches = |listed: &String| {
         listed == finding.name

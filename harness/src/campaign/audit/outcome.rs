@@ -1,10 +1,12 @@
 //! Reads the results and the findings of an audit's runs.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::Context;
 use growler_checker::finding;
 use growler_checker::history::History;
+use growler_checker::internal::api::Feature;
 use growler_results::audit::Answer;
 use growler_results::history::read_history;
 use growler_results::suite::Run;
@@ -12,6 +14,7 @@ use growler_results::verdict::{Limitation, Verdict};
 use growler_results::{Results, RunFolder};
 use growler_workloads::audit::{Attribution, Evidence, Guarantee, attribute};
 
+use super::selection::API;
 use crate::compat;
 
 pub(super) struct Outcome {
@@ -29,6 +32,8 @@ pub(super) struct Finding<'a> {
     /// The names it had before it was named after its cause.
     pub(super) general_names: &'a [String],
     pub(super) explanation: &'a str,
+    /// For a finding of `api`, the features of the request at fault.
+    pub(super) features: Vec<&'static str>,
     pub(super) attribution: Attribution,
     /// Whether `--expect-file` covers it.
     pub(super) known: bool,
@@ -63,6 +68,14 @@ impl Outcome {
     /// The limitation that kept the run from starting its load, if any.
     pub(super) fn limitation(&self) -> Option<Limitation> {
         limitation(self.results.as_ref()?)
+    }
+
+    /// The number of checked requests for each feature of the API. Empty unless the check `api` ran.
+    pub(super) fn features(&self) -> BTreeMap<String, u64> {
+        let stats = self.results.as_ref().and_then(|results| results.checks.get(API)?.stats.get("features"));
+        let Some(counts) = stats else { return BTreeMap::new() };
+        let count = |name: &str| (name.to_owned(), counts[name].as_u64().unwrap_or_default());
+        Feature::ALL.iter().map(|feature| count(feature.name())).collect()
     }
 
     /// How the run counts, given the findings of all runs.
@@ -109,11 +122,12 @@ pub(super) fn findings(outcomes: &[Outcome]) -> Vec<Finding<'_>> {
     let all = outcomes.iter().flat_map(|outcome| outcome.evidence.iter().map(move |one| (outcome, one)));
     let evidence: Vec<_> = all.clone().map(|(_, (_, evidence))| evidence.clone()).collect();
     all.zip(attribute(&evidence))
-        .map(|((outcome, (finding, _)), attribution)| Finding {
+        .map(|((outcome, (finding, evidence)), attribution)| Finding {
             workload: outcome.guarantee.workload,
             name: finding.name(),
             general_names: &finding.general_names,
             explanation: &finding.anomaly.explanation,
+            features: evidence.request_features(),
             attribution,
             known: false,
         })

@@ -240,7 +240,7 @@ mod tests {
             let time = Duration::from_secs(seconds);
             assert!(specs.len() == runs && total <= time && total > time * 9 / 10, "{total:?} of {time:?}");
         }
-        assert_eq!(plan(1, None, false).load, plan(18, Some(300), false).load);
+        assert_eq!(plan(1, None, false).load, plan(19, Some(300), false).load);
         let (suite, limits) = plan(18, Some(5), false).suite(&RunOptions::default(), 1).unwrap();
         assert_eq!(suite.specs().unwrap()[0].load.time, FALLBACK.0);
         assert!(limits[0].contains("--time is too short"), "{limits:?}");

@@ -10,6 +10,9 @@ use crate::spec::proposal;
 /// `--require` for every selected guarantee.
 const ALL: &str = "all";
 
+/// The guarantee that comes first, since a defect that shows with one client explains findings of the others.
+pub(super) const API: &str = "api";
+
 const UNLESS_NAMED: &str = "Unless they are named, they run only where they are free and fit the time, and they fail an audit only with a violation.";
 
 fn include_help() -> String {
@@ -65,13 +68,19 @@ impl Selection {
 
     /// The selected guarantees, in the order of the report.
     pub(crate) fn guarantees(&self) -> Vec<&'static Guarantee> {
-        GUARANTEES.iter().filter(|guarantee| self.includes(guarantee.workload)).collect()
+        let mut selected: Vec<_> = GUARANTEES.iter().filter(|row| self.includes(row.workload)).collect();
+        selected.sort_by_key(|row| row.workload != API);
+        selected
     }
 
     /// The names of the others.
     pub(super) fn skipped(&self) -> Vec<String> {
         let names = GUARANTEES.iter().map(|guarantee| guarantee.workload);
         names.filter(|name| !self.includes(name)).map(str::to_owned).collect()
+    }
+
+    pub(super) fn names_as_required(&self, workload: &str) -> bool {
+        self.require.iter().any(|name| name == workload)
     }
 
     pub(super) fn requires(&self, workload: &str) -> bool {

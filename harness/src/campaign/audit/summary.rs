@@ -106,10 +106,12 @@ fn group(cause: Cause, findings: &[&Finding<'_>], rows: &[Asked]) -> CauseGroup 
     let mut counts: BTreeMap<_, FindingCount> = BTreeMap::new();
     for finding in findings {
         let side_effect = finding.attribution.side_effect;
-        let entry = counts.entry((finding.name, finding.workload, side_effect)).or_default();
+        let entry =
+            counts.entry((finding.name, finding.workload, side_effect, &finding.features)).or_default();
         if entry.count == 0 {
             entry.anomaly = finding.name.to_owned();
             entry.workload = finding.workload.to_owned();
+            entry.features = finding.features.iter().map(|name| (*name).to_owned()).collect();
             entry.side_effect = side_effect;
             entry.example = finding.explanation.to_owned();
         }

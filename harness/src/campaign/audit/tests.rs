@@ -1,5 +1,8 @@
 //! Which guarantees the findings of an audit break, and what it reports.
 
+use growler_checker::finding::Facts;
+use growler_checker::internal::api::{Feature, Kind};
+use growler_checker::internal::facts::api::ApiFacts;
 use growler_results::audit::Answer::{self, Broken, Kept, NotOffered, NotShown};
 use growler_results::suite::{Row, Run, junit, page};
 use growler_workloads::audit::GUARANTEES;
@@ -93,6 +96,27 @@ impl Runs {
         self
     }
 
+    /// A run of `api` with a reproduced mismatch in a request with these features.
+    fn mismatched(self, features: &[Feature]) -> Self {
+        let runs = self.found("api", "wrong-item", "UpdateItem");
+        let difference = json!({"aspect": "item", "expected": [], "actual": null});
+        let counterexample = json!({"tables": [], "requests": [], "difference": difference});
+        let facts = Facts::Api(ApiFacts::Mismatch {
+            kind: Kind::WrongItem,
+            features: features.to_vec().into(),
+            reproduced: true,
+            counterexample: serde_json::from_value(counterexample).unwrap(),
+        });
+        let path = runs.directory.path().join("api/results.json");
+        let mut results: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+        let mut finding = results["checks"]["c"]["anomalies"][0].clone();
+        (finding["check"], finding["count"], finding["facts"]) = ("c".into(), 1.into(), json!(facts));
+        results["findings"] = json!([finding]);
+        results["checks"]["api"] = json!({"valid": true, "anomalies": [], "stats": {"features": {"ADD": 7}}});
+        std::fs::write(path, results.to_string()).unwrap();
+        runs
+    }
+
     /// The audit, after asserting that every output agrees with its verdict.
     fn audit(&self, earlier: Option<&Audit>) -> Audit {
         let mut suite = self.suite.clone();
@@ -123,7 +147,10 @@ fn old_file(broken: &[(&str, &str)]) -> Audit {
         json!({"promise": "", "source": "", "workload": workload, "answer": "broken", "anomalies": {name: 1},
             "operations": 1, "races": 1})
     };
-    let rows: Vec<_> = broken.iter().map(row).collect();
+    let other = |workload: &str| json!({"promise": "", "source": "", "workload": workload, "answer": "not-shown", "operations": 0, "races": 0});
+    let released = GUARANTEES.iter().map(|row| row.workload).filter(|name| *name != "api");
+    let others = released.filter(|name| broken.iter().all(|(workload, _)| workload != name)).map(other);
+    let rows: Vec<_> = broken.iter().map(row).chain(others).collect();
     let file = json!({"schema": 1, "verdict": "violation", "target": "", "started": "", "command": [], "promises": rows});
     serde_json::from_value(file).unwrap()
 }
@@ -270,7 +297,7 @@ fn a_violation_whose_files_are_unreadable_still_fails() {
     std::fs::remove_file(runs.directory.path().join("register/history.jsonl")).unwrap();
     let audit = runs.audit(Some(&earlier));
     assert_eq!(audit.table.verdict, Violation);
-    assert!(audit.table.promises[0].grounds().contains("cannot be read"));
+    assert!(audit.table.promises[1].grounds().contains("cannot be read"));
 }
 
 #[test]
@@ -329,4 +356,53 @@ fn the_text_fits_one_screen_and_blames_no_option_that_was_not_given() {
     let screen = audit.lines().join("\n");
     assert!(screen.lines().count() < 30 && screen.len() < 2_000, "{screen}");
     assert!(screen.contains("optional, and not run: restore") && !screen.contains("--skip"), "{screen}");
+}
+
+const ADD: &[Feature] = &[Feature::UpdateItem, Feature::Add];
+
+#[test]
+fn a_defect_of_one_client_comes_first_and_is_not_called_a_race() {
+    let audit = Runs::new().mismatched(ADD).found("counter", "lost-increment", "UpdateItem").audit(None);
+    assert_eq!((rows(&audit, Broken), rows(&audit, NotShown)), (vec!["api"], vec!["counter"]));
+    assert_eq!((audit.table.promises[0].workload.as_str(), audit.causes.len()), ("api", 1));
+    assert_eq!((audit.features["ADD"], audit.features["REMOVE"]), (7, 0));
+    for report in [audit.lines().join("\n"), audit.page().unwrap()] {
+        assert!(
+            report.contains("wrong-item: UpdateItem, ADD") && report.contains("api exercised 1 of"),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn a_row_that_the_expect_file_lacks_is_reported_and_does_not_fail() {
+    let mut earlier = Runs::new().audit(None);
+    earlier.table.promises.retain(|row| row.workload != "api");
+    let mut runs = Runs::new().mismatched(ADD);
+    let audit = runs.audit(Some(&earlier));
+    assert_eq!(
+        (audit.table.verdict, rows(&audit, Broken), &audit.unlisted),
+        (Pass, vec!["api"], &names(&["api"]))
+    );
+    assert!(audit.lines()[0].contains("not in --expect-file"));
+    assert_eq!(Runs::new().ended("api", Vacuous, &[]).verdict(&earlier), Pass);
+    assert_eq!(Runs::new().ended("api", Internal, &[]).verdict(&earlier), Internal);
+    runs.selection.require = names(&["api"]);
+    assert_eq!(runs.verdict(&earlier), Violation);
+
+    // Its side effects fail only a guarantee that was kept.
+    let runs = Runs::new().mismatched(ADD).found("counter", "lost-increment", "UpdateItem");
+    assert_eq!(runs.verdict(&earlier), Violation);
+    assert_eq!(runs.verdict(&old_file(&[("counter", "lost-increment")])), Pass);
+}
+
+#[test]
+fn a_known_defect_of_requests_covers_no_other_of_its_name() {
+    let earlier = Runs::new().mismatched(ADD).audit(None);
+    let verdict = |features: &[Feature]| Runs::new().mismatched(features).verdict(&earlier);
+    assert_eq!(verdict(ADD), Pass);
+    assert_eq!(verdict(&[Feature::UpdateItem, Feature::Add, Feature::Number]), Pass);
+    assert_eq!(verdict(&[Feature::UpdateItem, Feature::Remove]), Violation);
+    let race = Runs::new().mismatched(ADD).found("counter", "lost-increment", "UpdateItem");
+    assert_eq!(race.verdict(&earlier), Violation);
 }

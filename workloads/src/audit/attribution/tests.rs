@@ -1,7 +1,10 @@
 //! Which guarantees the findings of an audit break, and what it reports.
 
+use growler_checker::internal::api::{Feature, Kind};
+
 use super::*;
 use crate::audit::GUARANTEES;
+use crate::audit::request_defect::RequestDefect;
 
 /// Parses `workload anomaly facet call...`.
 fn evidence(line: &'static str) -> Evidence {
@@ -11,12 +14,17 @@ fn evidence(line: &'static str) -> Evidence {
         name: words[1].to_owned(),
         facet: (words[2] != "-").then(|| serde_json::from_value(words[2].into()).unwrap()),
         calls: words[3..].to_vec(),
+        request: None,
     }
 }
 
 /// `causes -> broken guarantees`.
 fn summary(lines: impl IntoIterator<Item = &'static str>) -> String {
-    let all = attribute(&lines.into_iter().map(evidence).collect::<Vec<_>>());
+    summary_of(&lines.into_iter().map(evidence).collect::<Vec<_>>())
+}
+
+fn summary_of(findings: &[Evidence]) -> String {
+    let all = attribute(findings);
     let causes: BTreeSet<_> = all.iter().map(|one| one.cause.name()).collect();
     let broken: BTreeSet<_> = all.iter().flat_map(|one| one.breaks.clone()).collect();
     format!("{} -> {}", Vec::from_iter(causes).join(" "), Vec::from_iter(broken).join(" "))
@@ -71,4 +79,51 @@ fn a_defect_between_regions_or_in_a_restore_breaks_only_its_own_guarantee() {
     assert_eq!(summary([strong, "register stale-read reads GetItem"]), "reads -> register");
     assert_eq!(summary(["global-table aborted-read reads GetItem"]), "replication -> global-table");
     assert_eq!(summary(["restore restore-future-write -"]), "restores -> restore");
+}
+
+/// The summary of a finding of `api` and one of another run.
+fn beside(kind: Kind, features: &[Feature], is_reproduced: bool, other: &'static str) -> String {
+    let request = Some(RequestDefect { kind, features: features.to_vec().into(), is_reproduced });
+    summary_of(&[Evidence { request, ..evidence("api wrong-item - UpdateItem") }, evidence(other)])
+}
+
+#[test]
+fn a_defect_of_one_client_explains_only_the_runs_that_use_its_features() {
+    use Feature::{
+        Add, Condition, Fraction, ListIndex, Minus, Number, PutItem, Remove, Set, SetValue, UpdateItem,
+    };
+    let (counter, bank) = ("counter lost-increment reads UpdateItem", "bank money-lost - TransactGetItems");
+    let lock = "mutex lock-held-twice - UpdateItem conditional";
+    let cases: [(&[Feature], _, _); 8] = [
+        (&[UpdateItem, Add, Number], counter, "requests -> api"),
+        (&[UpdateItem, Add, SetValue], counter, "counters requests -> api counter"),
+        (&[UpdateItem, Set, Minus, Number], bank, "requests -> api"),
+        (&[UpdateItem, Set, Minus, Number, Fraction], bank, "atomicity requests -> api bank"),
+        (&[UpdateItem, Remove, Condition], lock, "requests -> api"),
+        (&[UpdateItem, Remove, ListIndex], lock, "locks requests -> api mutex"),
+        // The lock was released without it.
+        (&[UpdateItem, Remove], lock, "locks requests -> api mutex"),
+        (&[PutItem], "register stale-read reads GetItem", "reads requests -> api register"),
+    ];
+    for (features, other, expected) in cases {
+        assert_eq!(beside(Kind::WrongItem, features, true, other), expected, "{features:?}");
+    }
+}
+
+#[test]
+fn a_wrong_condition_still_breaks_the_guarantee_of_conditions() {
+    let features = [Feature::PutItem, Feature::Condition, Feature::Equal];
+    let ignored = "cas-register condition-held-though-it-failed conditions PutItem conditional";
+    assert_eq!(
+        beside(Kind::WrongConditionResult, &features, true, ignored),
+        "conditions requests -> api cas-register"
+    );
+}
+
+#[test]
+fn a_mismatch_that_did_not_recur_explains_nothing_and_may_be_a_side_effect() {
+    let features = [Feature::UpdateItem, Feature::Add];
+    let beside = |other| beside(Kind::WrongItem, &features, false, other);
+    assert_eq!(beside("counter lost-increment reads UpdateItem"), "counters requests -> api counter");
+    assert_eq!(beside("register lost-write acknowledgements UpdateItem"), "lost-writes -> register");
 }

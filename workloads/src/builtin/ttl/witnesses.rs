@@ -27,6 +27,17 @@ fn write(key: &Key, value: i64, via: &'static str) -> Invocation {
     Invocation { with, ..invocation("write", value.into()).on(key.clone()).by(via) }
 }
 
+fn read(key: &Key) -> Invocation {
+    invocation("read", Value::Null).on(key.clone())
+}
+
+/// The operations of a script, each with its API call. The read tells an item that expires early from a lost write.
+fn operations(key: &Key, script: &[&'static str]) -> Vec<(&'static str, Invocation)> {
+    let call = |via| if via == RENEWED { "UpdateItem" } else { "PutItem" };
+    let writes = (1..).zip(script).map(|(value, &via)| (call(via), write(key, value, via)));
+    writes.chain([("GetItem", read(key))]).collect()
+}
+
 impl Expiring {
     /// Writes the witnesses, waits for a sweep, and reads them. Returns a note if the load will probably see no sweep.
     pub(super) async fn witness_sweep(
@@ -38,7 +49,7 @@ impl Expiring {
         let delay = self.await_expiry(client).await?;
         let mut is_missing = false;
         for key in &self.witnesses {
-            let read = invocation("read", Value::Null).on(key.clone());
+            let read = read(key);
             let (retrier, attempt) =
                 (Retrier::new(client, TTL.name()), |_| self.record(client, journal, &read));
             is_missing |= retrier.repeat("GetItem", client.home(), attempt).await?.is_null();
@@ -62,15 +73,14 @@ impl Expiring {
         Ok(Some(Note::new(NoteKind::NotTested, format!("renewals that race with a deletion ({why})"))))
     }
 
-    /// After a failed write the script restarts on another key, since the item's state is unknown.
+    /// After a failure the script restarts on another key, since the item's state is unknown.
     async fn write_witnesses(&mut self, client: &Client, journal: &dyn Journal) -> Result<(), PrepareError> {
         let (retrier, mut attempt) = (Retrier::new(client, TTL.name()), 0);
         'scripts: while let Some(script) = SCRIPTS.get(self.witnesses.len()) {
             attempt += 1;
             let key = Key::from(format!("witness-{attempt}"));
-            for (value, &via) in (1..).zip(*script) {
-                if let Err(failure) = self.record(client, journal, &write(&key, value, via)).await {
-                    let operation = if via == RENEWED { "UpdateItem" } else { "PutItem" };
+            for (operation, op) in operations(&key, script) {
+                if let Err(failure) = self.record(client, journal, &op).await {
                     retrier.give_up_or_wait(client.home(), operation, failure).await?;
                     continue 'scripts;
                 }
