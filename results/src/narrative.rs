@@ -4,6 +4,7 @@
 //! truncated, because a reader needs every value to check a sum or to see that an element is missing. Only context
 //! operations and the labels of diagrams are. The summary and the report share this text.
 
+pub(crate) mod api;
 mod purpose;
 
 use growler_checker::dynamodb::global_table::FINAL_READ;
@@ -101,6 +102,9 @@ pub(crate) fn label(op: &Operation<'_>) -> String {
         let result = result.map(|result| format!(" → {}", brief(result))).unwrap_or_default();
         return format!("{}{argument}{result}", clipped(op.f()));
     }
+    if let Some(summary) = api::summary(op) {
+        return clipped(&summary);
+    }
     let argument = &*op.invocation.value;
     let pair = argument.as_array().filter(|pair| pair.len() == 2);
     match (op.invocation.f.as_str(), pair) {
@@ -177,6 +181,9 @@ impl Phrases {
     fn action(self, op: &Operation<'_>) -> String {
         let key = op.invocation.key.as_ref().map(|key| clip(&key.to_string(), self.chars_max));
         let on = |preposition: &str| key.as_ref().map(|k| format!("{preposition}{k}")).unwrap_or_default();
+        if let Some(summary) = api::summary(op) {
+            return format!("sent {}", clip(&summary, self.chars_max));
+        }
         let custom = CustomCall::of_operation(op);
         match (op.f(), custom.map_or(&*op.invocation.value, |call| call.argument)) {
             (f, Value::Null) if custom.is_some() => {

@@ -3,18 +3,22 @@
 //! [`case`] turns the finding's exchanges into a table, its items and a sequence of requests. [`script`] prints them as
 //! Python, followed by the modules of `repro/python/` that replay and check them. The script computes what to expect
 //! from the requests alone, so a badly chosen case can miss an anomaly but cannot invent one.
+//!
+//! A finding of the check `api` brings its own counterexample, which [`sequence`] turns into a case.
 
 mod bug_report;
 mod case;
 mod initial_items;
 mod request;
 mod script;
+mod sequence;
 pub(crate) mod suite;
 #[cfg(test)]
 mod tests;
 
 use std::path::{Path, PathBuf};
 
+use growler_checker::finding::Facts;
 use growler_checker::verdict::Anomaly;
 
 use self::bug_report::BugReport;
@@ -23,6 +27,7 @@ use crate::files::contents::{ReportError, results_of};
 use crate::files::exchanges::{ExchangesFile, FindingExchanges, of_finding};
 use crate::files::run::{RunError, RunFolder, io_error, replace_file};
 use crate::files::test_file::TestFile;
+use crate::narrative::api::{ApiStory, counterexample};
 use crate::verdict::Results;
 
 /// Why there is no bug report.
@@ -115,18 +120,34 @@ impl<'r> Source<'r> {
         Case::derive(anomaly, self.exchanges_of(number, anomaly)?, set_up, &self.test)
     }
 
+    fn facts(&self, anomaly: &Anomaly) -> &Facts {
+        let finding = self.results.findings.iter().find(|finding| finding.anomaly == *anomaly);
+        finding.map_or(&Facts::Unstated, |finding| &finding.facts)
+    }
+
+    /// The script, or why there is none.
+    fn script(&self, number: usize, anomaly: &Anomaly) -> Result<String, &'static str> {
+        Ok(match counterexample(self.facts(anomaly)) {
+            Some(counterexample) => {
+                script::render_sequence(&sequence::derive(counterexample)?, anomaly, number)
+            }
+            None => script::render(&self.case(number, anomaly)?, anomaly, number),
+        })
+    }
+
     fn repro(&self, number: usize) -> Result<Repro, ReproError> {
         let findings: Vec<_> = self.results.numbered().collect();
         let &(check, anomaly) = findings.get(number.wrapping_sub(1)).ok_or(match findings.len() {
             0 => ReproError::NoFindings,
             count => ReproError::NoSuchFinding(number, count),
         })?;
-        let (exchanges, case) = (self.exchanges_of(number, anomaly), self.case(number, anomaly));
-        let case = case.as_ref().map_err(|reason| *reason);
-        let report = BugReport { number, check, anomaly, test: &self.test, exchanges, case };
-        let (bug_report, may_need_fault) =
-            crate::files::contents::open(self.run, |contents| Ok(report.render(contents)))?;
-        let script = case.map(|case| script::render(case, anomaly, number)).map_err(str::to_owned);
+        let (exchanges, case) = (self.exchanges_of(number, anomaly), self.case(number, anomaly).ok());
+        let (script, story) = (self.script(number, anomaly), ApiStory::of(self.facts(anomaly)));
+        let report = BugReport { number, check, anomaly, test: &self.test, exchanges, case, story };
+        let (bug_report, may_need_fault) = crate::files::contents::open(self.run, |contents| {
+            Ok(report.render(contents, script.as_ref().err().copied()))
+        })?;
+        let script = script.map_err(str::to_owned);
         Ok(Repro {
             number,
             findings: findings.len(),

@@ -37,10 +37,10 @@ class Client:
             connection = http.client.HTTPConnection(self.address, timeout=90)
             request = {"body": json.dumps(params)}
             self.hooks["before-call"](params=request)
-            self.hooks["before-send"]()
+            self.hooks.get("before-send", dict)()
             connection.request("POST", "/", request["body"], {**HEADERS, "X-Amz-Target": self.prefix + api})
             response = connection.getresponse()
-            body = {**json.load(response), "ResponseMetadata": {"HTTPHeaders": {}}}
+            body = {**json.load(response), "ResponseMetadata": {"HTTPStatusCode": response.status, "HTTPHeaders": {}}}
             connection.close()
             if response.status != 200:
                 raise ClientError({**body, "Error": {"Code": body["__type"].split("#")[-1]}})

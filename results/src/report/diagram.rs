@@ -1,6 +1,7 @@
 //! The diagram for each kind of finding. A diagram quotes the history and marks the contradiction that a check found. It
 //! does no checking of its own.
 
+mod api;
 mod cycle;
 mod elements;
 mod index;
@@ -19,7 +20,8 @@ use serde::Serialize;
 use crate::files::contents::Contents;
 
 /// The diagrams' templates. Each gets its data as `diagram`.
-pub(super) const TEMPLATES: [(&str, &str); 6] = [
+pub(super) const TEMPLATES: [(&str, &str); 7] = [
+    ("api.html", include_str!("diagram/api.html")),
     ("cycle.html", include_str!("diagram/cycle.html")),
     ("elements.html", include_str!("diagram/elements.html")),
     ("index.html", include_str!("diagram/index.html")),
@@ -32,6 +34,7 @@ pub(super) const STYLE: &str = concat!(
     include_str!("diagram/cycle.css"),
     include_str!("diagram/range.css"),
     include_str!("diagram/table.css"),
+    include_str!("diagram/api.css"),
     include_str!("picture/picture.css"),
 );
 
@@ -60,6 +63,7 @@ impl Diagram {
 
 /// The first diagram that can show the finding.
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let kinds = [stream::draw, index::draw, pagination::draw, cycle::draw, range::draw, elements::draw];
+    let kinds =
+        [api::draw, stream::draw, index::draw, pagination::draw, cycle::draw, range::draw, elements::draw];
     kinds.into_iter().find_map(|draw| draw(subject))
 }

@@ -31,12 +31,13 @@ struct Row {
     open: bool,
 }
 
-/// None for a history that is not a run's, or an external client's.
+/// None for a history that is not a run's, or an external client's. `unfolds`: the first exchanges start unfolded.
 pub(super) fn section(
     contents: &Contents<'_>,
     folder: &str,
     number: usize,
     anomaly: &Anomaly,
+    unfolds: bool,
 ) -> Option<Section> {
     let results =
         contents.test.as_ref().filter(|test| !test.has_external_client()).and(contents.results.as_ref())?;
@@ -47,7 +48,7 @@ pub(super) fn section(
             section.missing.clone_from(&finding.missing);
             for exchange in &finding.exchanges {
                 match exchange.is_primary() {
-                    true => section.primary.push(row(exchange, section.primary.len() < OPEN_MAX)),
+                    true => section.primary.push(row(exchange, unfolds && section.primary.len() < OPEN_MAX)),
                     false => section.secondary.push(row(exchange, false)),
                 }
             }

@@ -15,6 +15,7 @@ use super::picture::{Picture, draw};
 use super::replicas::{Replicas, replicas};
 use super::{exchanges, meaning};
 use crate::files::contents::Contents;
+use crate::narrative::api::{ApiStory, counterexample};
 use crate::narrative::{STEPS_MAX, Step, Story, tell};
 use crate::text::words::{grouped, join_and};
 use crate::verdict::Results;
@@ -57,6 +58,8 @@ struct Finding {
     kind: String,
     key: String,
     explanation: String,
+    /// The headline of a counterexample that its diagram shows in full.
+    headline: Option<String>,
     /// How many wrong responses it explains.
     count: u64,
     /// The other causes that fit.
@@ -101,7 +104,14 @@ struct StepRow {
 /// operations count as one.
 pub(super) fn shown<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
     let kinds: BTreeSet<&str> = anomalies(contents).map(|(_, anomaly)| anomaly.kind.as_str()).collect();
-    contents.results.iter().flat_map(Results::numbered).take(kinds.len().clamp(LISTED_MAX, KINDS_MAX))
+    // Each finding with a counterexample of its own has another cause.
+    let findings = contents.results.iter().flat_map(|results| &results.findings);
+    let causes = findings.filter(|finding| counterexample(&finding.facts).is_some()).count();
+    contents
+        .results
+        .iter()
+        .flat_map(Results::numbered)
+        .take((kinds.len() + causes).clamp(LISTED_MAX, KINDS_MAX))
 }
 
 /// All anomalies, in display order.
@@ -148,11 +158,13 @@ fn finding(
     let steps = steps.flat_map(|story| story.steps.iter().map(move |step| (story, step)));
     let alike = |other: &&(&str, &Anomaly)| other.1.ops.is_empty() && other.1.kind == anomaly.kind;
     let others = anomalies(contents).filter(|_| anomaly.ops.is_empty()).filter(|other| alike(&other)).skip(1);
-    let is_drawable = |story: &&Story<'_>| replicas.is_none() && story.steps.len() <= STEPS_MAX;
+    let headline = ApiStory::of(facts).map(|story| story.headline);
+    let is_drawable =
+        |story: &&Story<'_>| headline.is_none() && replicas.is_none() && story.steps.len() <= STEPS_MAX;
     Finding {
         number,
         diagram: diagram::draw(subject),
-        exchanges: exchanges::section(contents, folder, number, anomaly),
+        exchanges: exchanges::section(contents, folder, number, anomaly, headline.is_none()),
         kind: anomaly.kind.clone(),
         key: anomaly.key.as_ref().map(ToString::to_string).unwrap_or_default(),
         explanation: anomaly.explanation.clone(),
@@ -170,6 +182,7 @@ fn finding(
         cause: cause(contents, anomaly, replicas.as_ref().map(|replicas| replicas.since_ns)),
         picture: story.as_ref().filter(is_drawable).map(|story| draw(story, anomaly, facts, run_ns)),
         replicas,
+        headline,
     }
 }
 

@@ -53,6 +53,7 @@ const OUTSIDE_THE_MODEL: &[(&str, &str)] = &[
 
 /// The checks of rules that AWS documents.
 const DOCUMENTED: &[(&str, &str)] = &[
+    ("api", "DynamoDB's documentation forbids it: with one client, it determines each response."),
     ("responses", "DynamoDB's API Reference forbids it: it documents what each field of a response holds."),
     (
         "pagination",

@@ -12,6 +12,7 @@ use crate::files::contents::Contents;
 use crate::files::exchanges::body::layout;
 use crate::files::exchanges::{Exchange, FindingExchanges};
 use crate::files::test_file::TestFile;
+use crate::narrative::api::{ApiStory, Line};
 use crate::narrative::{fault_sentence, tell};
 use crate::render::summary::{code_block, escaped};
 use crate::text::visible::visible;
@@ -28,17 +29,22 @@ pub(super) struct BugReport<'a> {
     pub(super) anomaly: &'a Anomaly,
     pub(super) test: &'a TestFile,
     pub(super) exchanges: Result<&'a FindingExchanges, &'static str>,
-    pub(super) case: Result<&'a Case, &'static str>,
+    pub(super) case: Option<Case>,
+    /// The counterexample of a finding of the check `api`.
+    pub(super) story: Option<ApiStory>,
 }
 
 impl BugReport<'_> {
     pub(super) fn title(&self) -> String {
+        if let Some(story) = &self.story {
+            return format!("{}: {}", self.anomaly.kind, story.headline);
+        }
         let key = self.anomaly.key.as_ref().map(|key| format!(" on {key}")).unwrap_or_default();
         format!("{}{key}", self.anomaly.kind)
     }
 
-    /// The text, and whether a fault had begun by the end of the finding's operations.
-    pub(super) fn render(&self, contents: &Contents<'_>) -> (String, bool) {
+    /// The text, and whether a fault had begun by the end of the finding's operations. `no_script`: why there is none.
+    pub(super) fn render(&self, contents: &Contents<'_>, no_script: Option<&str>) -> (String, bool) {
         let (test, end_ns) = (self.test, contents.end_ns());
         let story = tell(self.anomaly, contents.operations, None, end_ns);
         let (from, to) = story.as_ref().map_or((0, end_ns), |story| story.span);
@@ -71,16 +77,53 @@ impl BugReport<'_> {
             "Found by growler {version} with the {} workload, on {}. Times count from {}.",
             test.workload, test.system.description, test.timings.started
         );
+        let evidence = match &self.story {
+            Some(story) => self.counterexample(story),
+            None => format!(
+                "## Expected\n\n{}\n\n## Observed\n\n{}\n\n{}",
+                self.expected(),
+                escaped(&self.observed()),
+                list(steps)
+            ),
+        };
         let sections = [
             format!("# {}\n\n{}", escaped(&self.title()), escaped(&origin)),
-            format!("## Expected\n\n{}", self.expected()),
-            format!("## Observed\n\n{}\n\n{}", escaped(&self.observed()), list(steps)),
+            evidence,
             format!("## Rule\n\n{}", self.rule()),
             format!("## Active faults\n\n{summary}{}", list(fault_lines.into_iter())),
-            format!("## To reproduce\n\n{}", self.instructions(!faults.is_empty())),
+            format!("## To reproduce\n\n{}", self.instructions(no_script, !faults.is_empty())),
             format!("## Requests and responses\n\n{}", self.exchanges()),
         ];
         (sections.map(|section| format!("{}\n", section.trim_end())).join("\n"), !faults.is_empty())
+    }
+
+    fn counterexample(&self, story: &ApiStory) -> String {
+        let definitions: Vec<_> = story.tables.iter().map(|table| table.join("\n  ")).collect();
+        let mut text = String::from("## Requests\n\n");
+        if !story.reproduced {
+            text += "The model derived these requests from the history. One client did not reproduce the difference, so it \
+                     may depend on a fault, on timing or on other requests.\n\n";
+        }
+        text += &format!("The tables start empty.\n\n{}\n", code_block("text", &definitions.join("\n")));
+        for (request, number) in story.requests.iter().zip(1..) {
+            let note = request.note.as_ref().map(|note| format!(" {}.", escaped(note))).unwrap_or_default();
+            let body =
+                request.body.as_ref().map(|body| code_block("json", &layout(&clip(body, BODY_CHARS_MAX))));
+            text += &format!("**{number}. {}.**{note}\n\n{}\n", request.operation, body.unwrap_or_default());
+        }
+        let block = |lines: &[Line], sign: char| {
+            let line = |line: &Line| format!("{} {}", if line.differs { sign } else { ' ' }, line.text);
+            code_block("diff", &lines.iter().map(line).collect::<Vec<_>>().join("\n"))
+        };
+        let expected: Vec<_> = story.expected.iter().map(|lines| block(lines, '-')).collect();
+        format!(
+            "{text}## Expected\n\n{}\n\nIn the response to the last request, {}:\n\n{}\n## Observed\n\n{}\n{}",
+            self.expected(),
+            story.subject,
+            expected.join("\nor\n\n"),
+            block(&story.actual, '+'),
+            list(story.differences.iter().cloned())
+        )
     }
 
     fn observed(&self) -> String {
@@ -119,14 +162,21 @@ impl BugReport<'_> {
         }
     }
 
-    fn instructions(&self, after_fault: bool) -> String {
-        let script = match self.case {
-            Ok(case) => format!(
-                "```sh\npip install boto3\npython3 finding-{}.py http://127.0.0.1:8000  # your server\n```\n\n\
-                 The script creates a table, repeats the requests below{} for up to a minute with retries off, and \
+    fn instructions(&self, no_script: Option<&str>, after_fault: bool) -> String {
+        let command = format!(
+            "```sh\npip install boto3\npython3 finding-{}.py http://127.0.0.1:8000  # your server\n```",
+            self.number
+        );
+        let script = match (no_script, self.case.as_ref().filter(|_| self.story.is_none())) {
+            (None, None) => format!(
+                "{command}\n\nThe script creates the tables, sends exactly the requests above, compares the last response \
+                 with the expected one, and deletes the tables. It exits with 1 if they differ, 0 if they do not, and 2 on \
+                 an error."
+            ),
+            (None, Some(case)) => format!(
+                "{command}\n\nThe script creates a table, repeats the requests below{} for up to a minute with retries off, and \
                  deletes the table. It checks that {}. It exits with 1 if it observes a violation, 0 if it does not, \
                  and 2 on an error.",
-                self.number,
                 if case.steps.iter().any(|step| step.len() > 1) {
                     ", concurrently where they overlapped,"
                 } else {
@@ -141,7 +191,7 @@ impl BugReport<'_> {
                     Oracle::Creation => "UpdateItem creates an absent item",
                 }
             ),
-            Err(reason) => format!("No script can be derived: {reason}."),
+            (Some(reason), _) => format!("No script can be derived: {reason}."),
         };
         let rerun = match after_fault {
             true => {

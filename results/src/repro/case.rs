@@ -57,6 +57,9 @@ impl Case {
                 "the quorum store's guarantees depend on versions and replicas that boto3 cannot see",
             );
         }
+        if test.workload == "api-concurrent" {
+            return Err("scripts that race know only the items and expressions of the other workloads");
+        }
         if finding.check == restore::NAME || test.workload.starts_with(global_table::NAME) {
             return Err("scripts use one table in one region, and cannot replicate or restore it");
         }

@@ -11,6 +11,7 @@ use crate::files::exchanges::body::split_padding;
 use crate::text::words::clip;
 
 const RUNTIME: &str = include_str!("python/runtime.py");
+const ROUNDS: &str = include_str!("python/rounds.py");
 const MODEL: &str = include_str!("python/model.py");
 const ORDERING: &str = include_str!("python/ordering.py");
 const ITEMS: &str = include_str!("python/items.py");
@@ -19,9 +20,13 @@ const GLOBAL_INDEX: &str = include_str!("python/global_index.py");
 const STREAM: &str = include_str!("python/stream.py");
 const TTL: &str = include_str!("python/ttl.py");
 const CREATION: &str = include_str!("python/creation.py");
+const ASPECTS: &str = include_str!("python/aspects.py");
+const RECORDS: &str = include_str!("python/records.py");
+const SEQUENCE: &str = include_str!("python/sequence.py");
 
 /// Imports of these are dropped, because their code is in the same file.
-const LOCAL_MODULES: [&str; 6] = ["__future__", "runtime", "model", "ordering", "items", "pages"];
+const LOCAL_MODULES: [&str; 9] =
+    ["__future__", "runtime", "rounds", "model", "ordering", "items", "pages", "aspects", "records"];
 const LINE_CHARS_MAX: usize = 160;
 
 pub(super) fn render(case: &Case, anomaly: &Anomaly, number: usize) -> String {
@@ -33,15 +38,7 @@ pub(super) fn render(case: &Case, anomaly: &Anomaly, number: usize) -> String {
         Oracle::Ttl => ("check_ttl", &[TTL]),
         Oracle::Creation => ("check_creation", &[CREATION]),
     };
-    let (mut imports, mut code) = (BTreeSet::new(), String::new());
-    for module in [RUNTIME, MODEL].iter().chain(modules) {
-        code.push_str(&inline(module, &mut imports));
-    }
-    let (plain, from): (Vec<_>, Vec<_>) = imports.into_iter().partition(|line| line.starts_with("import "));
-    let imports = [plain, from].concat().join("\n");
-    let printer = Printer { table: case.table["TableName"].as_str().unwrap_or_default() };
     let mut fields = vec![
-        ("finding", json!(format!("{}: {}", anomaly.kind, clip(&anomaly.explanation, 1_000)))),
         ("table", case.table.clone()),
         ("items", json!(case.items)),
         ("set_up", json!(case.set_up)),
@@ -50,16 +47,59 @@ pub(super) fn render(case: &Case, anomaly: &Anomaly, number: usize) -> String {
     fields.extend((case.oracle == Oracle::Pages).then(|| ("delete_cursor", json!(case.delete_cursor))));
     let reads_pages = modules.contains(&PAGES);
     fields.extend(reads_pages.then(|| ("exact_cursor", json!(case.exact_cursor))));
-    let fields =
-        fields.iter().map(|(name, value)| format!("    \"{name}\": {},\n", printer.literal(value, 1)));
-    let fields: String = fields.collect();
-    format!(
-        r#"#!/usr/bin/env python3
+    let script = Script {
+        table: Some(case.table["TableName"].as_str().unwrap_or_default()),
+        purpose: "Creates a table, repeats the requests in CASE with retries off, and deletes the table.",
+        legend: r#"Each round starts from "items" and sends "steps" in order. The requests of one step are concurrent."#,
+        modules: &[&[RUNTIME, ROUNDS, MODEL][..], modules].concat(),
+        main: &format!("main(CASE, {check})"),
+    };
+    script.render(anomaly, number, &fields)
+}
+
+/// The script of a counterexample, from the fields of its case.
+pub(super) fn render_sequence(fields: &[(&str, Value)], anomaly: &Anomaly, number: usize) -> String {
+    let script = Script {
+        table: None,
+        purpose: "Creates the tables in CASE, sends its requests in order, checks the last response, and deletes the tables.",
+        legend: r#"In the response to the last request, "subject" must be one of "expected". Growler got "found"."#,
+        modules: &[RUNTIME, ASPECTS, RECORDS, SEQUENCE],
+        main: "main(CASE)",
+    };
+    script.render(anomaly, number, fields)
+}
+
+struct Script<'a> {
+    /// The recorded name of the table that the script calls `TABLE`.
+    table: Option<&'a str>,
+    purpose: &'a str,
+    /// The comment on `CASE`.
+    legend: &'a str,
+    modules: &'a [&'a str],
+    main: &'a str,
+}
+
+impl Script<'_> {
+    fn render(&self, anomaly: &Anomaly, number: usize, fields: &[(&str, Value)]) -> String {
+        let Self { table, purpose, legend, modules, main } = *self;
+        let mut imports = BTreeSet::new();
+        let code: String = modules.iter().map(|module| inline(module, &mut imports)).collect();
+        let (plain, from): (Vec<_>, Vec<_>) =
+            imports.into_iter().partition(|line| line.starts_with("import "));
+        let imports = [plain, from].concat().join("\n");
+        let printer = Printer { table };
+        let finding = ("finding", json!(format!("{}: {}", anomaly.kind, clip(&anomaly.explanation, 1_000))));
+        let fields = std::iter::once(&finding).chain(fields);
+        let fields: String =
+            fields.map(|(name, value)| format!("    \"{name}\": {},\n", printer.literal(value, 1))).collect();
+        let table = table.map_or("", |_| "TABLE = \"repro-\" + uuid.uuid4().hex[:12]\n\n");
+        format!(
+            r#"#!/usr/bin/env python3
 """Reproduces an anomaly that growler found. Needs Python 3.10 or newer and boto3.
 
     python3 finding-{number}.py http://127.0.0.1:8000
 
-Creates a table, repeats the requests in CASE with retries off, and deletes the table.
+{purpose}
 Exits with 1 if it observes the anomaly, 0 if it does not, and 2 on any error.
 """
 
@@ -67,17 +107,16 @@ from __future__ import annotations
 
 {imports}
 
-TABLE = "repro-" + uuid.uuid4().hex[:12]
-
-# Each round starts from "items" and sends "steps" in order. The requests of one step are concurrent.
+{table}# {legend}
 CASE: dict[str, Any] = {{
 {fields}}}
 {code}
 
 if __name__ == "__main__":
-    sys.exit(main(CASE, {check}))
+    sys.exit({main})
 "#
-    )
+        )
+    }
 }
 
 /// A module's code, with its docstring as a comment. Its imports are moved to `imports`, one name a line.
@@ -100,7 +139,7 @@ fn inline(module: &str, imports: &mut BTreeSet<String>) -> String {
 
 /// Prints JSON as Python, with the recorded table's name replaced by the script's own.
 struct Printer<'a> {
-    table: &'a str,
+    table: Option<&'a str>,
 }
 
 impl Printer<'_> {
@@ -132,7 +171,7 @@ impl Printer<'_> {
 
     fn string(&self, text: &str) -> String {
         match split_padding(text) {
-            _ if text == self.table => "TABLE".to_owned(),
+            _ if Some(text) == self.table => "TABLE".to_owned(),
             Some((before, pad, count, "")) => format!("{} + {} * {count}", quoted(before), quoted(pad)),
             Some((before, pad, count, after)) => {
                 format!("{} + {} * {count} + {}", quoted(before), quoted(pad), quoted(after))

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Repro, ReproError, Source};
 use crate::files::run::{RunFolder, folder_name};
+use crate::narrative::api::ApiStory;
 use crate::suite::{Row, SuiteFile, SuiteFolder};
 use crate::verdict::Verdict;
 
@@ -17,7 +18,8 @@ pub struct SuiteRepro {
 }
 
 impl SuiteRepro {
-    /// The distinct findings of each row: one of each name, with a script if any of its seeds yields one.
+    /// The distinct findings of each row: one of each name, or of each cause that the check `api` tells apart. It has a script
+    /// if any of the row's seeds yields one.
     #[must_use]
     pub fn all(folder: &SuiteFolder, suite: &SuiteFile) -> Vec<Self> {
         let (mut all, mut names) = (Vec::new(), BTreeSet::new());
@@ -39,11 +41,12 @@ impl SuiteRepro {
             let added = RunFolder::open(&path).map_err(ReproError::from).and_then(|run| {
                 let source = Source::read(&run)?;
                 for (number, (_, anomaly)) in (1..).zip(source.results.numbered()) {
-                    let at = *chosen.entry(anomaly.kind.clone()).or_insert(all.len());
+                    let cause = ApiStory::of(source.facts(anomaly)).map(|story| story.headline);
+                    let at = *chosen.entry((anomaly.kind.clone(), cause)).or_insert(all.len());
                     let has_script = |one: &Self| one.repro.as_ref().is_ok_and(|repro| repro.script.is_ok());
                     if all
                         .get(at)
-                        .is_none_or(|known| !has_script(known) && source.case(number, anomaly).is_ok())
+                        .is_none_or(|known| !has_script(known) && source.script(number, anomaly).is_ok())
                     {
                         let repro = Self { name: name.clone(), repro: source.repro(number) };
                         match all.get_mut(at) {

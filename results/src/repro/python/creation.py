@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from model import with_suffix
-from runtime import BUSY, Anomaly, Session, show
+from rounds import Session
+from runtime import BUSY, Anomaly, show
 
 
 def check_creation(session: Session) -> None:

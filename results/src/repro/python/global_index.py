@@ -7,7 +7,8 @@ import time
 from items import encode_key, restore, written_keys
 from model import Key, key_attributes, key_of, plain
 from pages import entry_for, key_names, read_pages, schema_of
-from runtime import Anomaly, Json, Session, show
+from rounds import Session
+from runtime import Anomaly, Json, show
 
 
 def lasting_difference(session: Session, request: Json, table: dict[Key, Json], keys: set[Key]) -> dict[Key, str]:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from model import KEY_NAMES, Key, key_of, target
 from ordering import check_order, operations_of
-from runtime import Json, Session
+from rounds import Session
+from runtime import Json
 
 
 def encode_key(key: Key) -> Json:

@@ -8,7 +8,8 @@ from dataclasses import replace
 from items import read_back, restore
 from model import KEY_NAMES, holds, key_attributes, key_of, plain, project
 from ordering import Operation, check_order, operations_of
-from runtime import Anomaly, Call, Json, Session, show
+from rounds import Session
+from runtime import Anomaly, Call, Json, show
 
 # An item that moves within an index may end several pages, once for each write.
 CURSOR_REPEATS_MAX = 20

@@ -10,7 +10,8 @@ import functools
 import time
 
 from model import apply, key_attributes, key_of, plain, target, with_suffix
-from runtime import Anomaly, Call, Json, Session, show
+from rounds import Session
+from runtime import Anomaly, Call, Json, show
 
 
 class Consumer:

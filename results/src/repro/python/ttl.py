@@ -8,7 +8,8 @@ from email.utils import parsedate_to_datetime
 from typing import Any
 
 from model import apply, key_attributes, plain, target, with_suffix
-from runtime import THREADS, Anomaly, Call, Json, Session, show
+from rounds import Session
+from runtime import THREADS, Anomaly, Call, Json, show
 
 # Numbers above this are times in seconds since the epoch.
 TIMESTAMP_MIN = 10**9

@@ -1,0 +1,140 @@
+"""Sends a counterexample's requests in order, and checks the response to the last."""
+
+from __future__ import annotations
+
+import json
+import time
+import uuid
+
+from aspects import CANCELED, aspect_of, is_wrong, items_of, members_of, unordered, verdict, without
+from records import Rejected, StreamReader, WrongRecord
+from runtime import BUSY, Call, Connection, Json, run, show
+
+# The start of every table name in CASE. Each run of the script replaces it.
+TABLE_PREFIX = "repro-table-"
+PAGES_MAX = 256
+# One replica of a global index may lag behind another, so a read of one must be wrong this many times in a row.
+CONFIRMATIONS = 12
+TRANSIENT_REASONS = {"ProvisionedThroughputExceeded", "ThrottlingError", "TransactionConflict"}
+
+
+def deliver(session: Connection, api: str, params: Json) -> Call:
+    """Sends a request, again if it was throttled. A rejection for what it says is its response."""
+    for _ in range(100):
+        call = session.exchange(session.clients[0], api, params)
+        codes = {reason.get("Code") for reason in members_of(call)} if call.error == CANCELED else set()
+        # 501 says that the request is not supported.
+        if call.status >= 500 and call.status != 501:
+            raise RuntimeError(f"{api} failed with {call.error}, so its outcome is unknown")
+        if call.error not in BUSY and not codes & TRANSIENT_REASONS:
+            session.calls.append(call)
+            return call
+        time.sleep(0.2)
+    raise RuntimeError(f"{api} is throttled")
+
+
+def perform(session: Connection, api: str, params: Json) -> list[Call]:
+    """Sends a request, and follows its pages, segments and unprocessed members."""
+    calls: list[Call] = []
+    while len(calls) < PAGES_MAX:
+        calls.append(deliver(session, api, params))
+        response = calls[-1].response
+        if calls[-1].error:
+            break
+        if unprocessed := response.get("UnprocessedItems") or response.get("UnprocessedKeys"):
+            if api == "BatchGetItem":  # Some servers leave the options out.
+                unprocessed = {name: {**params["RequestItems"][name], **one} for name, one in unprocessed.items()}
+            params = {**params, "RequestItems": unprocessed}
+            time.sleep(0.1)
+        elif response.get("NextToken"):
+            params = {**params, "NextToken": response["NextToken"]}
+        elif "LastEvaluatedKey" in response and api != "ExecuteStatement":
+            params = {**params, "ExclusiveStartKey": response["LastEvaluatedKey"]}
+        elif params.get("Segment", 0) + 1 < params.get("TotalSegments", 0):
+            params = {**params, "Segment": params["Segment"] + 1}
+            params.pop("ExclusiveStartKey", None)
+        else:
+            break
+    return calls
+
+
+def await_index(session: Connection, index: Json) -> list[Call]:
+    """Scans a global index until it has caught up, holds what it never had to, or --settle has passed."""
+    deadline, logged = time.monotonic() + session.options.settle, len(session.calls)
+    while True:
+        del session.calls[logged:]
+        pages = perform(session, "Scan", index["scan"])
+        if pages[-1].error:
+            raise RuntimeError(f"the Scan of the index failed with {pages[-1].error}")
+        entries = unordered(items_of(pages))
+        is_impossible = without(entries, unordered(index["entries"] + index["past_entries"]))
+        if entries == unordered(index["entries"]) or is_impossible or time.monotonic() > deadline:
+            return pages
+        time.sleep(0.25)
+
+
+def read_index(session: Connection, case: Json, request: Json) -> list[Call]:
+    """Reads a global index once it has caught up. Returns a read that is right, if there is one."""
+    logged = len(session.calls)
+    for _ in range(CONFIRMATIONS):
+        del session.calls[logged:]
+        calls = await_index(session, request["index"])
+        if case["aspect"] != "index":
+            if unordered(items_of(calls)) != unordered(request["index"]["entries"]):
+                raise RuntimeError("the index does not match its table; if it only lags, raise --settle")
+            calls = perform(session, request["api"], request["params"])
+        if case["aspect"] == "index" or not is_wrong(case, aspect_of(case, calls)):
+            break
+    return calls
+
+
+def send_all(session: Connection, case: Json) -> list[Call]:
+    """Sends the requests, and returns the calls of the last."""
+    streams: dict[str, StreamReader] = {}
+    for request in case["requests"]:
+        is_last = request is case["requests"][-1]
+        if is_last and "index" in request:
+            return read_index(session, case, request)
+        if request["api"] != "GetRecords":
+            calls = perform(session, request["api"], request["params"])
+            continue
+        stream = streams[request["table"]] = streams.get(request["table"]) or StreamReader(session, request["table"])
+        owed = stream.poll(request["iterator"], request["records"], session.options.settle * (4 if is_last else 1))
+        if owed and is_last and case["aspect"] == "record":
+            if case["found"] is not None:
+                raise RuntimeError("the stream did not catch up; raise --settle")
+            raise WrongRecord(owed, None)
+        calls = [Call("GetRecords", {}, {}, "", 200, {}, 0, 0)]
+    return calls
+
+
+def check_sequence(session: Connection, case: Json) -> int:
+    """Prints the requests with their responses, compares the last, and returns the exit code."""
+    for table in case["tables"]:  # An active table may still be unknown to requests for items.
+        session.require("Scan", TableName=table["TableName"], Limit=1)
+    session.calls = []
+    try:
+        calls = send_all(session, case)
+    except WrongRecord as wrong:
+        due, came = wrong.args
+        result = ("the item's next stream record", [due], came, True)
+    except Rejected:
+        if case["aspect"] != "outcome":
+            raise
+        result = (case["subject"], case["expected"], session.calls[-1].error, True)
+    else:
+        if case["aspect"] == "record":
+            result = (case["subject"], ["the records of the writes"], "the records of the writes", False)
+        else:
+            actual = aspect_of(case, calls)
+            result = (case["subject"], case["expected"], actual, is_wrong(case, actual))
+    finally:
+        for call in session.calls:
+            print(f"{call.api} {show(call.params)}\n  -> {show(call.response)}")
+    return verdict(*result)
+
+
+def main(case: Json) -> int:
+    """Runs the counterexample on new tables, and returns the exit code."""
+    case = json.loads(json.dumps(case).replace(TABLE_PREFIX, f"repro-{uuid.uuid4().hex[:12]}-"))
+    return run(case["tables"], lambda options: Connection(options, ""), lambda session: check_sequence(session, case))

@@ -1,0 +1,157 @@
+//! What the script of a finding of the check `api` sends: exactly the requests of its counterexample, on tables of its own.
+//!
+//! The reference model adds what the script has to wait for: the records of a stream, and the entries of a global index.
+
+use std::sync::Arc;
+
+use growler_checker::internal::api::{
+    Aspect, Call, Database, Index, Item, Outcome, Request, Schema, Search, Text,
+};
+use growler_checker::internal::facts::api::Counterexample;
+use serde_json::{Value, json};
+
+use crate::narrative::api::subject;
+
+/// The script replaces this start of each table's name by a unique one.
+const TABLE_PREFIX: &str = "repro-table-";
+
+const UNSPECIFIED: &str = "AWS does not document the effect of one of the requests";
+const UNREPEATABLE: &str = "the expected response depends on a request that failed or stayed indeterminate, which a script cannot repeat";
+
+/// The fields of a script's `CASE`. The error says why there is no script.
+pub(super) fn derive(counterexample: &Counterexample) -> Result<Vec<(&'static str, Value)>, &'static str> {
+    let (tables, requests) = renamed(counterexample);
+    let (difference, last) = (&counterexample.difference, requests.last().ok_or("it has no requests")?);
+    let mut model = Model::default();
+    tables.iter().for_each(|schema| model.database.create(schema));
+    let entries = requests.iter().map(|request| model.step(request)).collect::<Result<Vec<_>, _>>()?;
+    if model.stored(last, difference.aspect).is_some_and(|value| !difference.expected.contains(&value)) {
+        return Err(UNREPEATABLE);
+    }
+    let create = |schema: &Schema| Request::from(Call::CreateTable(schema.clone())).body();
+    let member_table = difference.member.and_then(|at| last.gets().get(at)).map(|get| &get.table);
+    Ok(vec![
+        ("tables", tables.iter().map(create).collect()),
+        ("requests", entries.into()),
+        ("subject", subject(difference).into()),
+        ("aspect", json!(difference.aspect)),
+        ("member", json!(difference.member)),
+        ("member_table", json!(member_table)),
+        ("expected", json!(difference.expected)),
+        ("found", difference.actual.clone()),
+    ])
+}
+
+/// Renames every table, also one that does not exist, so that a script touches none but its own.
+fn renamed(counterexample: &Counterexample) -> (Vec<Schema>, Vec<Arc<Request>>) {
+    let mut names = Vec::<Text>::new();
+    let mut rename = |name: &mut Text| {
+        let at = names.iter().position(|known| known == name).unwrap_or(names.len());
+        names.extend((at == names.len()).then(|| name.clone()));
+        *name = format!("{TABLE_PREFIX}{}", at + 1).into();
+    };
+    let mut tables = counterexample.tables.clone();
+    tables.iter_mut().for_each(|schema| rename(&mut schema.name));
+    let requests = counterexample.requests.iter().map(|request| {
+        let mut request = Request::clone(request);
+        match &mut request.call {
+            Call::CreateTable(schema) => rename(&mut schema.name),
+            Call::Write(write) => rename(&mut write.table),
+            Call::Get(get) => rename(&mut get.table),
+            Call::Search(search) => rename(&mut search.table),
+            Call::Poll(poll) => rename(&mut poll.table),
+            Call::BatchWrite(all) | Call::TransactWrite(all) => {
+                all.iter_mut().for_each(|one| rename(&mut one.table))
+            }
+            Call::BatchGet(all) | Call::TransactGet(all) => {
+                all.iter_mut().for_each(|one| rename(&mut one.table))
+            }
+        }
+        Arc::new(request)
+    });
+    (tables, requests.collect())
+}
+
+/// A correct server.
+#[derive(Default)]
+struct Model {
+    database: Database,
+    /// Every item that a table has held, with the table's name.
+    versions: Vec<(Text, Item)>,
+    /// A write had an unspecified result.
+    is_uncertain: bool,
+}
+
+impl Model {
+    /// Applies a request, and returns its entry in the case.
+    fn step(&mut self, request: &Arc<Request>) -> Result<Value, &'static str> {
+        let mut entry = json!({"api": request.operation(), "params": request.body()});
+        match &request.call {
+            Call::Poll(poll) => {
+                // An iterator at LATEST makes the unread records optional.
+                self.database.observe(0, request, &Outcome::Failed);
+                let table = self.database.table(&poll.table);
+                let records: Vec<_> = table.into_iter().flat_map(|table| table.pending_records()).collect();
+                if self.is_uncertain || records.iter().any(|expected| expected.record.is_none()) {
+                    return Err(UNSPECIFIED);
+                }
+                entry = json!({"api": entry["api"], "table": poll.table, "iterator": poll.iterator, "records": records});
+            }
+            Call::Search(search) if search.rounds > 0 && self.database.invalidity(request).is_none() => {
+                if self.is_uncertain {
+                    return Err(UNSPECIFIED);
+                }
+                self.global_index(search).into_iter().for_each(|index| entry["index"] = index);
+            }
+            _ if request.writes().is_empty() => {}
+            _ => {
+                self.is_uncertain |= !self.database.assume(request);
+                for table in self.database.tables() {
+                    self.versions.extend(table.items().map(|item| (table.schema.name.clone(), item.clone())));
+                }
+            }
+        }
+        Ok(entry)
+    }
+
+    /// The Scan of the index that a request reads, the entries that it must come to hold, and those that it may show before.
+    fn global_index(&self, search: &Search) -> Option<Value> {
+        let table = self.database.table(&search.table)?;
+        let index = table.schema.index(search.index.as_ref()?)?;
+        let entry_of = |item: &Item| entry(&table.schema, index, item);
+        let entries: Vec<Item> = table.items().filter_map(entry_of).collect();
+        let versions = self.versions.iter().filter(|(name, _)| *name == search.table);
+        let mut past: Vec<Item> = versions.filter_map(|(_, item)| entry_of(item)).collect();
+        past.retain(|entry| !entries.contains(entry));
+        past.sort_unstable();
+        past.dedup();
+        let scan = Search { index: search.index.clone(), rounds: 1, ..Search::scan(&search.table) };
+        Some(
+            json!({"scan": Request::from(Call::Search(scan)).body(), "entries": entries, "past_entries": past}),
+        )
+    }
+
+    /// What a plain read must return now. None for other requests.
+    fn stored(&self, read: &Request, aspect: Aspect) -> Option<Value> {
+        let table = self
+            .database
+            .table(read.tables().next()?)
+            .filter(|_| read.is_plain_read() && !self.is_uncertain)?;
+        match (&read.call, aspect) {
+            (Call::Get(get), Aspect::Item) => Some(json!(table.item(&table.schema.key.extract(&get.key)))),
+            (Call::Search(_), Aspect::Items) => {
+                let mut items: Vec<_> = table.items().collect();
+                items.sort_unstable();
+                Some(json!(items))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// An item's entry in an index, if it has the index's keys.
+fn entry(schema: &Schema, index: &Index, item: &Item) -> Option<Item> {
+    let mut entry = item.clone();
+    entry.retain(|name, _| schema.projects(index, name));
+    index.key.attributes().all(|key| item.contains_key(&key.name)).then_some(entry)
+}
