@@ -30,6 +30,8 @@ async fn filters_find_what_their_operators_say() {
     for (condition, expected) in [
         (test("EQ", text("plum")), vec![3]),
         (test("NE", text("plum")), vec![1, 2, 4]),
+        (test("EQ", json!([{"L": []}])), vec![]),
+        (test("NE", json!([{"M": {}}])), vec![1, 2, 3, 4]),
         (test("LT", text("apricot")), vec![1]),
         (test("LE", text("apricot")), vec![1, 2]),
         (test("GT", text("apricot")), vec![3]),

@@ -156,7 +156,13 @@ impl Expectation {
                     attribute_value_list: values,
                     comparison_operator: self.comparison_operator,
                 };
-                test.condition(name, false)
+                // Surprisingly, NOT_CONTAINS fails on a missing attribute.
+                Ok(match test.condition(name, false)? {
+                    lacks @ Condition::Not(_) => {
+                        Condition::And(vec![Condition::AttributeExists(Path::attribute(name)), lacks])
+                    }
+                    other => other,
+                })
             }
             (None, _) if self.attribute_value_list.is_some() => {
                 wrong("AttributeValueList can only be used with a ComparisonOperator".to_owned())
@@ -230,7 +236,8 @@ fn check_values(operator: &str, values: &[AttributeValue], only_its_types: bool)
         return Err(invalid("AttributeValues inside AttributeValueList must be of same type"));
     }
     let taken: &[&str] = match operator {
-        "EQ" | "NE" => &["S", "N", "B", "SS", "NS", "BS"],
+        "EQ" | "NE" => return Ok(()),
+        "CONTAINS" | "NOT_CONTAINS" => &["S", "N", "B", "BOOL", "NULL"],
         "BEGINS_WITH" => &["S", "B"],
         _ => &["S", "N", "B"],
     };
