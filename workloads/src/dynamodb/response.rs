@@ -99,6 +99,7 @@ fn members(
         None if is_good && COMPLAINTS.iter().any(|name| members.contains_key(*name)) => {
             return Err(garbage("an error without a name"));
         }
+        None if is_good && is_verbatim => Ok((members, None)),
         None if is_good => {
             normalization::complete(operation, &mut members, &mut odd);
             Ok((members, None))

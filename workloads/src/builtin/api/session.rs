@@ -22,8 +22,8 @@ use rand::{RngExt, SeedableRng};
 use super::grammar::Round;
 use super::shrinker::{Sequence, Shrinker};
 
-/// How long an index or stream gets to catch up during the load.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// How long an index or stream gets to catch up during the load. Within these bounds it is a few times the longest lag so far.
+const PATIENCE: [Duration; 2] = [Duration::from_millis(300), Duration::from_secs(5)];
 
 /// The longest pause between two reads of an index or stream that lags.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
@@ -83,6 +83,13 @@ impl<T: Into<Arc<Request>>> From<T> for Step {
     }
 }
 
+impl Step {
+    /// Its place in [`Session::lags`].
+    fn lag(&self) -> usize {
+        usize::from(matches!(self.request.call, Call::Poll(_)))
+    }
+}
+
 fn scan(table: &Text) -> Request {
     Call::Search(Search::scan(table)).into()
 }
@@ -110,6 +117,8 @@ pub(super) struct Session {
     reads_back: bool,
     /// Whether the server supports reading streams.
     has_streams: bool,
+    /// The longest that a global index, and a stream, took to catch up. None before one has.
+    lags: [Option<Duration>; 2],
 }
 
 impl Session {
@@ -129,6 +138,7 @@ impl Session {
             shrinker: None,
             reads_back: true,
             has_streams: true,
+            lags: [None; 2],
         }
     }
 
@@ -366,6 +376,13 @@ impl Session {
             Verdict::Lagging => self.wait(&mut step, now, ending),
             Verdict::Suspect => confirm(&mut step),
             Verdict::Unchecked => self.retries(&mut step, outcome, now, ending),
+            Verdict::Agrees
+                if matches!(step.request.call, Call::Poll(_) | Call::Search(Search { rounds: 1, .. })) =>
+            {
+                let lag = &mut self.lags[step.lag()];
+                *lag = (*lag).max(step.since.map(|since| now.saturating_sub(since)));
+                false
+            }
             Verdict::Agrees | Verdict::Overdue(_) => false,
         };
         if again {
@@ -407,7 +424,10 @@ impl Session {
         let table = step.request.tables().next().and_then(|name| self.database.table(name));
         let is_old = matches!(step.request.call, Call::Search(_))
             && table.is_some_and(|table| table.lagging().all(|key| step.parked.contains(key)));
-        if ending.is_none() && (waited >= PATIENCE || is_old) {
+        let patience =
+            self.lags[step.lag()].map_or(PATIENCE[1], |lag| (lag * 4).clamp(PATIENCE[0], PATIENCE[1]));
+        if ending.is_none() && (waited >= patience || is_old) {
+            self.lags[step.lag()] = Some(if is_old { patience / 4 } else { patience / 2 });
             // LATEST would skip the records that are still due.
             let skips = |next: &mut Step| {
                 matches!(next.request.call, Call::Poll(Poll { iterator: Some(IteratorType::Latest), .. }))
@@ -433,6 +453,10 @@ impl Session {
         now: Duration,
         (ending, knowledge): (Option<Ending>, &Knowledge),
     ) {
+        if mismatch.kind == Kind::WrongStreamContent {
+            // What it waited for was missing, not late.
+            self.lags[1] = Some(Duration::ZERO);
+        }
         let is_rejection = matches!(mismatch.kind, Kind::ValidRequestRejected | Kind::MissingTable);
         match &step.request.call {
             Call::Search(search) if is_rejection && step.request.is_plain_read() => {

@@ -18,6 +18,12 @@ enum Test { Equality, Order, Between, In, Existence, Type, Prefix, Contains, Siz
 #[rustfmt::skip]
 enum Verb { Set, Compute, Copy, Remove, Add, Delete }
 
+/// Whether `path` lies below `outer`. No update copies a value into itself: dynalite then recurses until it crashes, and a
+/// dead server hides all its other defects.
+fn is_inside(path: &Path, outer: &Path) -> bool {
+    path != outer && path.0.starts_with(&outer.0)
+}
+
 impl Round {
     fn is_legacy(&self) -> bool {
         self.syntax == Syntax::Legacy
@@ -260,11 +266,13 @@ impl Round {
             Verb::Set => Action::Set(path, Operand::Value(self.value(depth))),
             Verb::Remove => Action::Remove(path),
             Verb::Copy if syntax == Syntax::Expression && self.chance(50) => {
-                let source = if self.chance(70) { path.clone() } else { self.path(item) };
+                let other = Some(self.path(item)).filter(|other| !is_inside(&path, other) && self.chance(30));
+                let source = other.unwrap_or_else(|| path.clone());
                 Action::Set(path, Operand::IfNotExists(source, Box::new(Operand::Value(self.value(1)))))
             }
             Verb::Copy => {
-                Action::Set(path.clone(), Operand::Path(self.path_to(item, |_| true).unwrap_or(path)))
+                let source = self.path_to(item, |_| true).filter(|source| !is_inside(&path, source));
+                Action::Set(path.clone(), Operand::Path(source.unwrap_or(path)))
             }
             Verb::Compute => self.computation(item, path),
             verb => {
@@ -298,15 +306,16 @@ impl Round {
         let source =
             self.path_to(item, |value| matches!(value, N(_) | L(_))).unwrap_or_else(|| other.clone());
         let kind = if matches!(source.resolve(item), Some(L(_))) { Type::L } else { Type::N };
-        let target = if self.chance(80) { source.clone() } else { other };
+        let target = if self.chance(80) || other.overlaps(&source) { source.clone() } else { other };
         let first = match self.syntax == Syntax::Expression
             && self.chance(if source.resolve(item).is_some() { 20 } else { 80 })
         {
             true => Operand::IfNotExists(source, Box::new(Operand::Value(self.value_of(kind, 1)))),
             false => Operand::Path(source),
         };
-        let second =
-            self.path_to(item, |value| value.kind() == kind).filter(|_| self.maybe(Toggle::Copies, 20));
+        let second = self
+            .path_to(item, |value| value.kind() == kind)
+            .filter(|second| !is_inside(&target, second) && self.maybe(Toggle::Copies, 20));
         let mut pair =
             Box::new([first, second.map_or_else(|| Operand::Value(self.value_of(kind, 1)), Operand::Path)]);
         if self.chance(20) {
