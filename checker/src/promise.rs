@@ -340,8 +340,13 @@ mod tests {
                 let complete = ["isolation", "stream", "global-table", "restore"];
                 let traces =
                     |check: &dyn Check| check.name() == "provenance" || complete.contains(&check.name());
-                assert!(checks.iter().any(|check| traces(&**check)), "{model} as {promise}");
-                assert!(checks.len() > 1 || complete.contains(&checks[0].name()), "{model} as {promise}");
+                if ["api", "api-concurrent"].contains(model) {
+                    // The reference model computes each value, so none can come from nowhere.
+                    assert_eq!(checks.len(), 1, "{model} as {promise}");
+                } else {
+                    assert!(checks.iter().any(|check| traces(&**check)), "{model} as {promise}");
+                    assert!(checks.len() > 1 || complete.contains(&checks[0].name()), "{model} as {promise}");
+                }
                 assert!(find(promise).is_some_and(|promise| promise.checked));
             }
             let is_checked = crate::model::find(model).unwrap().checked;

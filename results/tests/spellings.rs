@@ -81,6 +81,23 @@ fn write(directory: &Path, events: &[Value], (format, names): (&str, Names)) -> 
     file
 }
 
+/// As [`step`], for DynamoDB's own operations on one item. Their requests have no names to spell.
+fn api_step(held: &mut Vec<i64>, n: i64, is_read: bool) -> (&'static str, Value, Value) {
+    let (key, value) = (json!({"S": "$k"}), |n: i64| json!({"N": format!("${n}")}));
+    let (f, call, response) = if n == 1 {
+        let partition = json!({"name": "pk", "type": "S"});
+        ("CreateTable", json!({"create_table": {"name": "t", "key": {"partition": partition}}}), json!({}))
+    } else if is_read {
+        let item = held.last().map(|last| json!({"pk": key, "v": value(*last)}));
+        ("GetItem", json!({"get": {"table": "t", "key": {"pk": key}}}), json!({"Item": item}))
+    } else {
+        held.push(n);
+        let change = json!({"put": {"v": value(n)}});
+        ("PutItem", json!({"write": {"table": "t", "key": {"pk": key}, "change": change}}), json!({}))
+    };
+    (f, json!({"request": {"call": call}}), response)
+}
+
 /// The function, argument and result of operation `n` on an object that holds a list of numbers.
 fn step(model: &str, held: &mut Vec<i64>, n: i64, is_read: bool) -> (&'static str, Value, Value) {
     let (all, last) = (held.iter().map(name).collect::<Value>(), held.last().map(name).unwrap_or_default());
@@ -92,6 +109,7 @@ fn step(model: &str, held: &mut Vec<i64>, n: i64, is_read: bool) -> (&'static st
         json!({"sequence": format!("${new}"), "event": event, "key": name(7), "old": old, "new": new})
     };
     let (f, argument) = match (model, is_read) {
+        ("api" | "api-concurrent", _) => return api_step(held, n, is_read),
         ("restore", _) if n == LAST => {
             let request = json!({"source": {"time_ns": 100}, "tolerance_ns": 0, "transactions": true});
             let items: Value = held.last().iter().map(|last| json!([name(7), name(last)])).collect();
@@ -166,7 +184,8 @@ fn history(model: &str, seed: u64, is_faulty: bool) -> Vec<Value> {
             }
             events.push(event);
         }
-        if n % 2 == 0 && n < LAST && rng.random() {
+        // In `api`, a table has only one client.
+        if n % 2 == 0 && n < LAST && model != "api" && rng.random() {
             let length = events.len();
             events.swap(length - 3, length - 2);
         }
@@ -243,6 +262,9 @@ fn malformed(model: &str) -> Vec<(&'static str, Value, Value, bool)> {
             result("read", Value::Null),
             argument("transfer", json!({"from": 1, "amount": 1})),
         ],
+        "api" | "api-concurrent" => {
+            vec![argument("PutItem", json!(1)), argument("GetItem", json!({"request": {"call": "get"}}))]
+        }
         "queue" => vec![argument("replica-read", Value::Null)],
         "unordered-queue" => vec![result("drain", json!(1))],
         "global-table" => vec![argument("write", json!(1))],

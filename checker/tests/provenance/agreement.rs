@@ -22,10 +22,13 @@ fn show(events: &[Event]) -> String {
     events.iter().map(|event| serde_json::to_string(event).expect("JSON") + "\n").collect()
 }
 
+/// The models that compute each value from the requests. `tests/api` has their oracle.
+const COMPUTED: [&str; 2] = ["api", "api-concurrent"];
+
 /// Every pair that can be checked, with the check.
 fn pairs() -> Vec<(&'static str, &'static str, Box<dyn Check>)> {
     let mut pairs = Vec::new();
-    for model in models() {
+    for model in models().iter().filter(|model| !COMPUTED.contains(&model.name)) {
         for promise in promises() {
             let Ok(checks) = checks_for(model.name, promise.name) else { continue };
             // Who judges transactions looks at their values, too, and is compared with an oracle of his own.
@@ -131,7 +134,7 @@ fn certificates(model: &str, events: &[Event], anomalies: &[Anomaly], expected: 
 fn every_model_that_can_be_checked_is_among_them() {
     let with_own_oracle = ["list-append", "rw-register", "stream", "global-table", "restore"];
     let others = model::catalogue().iter().filter(|model| !with_own_oracle.contains(&model.name));
-    for model in others.filter(|model| model.checked) {
+    for model in others.filter(|model| model.checked && !COMPUTED.contains(&model.name)) {
         assert!(pairs().iter().any(|(name, ..)| *name == model.name), "{}", model.name);
     }
 }

@@ -24,6 +24,12 @@ use crate::support::{PATIENCE, code, run, stderr, stdout};
 /// On the generator's clock. 120 steps pass the time at which `index` adds an index.
 const STEP: Duration = Duration::from_millis(40);
 
+/// The most steps that a workload gets to show that it needs each action of its policy.
+const STEPS_MAX: u32 = 100_000;
+
+/// IAM actions, each with its resource.
+type Permissions = BTreeSet<(String, String)>;
+
 struct Unrecorded;
 
 impl Journal for Unrecorded {
@@ -74,12 +80,13 @@ async fn step(
     true
 }
 
-/// All exchanges of a short run, from set-up to clean-up.
+/// All exchanges of a short run, from set-up to clean-up. The load goes on until it has needed the `awaited` permissions.
 async fn exchanges(
     store: &Store,
     description: &Description,
     existing: Option<&str>,
     caps: Arc<Caps>,
+    mut awaited: Permissions,
 ) -> Vec<Exchange> {
     let endpoints = vec![Endpoint { name: "n1".to_owned(), url: store.url().to_owned(), connect_to: None }];
     let identity = Identity::from_environment(&endpoints).unwrap();
@@ -102,21 +109,45 @@ async fn exchanges(
             step(&*workload, &mut *generator, &client, time).await;
             time += STEP;
         }
+        let mut all = Vec::new();
+        while !awaited.is_empty() && time < STEPS_MAX * STEP {
+            step(&*workload, &mut *generator, &client, time).await;
+            time += STEP;
+            let new = exchange::take();
+            awaited = &awaited - &needed(&new);
+            all.extend(new);
+        }
         caps.begin_end();
         generator.finish();
-        while time < 400 * STEP && step(&*workload, &mut *generator, &client, time).await {
+        let end = time.max(120 * STEP) + 280 * STEP;
+        while time < end && step(&*workload, &mut *generator, &client, time).await {
             time += STEP;
         }
         caps.begin_clean_up();
         workload.tear_down(&client).await.unwrap();
         canary.tear_down(&client).await.unwrap();
-        exchange::take()
+        all.extend(exchange::take());
+        all
     })
     .await
 }
 
+/// The action of a PartiQL statement, and its table and index.
+fn parse_statement(statement: &str) -> (&'static str, &str, Option<&str>) {
+    let action = match statement[..6].to_uppercase().as_str() {
+        "INSERT" => "PartiQLInsert",
+        "UPDATE" => "PartiQLUpdate",
+        "DELETE" => "PartiQLDelete",
+        "SELECT" | "EXISTS" => "PartiQLSelect",
+        _ => panic!("{statement}"),
+    };
+    let mut names = statement[statement.find("\"growler-").unwrap() + 1..].split('"');
+    let table = names.next().unwrap();
+    (action, table, names.next().filter(|between| *between == ".").and_then(|_| names.next()))
+}
+
 /// The actions of these requests, each with its resource, as AWS's Service Authorization Reference has them.
-fn needed(exchanges: &[Exchange]) -> BTreeSet<(String, String)> {
+fn needed(exchanges: &[Exchange]) -> Permissions {
     let mut needed = BTreeSet::new();
     for exchange in exchanges {
         let request: Value = serde_json::from_slice(&exchange.request).unwrap();
@@ -125,7 +156,16 @@ fn needed(exchanges: &[Exchange]) -> BTreeSet<(String, String)> {
             needed
                 .insert((format!("dynamodb:{action}"), format!("arn:aws:dynamodb:*:*:table/{table}{below}")));
         };
-        if let Some(parts) = request["TransactItems"].as_array() {
+        if exchange.api.contains("Execute") {
+            let several = request["Statements"].as_array().or(request["TransactStatements"].as_array());
+            for member in several.map_or(std::slice::from_ref(&request), Vec::as_slice) {
+                let (action, table, index) = parse_statement(member["Statement"].as_str().unwrap());
+                need(action, table, "");
+                if index.is_some() {
+                    need(action, table, "/index/*");
+                }
+            }
+        } else if let Some(parts) = request["TransactItems"].as_array() {
             for (kind, part) in parts.iter().flat_map(|part| part.as_object().unwrap()) {
                 need(&format!("{kind}Item"), part["TableName"].as_str().unwrap(), "");
             }
@@ -143,7 +183,7 @@ fn needed(exchanges: &[Exchange]) -> BTreeSet<(String, String)> {
     needed
 }
 
-fn allowed(policy: &Value) -> BTreeSet<(String, String)> {
+fn allowed(policy: &Value) -> Permissions {
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     let mut allowed = BTreeSet::new();
     for statement in policy["Statement"].as_array().unwrap() {
@@ -179,9 +219,12 @@ async fn every_workload_sends_exactly_what_its_policy_allows() {
         let store = &stores[usize::from(!description.stores.contains(&"leader"))];
         // A cap that is never reached keeps the large items out.
         let caps = Arc::new(Caps::new(None, Some(1 << 40), None));
-        let needed = needed(&exchanges(store, description, None, caps).await);
-        let policy = json!(Policy::new(&[description], store.url(), None));
-        assert_eq!(needed, allowed(&policy), "{}", description.name);
+        let allowed = allowed(&json!(Policy::new(&[description], store.url(), None)));
+        // Generated requests need some actions only rarely. Tables are deleted after the load.
+        let mut awaited = allowed.clone();
+        awaited.retain(|(action, _)| description.model.starts_with("api") && !action.ends_with("Table"));
+        let needed = needed(&exchanges(store, description, None, caps, awaited).await);
+        assert_eq!(needed, allowed, "{}", description.name);
     };
     // The others need regions, or a clock that is the store's own.
     let plain = growler_workloads::workloads().iter().filter(|description| !description.is_opt_in());
@@ -210,7 +253,7 @@ async fn spending_stays_within_the_caps_and_an_existing_table_is_emptied() {
     ] {
         let description = growler_workloads::workloads().iter().find(|one| one.name == name).unwrap();
         let caps = Arc::new(Caps::new(None, (at == 0).then_some(cap), (at == 1).then_some(cap)));
-        let exchanges = exchanges(&store, description, existing, Arc::clone(&caps)).await;
+        let exchanges = exchanges(&store, description, existing, Arc::clone(&caps), Permissions::new()).await;
         let spent = spent(&exchanges)[at];
         assert!(caps.reached().is_some(), "{name}: {spent}");
         assert!((0.3 * cap as f64..=cap as f64).contains(&spent), "{name}: {spent} of {cap}");

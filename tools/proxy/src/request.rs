@@ -82,6 +82,22 @@ impl Request {
         elements(&self.body["TransactItems"]).iter().filter_map(Value::as_object).flatten()
     }
 
+    /// The IAM action of each PartiQL statement.
+    pub(crate) fn statement_actions(&self) -> impl Iterator<Item = &'static str> {
+        let members =
+            elements(&self.body["Statements"]).iter().chain(elements(&self.body["TransactStatements"]));
+        let statements =
+            std::iter::once(&self.body).chain(members).filter_map(|one| one["Statement"].as_str());
+        statements.map(|text| {
+            match text.split_whitespace().next().unwrap_or_default().to_uppercase().as_str() {
+                "INSERT" => "PartiQLInsert",
+                "UPDATE" => "PartiQLUpdate",
+                "DELETE" => "PartiQLDelete",
+                _ => "PartiQLSelect",
+            }
+        })
+    }
+
     /// The tables of a batch, each with its part of the request.
     pub(crate) fn batches(&self) -> impl Iterator<Item = (&String, &Value)> {
         self.body["RequestItems"].as_object().into_iter().flatten()

@@ -226,6 +226,17 @@ fn iam_authorizes_each_part_of_a_transaction() {
 }
 
 #[test]
+fn iam_authorizes_each_statement() {
+    let service = Service::start("--mode iam=CreateTable+PartiQLSelect");
+    let client = Client::with_table(&service);
+    let from = format!("FROM {} WHERE pk = 'a' AND sk = '1'", table()["TableName"]);
+    client.ok("ExecuteStatement", &json!({"Statement": format!("select * {from}")}));
+    let batch = json!({"Statements": [{"Statement": format!("DELETE {from}")}]});
+    let denied = client.call("BatchExecuteStatement", &batch);
+    assert!(denied["message"].as_str().unwrap().ends_with("dynamodb:PartiQLDelete"), "{denied}");
+}
+
+#[test]
 fn a_slow_table_is_unusable_until_it_is_active() {
     let status = |client: &Client<'_>| client.call("DescribeTable", &table())["Table"]["TableStatus"].take();
     let service = Service::start("--mode slow-table=600");

@@ -60,13 +60,14 @@ impl Mode for Expiry {
     }
 }
 
-/// The actions that an IAM policy allows. A transaction is no action itself: it needs one for each of its parts.
+/// The actions that an IAM policy allows. A transaction or a PartiQL call is no action itself: it needs one for each of its parts.
 pub(super) struct Policy(pub(super) Vec<String>);
 
 #[async_trait]
 impl Mode for Policy {
     async fn handle(&self, request: Request, next: Next<'_>) -> Reply {
         let mut needed: Vec<_> = request.actions().map(|(kind, _)| format!("{kind}Item")).collect();
+        needed.extend(request.statement_actions().map(str::to_owned));
         if needed.is_empty() {
             needed.push(request.operation.clone());
         }

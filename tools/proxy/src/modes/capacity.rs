@@ -177,9 +177,11 @@ impl Mode for Meter {
         if request.is("DeleteTable") {
             eprintln!("{}", self.bill());
         }
-        let is_write = request.is_write();
+        let is_write =
+            request.is_write() || request.statement_actions().any(|action| action != "PartiQLSelect");
+        let has_statements = request.statement_actions().next().is_some();
         let reads = ["GetItem", "Query", "Scan", "BatchGetItem", "TransactGetItems"];
-        if !is_write && !reads.contains(&request.operation.as_str()) {
+        if !is_write && !has_statements && !reads.contains(&request.operation.as_str()) {
             return next.send(request).await;
         }
         let is_unwanted = matches!(request.text("ReturnConsumedCapacity"), "" | "NONE");
