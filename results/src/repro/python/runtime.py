@@ -101,7 +101,7 @@ class Connection:
         """Sends exactly these parameters, once. An error response is a result like any other."""
         sent, error, self.local.body = time.monotonic(), "", params
         try:
-            response = getattr(client, xform_name(api))()
+            response = getattr(client, xform_name(api))(**params)
         except ClientError as failure:
             response, error = failure.response, failure.response["Error"]["Code"] or "an unnamed error"
         metadata = response.pop("ResponseMetadata")
