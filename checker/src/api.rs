@@ -22,6 +22,7 @@ mod request;
 mod response;
 mod search;
 mod stream;
+mod support;
 mod table;
 mod validation;
 mod value;
@@ -41,6 +42,7 @@ pub use request::{
 pub use response::{Outcome, Response};
 pub use search::CONFIRMATIONS;
 pub use stream::{ExpectedRecord, Record};
+pub use support::Support;
 pub use table::Table;
 pub use validation::Invalid;
 pub use value::{AttributeValue, Binary, Item, Text, Type};

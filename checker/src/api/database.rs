@@ -6,7 +6,7 @@ mod writes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::feature::Features;
+use super::feature::{Feature, Features};
 use super::mismatch::{Aspect, Defect, Difference, Kind, Mismatch, Origin, SUCCESS};
 use super::request::{Call, Request, Schema, Write};
 use super::response::{Outcome, VALIDATION};
@@ -113,7 +113,12 @@ impl Database {
     fn mismatch(&self, request: &Arc<Request>, (kind, difference): Defect) -> Box<Mismatch> {
         let mut sequence = self.restoration(request);
         sequence.push(Arc::clone(request));
-        Box::new(Mismatch { kind, difference, origin: None, features: Features::of(request), sequence })
+        let mut features = Features::of(request);
+        if (kind, difference.aspect) == (Kind::ValidRequestRejected, Aspect::Item) {
+            // The option was ignored, whatever the condition.
+            features = features.operations().union(vec![Feature::ReturnsOnFailure].into());
+        }
+        Box::new(Mismatch { kind, difference, origin: None, features, sequence })
     }
 
     /// A mismatch in the result of an earlier write, which the requests in `then` show.

@@ -167,6 +167,9 @@ fn is_comparable(condition: &Condition, item: &Item) -> bool {
 
 /// The item after an update. Every operand and list index refers to the item before it.
 pub(super) fn update(actions: &[Action], old: &Item, syntax: Syntax) -> Result<Item, Obstacle> {
+    if syntax == Syntax::Partiql && interact(actions) {
+        return Err(Obstacle::Unspecified);
+    }
     let results: Vec<_> =
         actions.iter().map(|action| Ok((action.path(), result(action, old, syntax)?))).collect();
     if results.iter().any(|result| matches!(result, Err(Obstacle::Unspecified))) {
@@ -187,6 +190,20 @@ pub(super) fn update(actions: &[Action], old: &Item, syntax: Syntax) -> Result<I
         assign(&mut new, &path.0, value);
     }
     Ok(new)
+}
+
+/// Whether the result would differ if the actions ran one after the other. No source rules that out for PartiQL.
+fn interact(actions: &[Action]) -> bool {
+    fn reads(operand: &Operand, name: &str) -> bool {
+        operand.path().is_some_and(|path| path.attribute() == name)
+            || operand.arguments().iter().any(|one| reads(one, name))
+    }
+    let depends = |one: &Action, other: &Action| {
+        let name = other.path().attribute();
+        (one.path().has_index() && one.path().attribute() == name)
+            || matches!(one, Action::Set(_, operand) if reads(operand, name))
+    };
+    actions.iter().any(|one| actions.iter().any(|other| !std::ptr::eq(one, other) && depends(one, other)))
 }
 
 /// What an action leaves at its path.

@@ -56,7 +56,7 @@ features! {
     Inline: "inline names and literals", Compact: "compact spelling", Parentheses: "parentheses",
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "Vec<Feature>", into = "Vec<Feature>")]
 pub struct Features(u128);
 
@@ -115,7 +115,8 @@ impl Features {
         Self(self.0 | other.0)
     }
 
-    pub(super) fn operations(self) -> Self {
+    #[must_use]
+    pub fn operations(self) -> Self {
         Self(self.0 & Self::OPERATIONS)
     }
 
@@ -136,7 +137,7 @@ impl Features {
         self.0 |= u128::from(condition) << feature as u32;
     }
 
-    pub(super) fn iterator(&mut self, iterator: Option<IteratorType>) {
+    fn iterator(&mut self, iterator: Option<IteratorType>) {
         match iterator {
             None | Some(IteratorType::TrimHorizon) => {}
             Some(IteratorType::Latest) => self.add(Feature::Latest),

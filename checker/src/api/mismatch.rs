@@ -128,8 +128,9 @@ impl Mismatch {
     /// item may show in several ways.
     #[must_use]
     pub fn reproduces(&self, original: Kind, start: u64) -> bool {
-        let is_about_items = |kind: Kind| kind.is_violation() && kind != Kind::WrongStreamContent;
-        (self.kind == original || (is_about_items(self.kind) && is_about_items(original)))
+        let is_stored = matches!(self.kind, Kind::WrongItem | Kind::RejectedRequestApplied);
+        (self.kind == original
+            || (is_stored && original.is_violation() && original != Kind::WrongStreamContent))
             && self.origin.is_none_or(|origin| origin >= start)
     }
 }

@@ -21,7 +21,8 @@ fn allowed(tables: &Tables, get: &Get, projection: &[Path]) -> Option<Vec<Option
 }
 
 fn check_item(tables: &Tables, get: &Get, actual: Option<&Item>) -> Option<Difference> {
-    let (allowed, actual) = (allowed(tables, get, &get.projection)?, returned(actual));
+    let (mut allowed, actual) = (allowed(tables, get, &get.projection)?, returned(actual));
+    allowed.dedup();
     (!allowed.contains(&actual)).then(|| Difference::new(Aspect::Item, allowed, actual))
 }
 
@@ -45,6 +46,13 @@ pub(super) fn check(tables: &Tables, request: &Request, response: &Response) -> 
             served.into_iter().find_map(|(at, (get, member))| {
                 Some(check_item(tables, get, member.item.as_ref())?.of_member(at))
             })
+        }
+        // No source says whether a PartiQL transaction has an entry for an item that is absent.
+        (Call::TransactGet(_), _)
+            if request.syntax == Syntax::Partiql
+                && gets.iter().any(|get| check_item(tables, get, None).is_none()) =>
+        {
+            None
         }
         (_, Some(Responses::ByMember(members))) => {
             Some(Difference::new(Aspect::Members, [gets.len()], members.len()))

@@ -14,7 +14,8 @@ use super::response::{Page, Read};
 use super::table::{Content, Table};
 use super::value::{AttributeValue, Item, canonical, sorted};
 
-/// If a fraction q of the reads is stale, chance gives the pattern with probability (q (1 − q))^n ≤ 4^−n.
+/// Each round has at least as many Scans as the read has pages. If so many requests meet a stale replica with probability q,
+/// chance gives the pattern with probability (q (1 − q))^n ≤ 4^−n.
 pub const CONFIRMATIONS: u32 = 12;
 
 /// What a read must return.
@@ -24,8 +25,8 @@ pub(super) struct Expectation {
     items: Vec<(Option<AttributeValue>, Item)>,
     /// Items that may come as well.
     optional: Vec<Item>,
-    /// So many further items may be anything.
-    unknown: usize,
+    /// The keys of items that may be anything.
+    unknown: Vec<Item>,
     /// The items in the key range, if that is certain.
     scanned: usize,
     is_inexact: bool,
@@ -91,7 +92,7 @@ impl<'a> Reader<'a> {
     fn add_unknown(&mut self, key: &Item) {
         if self.index.is_some() || !self.table.is_valid_key(key) || self.is_in_range(key) {
             // It may move between two pages, and be read twice.
-            self.expectation.unknown += 2;
+            self.expectation.unknown.extend([key.clone(), key.clone()]);
             self.expectation.is_inexact = true;
         }
     }
@@ -124,7 +125,9 @@ impl Expectation {
     }
 
     pub(super) fn check(&self, search: &Search, syntax: Syntax, read: &Read) -> Option<Difference> {
-        let total = |count: fn(&Page) -> Option<usize>| read.pages.iter().map(count).sum::<Option<usize>>();
+        let total = |count: fn(&Page) -> Option<usize>| {
+            read.pages.iter().try_fold(0_usize, |sum, page| Some(sum.saturating_add(count(page)?)))
+        };
         let is_exact = !self.is_inexact && !read.unfinished;
         let count = |aspect, expected: usize, actual: Option<usize>| {
             Difference::between(aspect, &expected, &actual.filter(|_| is_exact)?)
@@ -134,8 +137,13 @@ impl Expectation {
         let lists_items = search.select != Some(Select::Count);
         let is_ordered = !search.key.is_empty() && (syntax != Syntax::Partiql || search.order_by.is_some());
         let size = |page: &Page| page.items.len().max(page.scanned_count.max(page.count).unwrap_or(0));
-        let (largest, limit) = (read.pages.iter().map(size).max()?, search.limit.map(|limit| limit as usize));
-        (lists_items.then(|| self.check_items(&actual, read.unfinished)).flatten())
+        let (largest, limit) =
+            (read.pages.iter().map(size).max().unwrap_or(0), search.limit.map(|limit| limit as usize));
+        let items = match lists_items {
+            true => self.check_items(&actual, read.unfinished),
+            false => Difference::between(Aspect::Items, &Vec::new(), &sorted(actual.clone())),
+        };
+        items
             .or_else(|| (lists_items && is_ordered && is_exact).then(|| self.check_order(search, &actual))?)
             .or_else(|| count(Aspect::Count, self.items.len(), total(|page| page.count)))
             .or_else(|| count(Aspect::ScannedCount, self.scanned, total(|page| page.scanned_count)))
@@ -151,17 +159,21 @@ impl Expectation {
     fn check_items(&self, actual: &[Item], is_unfinished: bool) -> Option<Difference> {
         let expected: Vec<&Item> = self.returned().map(|(_, item)| item).collect();
         let (mut missing, mut optional) = (expected.clone(), self.optional.iter().collect::<Vec<_>>());
-        let (mut unknown, mut judged, mut has_extra) = (self.unknown, Vec::new(), false);
+        let (mut unknown, mut judged, mut has_extra) = (self.unknown.clone(), Vec::new(), false);
         for item in actual {
             let take = |list: &mut Vec<&Item>| {
                 list.iter().position(|one| *one == item).map(|at| list.remove(at).len())
             };
+            // A projection may have dropped the key.
+            let fits =
+                |key: &Item| key.iter().all(|(name, value)| item.get(name).is_none_or(|own| own == value));
             if take(&mut missing).is_some() {
                 judged.push(item);
-            } else if take(&mut optional).is_none() {
-                has_extra |= unknown == 0;
-                judged.extend((unknown == 0).then_some(item));
-                unknown = unknown.saturating_sub(1);
+            } else if take(&mut optional).is_none()
+                && unknown.iter().position(fits).map(|at| unknown.remove(at)).is_none()
+            {
+                has_extra = true;
+                judged.push(item);
             }
         }
         (has_extra || (!missing.is_empty() && !is_unfinished))

@@ -5,10 +5,10 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use super::mismatch::Origin;
-use super::request::{Index, Request, Schema, Syntax};
+use super::request::{Call, Index, Request, Schema, Syntax};
 use super::stream::{ExpectedRecord, Record, Stream};
 use super::validation::Validation;
-use super::value::{AttributeValue, Item};
+use super::value::{AttributeValue, Item, Type};
 
 /// An item, or its absence.
 pub(super) type Version = Option<Arc<Item>>;
@@ -67,6 +67,8 @@ pub struct Table {
     pub(super) cells: BTreeMap<Item, Cell>,
     /// The model has lost track. Nothing is checked until a plain Scan shows the items.
     pub(super) is_stale: bool,
+    /// Some item is unknown, and a plain Scan would show it.
+    pub(super) has_unknown_item: bool,
     /// Hashes of all entries that its global indexes ever had to hold. A lagging index may show any of them.
     entries: HashSet<u64>,
     /// The keys that were out of date in the last unpaged Scan of each global index.
@@ -82,6 +84,7 @@ impl Table {
             schema: Arc::new(schema),
             cells: BTreeMap::new(),
             is_stale: false,
+            has_unknown_item: false,
             entries: HashSet::new(),
             lagging: BTreeMap::new(),
             stream: Stream::default(),
@@ -92,6 +95,18 @@ impl Table {
     #[must_use]
     pub fn is_stale(&self) -> bool {
         self.is_stale
+    }
+
+    /// Whether the model needs a plain Scan to know its items again.
+    #[must_use]
+    pub fn needs_scan(&self) -> bool {
+        self.is_stale || self.has_unknown_item
+    }
+
+    /// The number of keys that must not be written again.
+    #[must_use]
+    pub fn frozen(&self) -> usize {
+        self.cells.values().filter(|cell| cell.is_frozen).count()
     }
 
     /// Whether the item with this canonical key must not be written again.
@@ -121,12 +136,6 @@ impl Table {
     /// The keys whose entries were out of date when a global index was last read.
     pub fn lagging(&self) -> impl Iterator<Item = &Item> {
         self.lagging.values().flatten()
-    }
-
-    /// Whether every record that the stream must deliver has arrived.
-    #[must_use]
-    pub fn has_stream_caught_up(&self) -> bool {
-        self.stream.owed().is_none()
     }
 
     /// The records that the stream has not delivered, in order for each item.
@@ -159,8 +168,16 @@ impl Table {
         let after = after.filter(|_| !self.is_frozen(key)).map(|after| after.map(Arc::new));
         after.iter().flatten().for_each(|item| self.note_entries(item));
         if let Some(view) = self.schema.stream {
+            let is_transaction = matches!(origin.request.call, Call::TransactWrite(_));
             let expected = match (before.certain(), after.as_ref().map(Option::as_deref)) {
-                (Some(None), Some(None)) => None,
+                // No source says what a transaction or a statement records when it deletes nothing.
+                (Some(None), Some(None)) if !is_transaction && origin.request.syntax != Syntax::Partiql => {
+                    None
+                }
+                (Some(None), Some(None)) => Some(ExpectedRecord {
+                    record: Some(Record::new(view, key, None, None)),
+                    is_optional: true,
+                }),
                 (Some(before), Some(after)) if before == after && is_silent(&origin.request, after) => None,
                 (Some(before), Some(after)) => Some(ExpectedRecord {
                     record: Some(Record::new(view, key, before, after)),
@@ -170,9 +187,12 @@ impl Table {
             };
             expected.into_iter().for_each(|expected| self.stream.expect(key, expected, Some(origin)));
         }
-        // An unknown result may have changed other items too, such as the one whose key it set.
-        self.is_stale |= after.is_none() && is_certain;
+        self.has_unknown_item |= after.is_none();
         self.may_have_invalid_keys |= after.is_none();
+        if after.is_none() && !self.is_valid_key(key) {
+            // Only a lenient server has stored it, which the Scan will show.
+            return;
+        }
         let cell = self.cell(key);
         cell.content = match (before, after) {
             (_, Some(after)) if is_certain => Content::Certain(after),
@@ -197,13 +217,14 @@ impl Table {
 
     /// Takes the items of a complete Scan, by key, as the truth.
     pub(super) fn adopt(&mut self, mut items: BTreeMap<Item, Item>) {
-        self.is_stale = false;
+        (self.is_stale, self.has_unknown_item) = (false, false);
         let keys: BTreeSet<Item> = self.cells.keys().chain(items.keys()).cloned().collect();
         for key in keys {
             let (item, content) = (items.remove(&key), self.content(&key));
             let is_known = content.versions().is_some() && content.admits(item.as_ref());
+            let stays_unknown = content.versions().is_none() && self.is_frozen(&key);
             item.iter().for_each(|item| self.note_entries(item));
-            if is_known {
+            if is_known || stays_unknown {
                 self.verify(&key, item.as_ref());
                 continue;
             }
@@ -218,11 +239,7 @@ impl Table {
                 if is_valid && !is_frozen { Content::Certain(item.map(Arc::new)) } else { Content::Unknown };
             *self.cell(&key) = Cell { content, is_frozen, ..ABSENT };
         }
-        self.forget_absent();
-    }
-
-    /// Keeps memory in proportion to the items that exist.
-    pub(super) fn forget_absent(&mut self) {
+        // This keeps memory in proportion to the items that exist.
         self.cells.retain(|_, cell| cell.is_frozen || cell.content.certain() != Some(None));
     }
 
@@ -242,9 +259,10 @@ fn hash(index: &Index, entry: &Item) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one((&index.name, entry))
 }
 
-/// Whether a write that changes nothing must have no stream record. No source says so for PartiQL, and equal maps may be
-/// stored differently.
+/// Whether a write that changes nothing must have no stream record. That is recorded neither for PartiQL, nor for all the
+/// ways in which equal collections may be stored differently.
 fn is_silent(request: &Request, item: Option<&Item>) -> bool {
-    let is_flat = |value: &AttributeValue| !matches!(value, AttributeValue::M(_) | AttributeValue::L(_));
-    request.syntax != Syntax::Partiql && item.is_some_and(|item| item.values().all(is_flat))
+    let is_scalar =
+        |value: &AttributeValue| value.kind().is_ordered() || matches!(value.kind(), Type::Bool | Type::Null);
+    request.syntax != Syntax::Partiql && item.is_some_and(|item| item.values().all(is_scalar))
 }

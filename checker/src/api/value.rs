@@ -121,6 +121,16 @@ impl AttributeValue {
         }
     }
 
+    /// The number of values that it consists of.
+    #[must_use]
+    pub fn count(&self) -> usize {
+        1 + match self {
+            Self::L(list) => list.iter().map(Self::count).sum(),
+            Self::M(members) => members.values().map(Self::count).sum(),
+            _ => 0,
+        }
+    }
+
     /// The bytes of a string or binary.
     pub(super) fn bytes(&self) -> Option<&[u8]> {
         match self {

@@ -6,7 +6,10 @@ use super::mismatch::{Aspect, Defect, Difference, Kind, SUCCESS};
 use super::request::{Call, Change, Request, ReturnValues, Schema, Syntax, Write};
 use super::response::{CONDITION_FAILED, DUPLICATE_ITEM, Response, VALIDATION, returned};
 use super::validation::{Invalid, Validation, has_bad_index_key};
-use super::value::{Item, canonical};
+use super::value::{AttributeValue, Item, canonical};
+
+/// The model does not know DynamoDB's limits on the size and depth of an item. It stops following one of so many values.
+const VALUES_MAX: usize = 1000;
 
 /// What a server said about one write.
 #[derive(Debug, Clone, Copy)]
@@ -33,7 +36,7 @@ pub(super) struct Prediction<'a> {
     syntax: Syntax,
     pub(super) validation: Validation,
     /// The item before, if it is known.
-    before: Option<Option<&'a Item>>,
+    pub(super) before: Option<Option<&'a Item>>,
     /// Whether its condition holds, if that is specified.
     pub(super) holds: Option<bool>,
     /// The item after, if the condition holds.
@@ -176,6 +179,9 @@ fn effect(
                 // Unlike the condition, operands see the key.
                 None => update(actions, &write.canonical_key(), syntax)?,
             };
+            if after.values().map(AttributeValue::count).sum::<usize>() > VALUES_MAX {
+                return Err(Obstacle::Unspecified);
+            }
             if has_bad_index_key(schema, &after) { Err(Invalid::IndexKey.into()) } else { Ok(Some(after)) }
         }
     }
@@ -190,6 +196,8 @@ pub enum Transition {
     Changed(Option<Item>),
     /// The item may now be anything.
     Unspecified,
+    /// DynamoDB rejects the write on this item. A lenient server may do anything.
+    Invalid,
 }
 
 /// One step of a single item under a Get or Write. `before` is none if it may be anything, and `response` if there was none.
@@ -221,12 +229,13 @@ pub fn transition(
             match response.and_then(|response| prediction.check(Reply::of(response))) {
                 Some((Kind::ValidRequestRejected, _)) | None => {}
                 Some((Kind::WrongErrorType(_), _)) if prediction.holds != Some(true) => {}
+                Some((Kind::InvalidRequestAccepted(_), _)) => return Transition::Invalid,
                 Some(_) => return Transition::Impossible,
             }
             match prediction.after {
                 _ if error.is_some() || prediction.holds == Some(false) => Transition::Unchanged,
                 Ok(after) => Transition::Changed(after),
-                Err(Obstacle::Invalid(_)) => Transition::Unchanged,
+                Err(Obstacle::Invalid(_)) => Transition::Invalid,
                 Err(Obstacle::Unspecified) => Transition::Unspecified,
             }
         }

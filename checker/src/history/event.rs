@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{CausalContext, Key, LazyValue, Name, Number, Reason, Timestamp, Version};
+use crate::api::OPERATIONS;
 
 /// Who an event belongs to: a numbered client process, or the nemesis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -199,6 +200,20 @@ impl Event {
             partition: None,
             intended: None,
             extra: None,
+        }
+    }
+
+    /// The same event. If its value is a request or response of the model `api`, that becomes text.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn compacted(self) -> Self {
+        let text = OPERATIONS
+            .contains(&&*self.f)
+            .then(|| serde_json::value::to_raw_value(&self.value).ok())
+            .flatten();
+        Self {
+            value: text.filter(|text| text.get().starts_with('{')).map_or(self.value, LazyValue::text),
+            ..self
         }
     }
 

@@ -17,9 +17,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::dynamodb::restore::{BACKUP, RESTORE, RESTORE_STEP};
 use growler_checker::history::{Key, Operation, Outcome, Overlaps, TRANSACTION, objects_of};
+use growler_checker::internal::api;
 use growler_checker::verdict::{Dropped, Facet};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 /// `exposure` in `results.json`: contention, by kind of write.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -94,7 +94,7 @@ impl Exposure {
                     let sort = if is_written { WriteKind::Blind } else { WriteKind::Check };
                     objects.entry(object).or_default().push(Write { call, ret, sort, ok });
                 }
-            } else if let Some(sort) = write_kind(operation.f(), operation.argument()) {
+            } else if let Some(sort) = write_kind(operation) {
                 // An exclusion without an operation covers all remaining observations of its kind.
                 let is_denied = denied.contains(&Some(operation.index)) || denied.contains(&None);
                 let ok = !is_denied && operation.outcome() == Outcome::Ok;
@@ -150,14 +150,17 @@ impl Exposure {
 }
 
 /// The kind of write, if the operation is one.
-fn write_kind(f: &str, argument: &Value) -> Option<WriteKind> {
-    match f {
+fn write_kind(operation: &Operation<'_>) -> Option<WriteKind> {
+    match operation.f() {
+        "PutItem" | "UpdateItem" => Some(WriteKind::Blind),
+        "DeleteItem" => Some(WriteKind::Delete),
+        f if api::OPERATIONS.contains(&f) => None,
         "read" | "replica-read" | "get" | FINAL_READ | BACKUP | RESTORE | RESTORE_STEP => None,
         "cas" => Some(WriteKind::Conditional),
         // A transfer is conditional on sufficient funds.
         "transfer" => Some(WriteKind::Conditional),
         "remove" => Some(WriteKind::Delete),
-        "write" if argument.is_null() => Some(WriteKind::Delete),
+        "write" if operation.argument().is_null() => Some(WriteKind::Delete),
         _ => Some(WriteKind::Blind),
     }
 }
@@ -173,7 +176,7 @@ fn average(operations: &[Operation<'_>]) -> f64 {
 mod tests {
     use growler_checker::history::{Event, EventType, Process, pair};
     use rand::{RngExt, SeedableRng};
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 
@@ -243,12 +246,12 @@ mod tests {
         let operations = pair(events).unwrap();
         let mut raced = [Raced::default(); 3];
         for one in &operations {
-            let Some(sort) = write_kind(one.f(), one.argument()) else { continue };
+            let Some(sort) = write_kind(one) else { continue };
             let end = |operation: &Operation<'_>| operation.ret.unwrap_or(usize::MAX);
             let overlaps = operations.iter().any(|other| {
                 other.call != one.call
                     && other.key() == one.key()
-                    && write_kind(other.f(), other.argument()).is_some()
+                    && write_kind(other).is_some()
                     && other.call < end(one)
                     && one.call < end(other)
             });

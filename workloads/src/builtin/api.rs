@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::join_all;
 use growler_checker::finding::NoteKind;
-use growler_checker::internal::api::{Call, Recorded, Schema, Text};
+use growler_checker::internal::api::{Call, Index, Recorded, Schema, Text};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use serde::Deserialize;
@@ -163,24 +163,28 @@ async fn create(
     client: &Client,
     (schema, table): &mut (Schema, Table),
 ) -> Result<(Vec<String>, Option<Consumer>), PrepareError> {
-    let mut missing = Vec::new();
+    let whole = schema.clone();
+    let without = |has_stream: bool, keeps: fn(&Index) -> bool| Schema {
+        stream: whole.stream.filter(|_| has_stream),
+        indexes: whole.indexes.iter().filter(|index| keeps(index)).cloned().collect(),
+        ..whole.clone()
+    };
+    let fallbacks = [
+        (without(false, |_| true), "streams"),
+        (without(true, |index| index.is_global), "local indexes"),
+        (without(true, |_| false), "indexes"),
+        (without(false, |_| false), "streams and indexes"),
+    ];
+    let (mut fallbacks, mut missing) = (fallbacks.into_iter().filter(|(one, _)| *one != whole), Vec::new());
     while let Err(error) = table.create(client).await {
-        let (PrepareError::Limited { reason, .. }
-        | PrepareError::Other(
-            SetUpError::Refused { reason, .. } | SetUpError::Unsupported { reason, .. },
-        )) = &error
-        else {
-            return Err(error);
-        };
-        let feature = match (schema.stream.take(), schema.indexes.pop()) {
-            (Some(_), index) => {
-                schema.indexes.extend(index);
-                "a stream"
-            }
-            (None, Some(_)) => "an index",
-            (None, None) => return Err(error),
-        };
-        missing.push(format!("tables with {feature}, because creating one failed: {reason}"));
+        let is_rejected = matches!(
+            error,
+            PrepareError::Limited { .. }
+                | PrepareError::Other(SetUpError::Refused { .. } | SetUpError::Unsupported { .. })
+        );
+        let Some((simpler, features)) = fallbacks.next().filter(|_| is_rejected) else { return Err(error) };
+        (*schema, missing) =
+            (simpler, vec![format!("{features}, because the server rejects tables with them")]);
         table.redefine(schema);
     }
     if schema.stream.is_none() {
@@ -248,7 +252,7 @@ impl Binding for Generated {
     }
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
-        let execution = Execution { client, node };
+        let execution = Execution { client, node, expects_missing_tables: self.sessions.is_some() };
         let unsendable = |why: String| Outcome::Fail(Failure::new("unsendable", why)).into();
         let answer = match Recorded::deserialize(&op.value).map(|recorded| recorded.request) {
             Ok(request) => match &request.call {

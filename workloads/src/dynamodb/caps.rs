@@ -80,7 +80,8 @@ pub struct CapReached {
 const NAMES: [&str; 3] = ["requests", "write units", "read units"];
 
 /// Errors of requests that DynamoDB evaluated, and so bills, although they had no effect.
-const BILLED: [&str; 4] = [
+const BILLED: [&str; 5] = [
+    "DuplicateItemException",
     "ConditionalCheckFailedException",
     "TransactionCanceledException",
     "TransactionConflictException",

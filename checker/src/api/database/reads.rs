@@ -134,13 +134,14 @@ impl Database {
         let items: BTreeMap<Item, Item> =
             read.items().map(|item| (table.schema.key.extract(&item), item)).collect();
         let mut keys = table.cells.keys().chain(items.keys());
+        let is_stray = |key: &Item| table.may_have_invalid_keys && !table.is_valid_key(key);
         let wrong = keys.find(|key| !table.content(key).admits(items.get(*key)));
         let search = Search::scan(name);
         let difference = || {
             Expectation::of_table(table, &search, Syntax::Expression).check(&search, Syntax::Expression, read)
         };
         let verdict = match wrong {
-            _ if table.is_stale => Verdict::Unchecked,
+            _ if table.is_stale || wrong.is_some_and(is_stray) => Verdict::Unchecked,
             Some(key) => {
                 let versions = table.content(key).versions().unwrap_or_default();
                 let of_item = Difference::new(Aspect::Item, versions, items.get(key));
@@ -220,7 +221,8 @@ impl Database {
         else {
             return Verdict::Unchecked;
         };
-        if poll.iterator == Some(IteratorType::Latest) {
+        // The records of a response that was not understood are gone too.
+        if poll.iterator == Some(IteratorType::Latest) || matches!(outcome, Outcome::Indeterminate) {
             table.stream.forgive();
         }
         let Outcome::Response(response) = outcome else { return Verdict::Unchecked };

@@ -38,12 +38,23 @@ impl Database {
             None => Verdict::Agrees,
         };
         let kind = if let Verdict::Mismatch(mismatch) = &verdict { Some(mismatch.kind) } else { None };
-        // Members of an invalid batch may have been applied in any order.
-        let is_unknown = matches!(kind, Some(Kind::InvalidRequestAccepted(_)))
-            || (fates.contains(&Fate::Indeterminate) && self.invalidity(request).is_some());
-        let results = predictions.into_iter().map(|prediction| prediction.after.ok().filter(|_| !is_unknown));
-        self.apply(op, request, &keys, results.zip(fates).collect());
-        if kind.is_some_and(Kind::is_violation) {
+        let is_accepted = matches!(kind, Some(Kind::InvalidRequestAccepted(_)));
+        // A lenient server may apply the members of an invalid batch in any order.
+        let is_unknown =
+            is_accepted || (fates.contains(&Fate::Indeterminate) && self.invalidity(request).is_some());
+        let is_doomed =
+            !is_statement_batch(request) && predictions.iter().any(|one| one.holds == Some(false));
+        let result = |(prediction, fate): (Prediction<'_>, Fate)| match fate {
+            _ if is_unknown => (None, fate),
+            Fate::Indeterminate if is_doomed || prediction.holds == Some(false) => {
+                (prediction.before.map(Option::<&Item>::cloned), fate)
+            }
+            _ => (prediction.after.ok(), fate),
+        };
+        let results = predictions.into_iter().zip(fates).map(result).collect();
+        self.apply(op, request, &keys, results);
+        // It may have changed other items too, such as one whose key it set.
+        if is_accepted || kind.is_some_and(Kind::is_violation) {
             self.lose_track(request);
         }
         verdict

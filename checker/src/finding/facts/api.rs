@@ -44,9 +44,7 @@ impl ApiFacts {
         let requests: Vec<_> = requests.iter().map(|request| clip(request.summary())).collect();
         let repeat = match reproduced {
             true => "",
-            false => {
-                " One client did not reproduce this, so it may depend on a fault, on timing or on other requests."
-            }
+            false => " This was not reproduced, so it may depend on a fault, on timing or on other requests.",
         };
         format!(
             "{}. Requests: {}. {}.{repeat}",
@@ -71,7 +69,7 @@ pub fn headline(kind: Kind, features: Features) -> String {
         Kind::WrongStreamContent => format!("A stream is wrong after {features}"),
         Kind::MissingTable => "A table is gone".to_owned(),
         Kind::InvalidRequestAccepted(reason) => format!("A request with {} was accepted", reason.describe()),
-        Kind::ValidRequestRejected => format!("{features} is not supported"),
+        Kind::ValidRequestRejected => format!("A valid {features} was rejected, or an option of it ignored"),
         Kind::WrongErrorType(Some(reason)) => {
             format!("A request with {} got the wrong error", reason.describe())
         }

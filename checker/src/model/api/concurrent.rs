@@ -4,15 +4,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{outcome, request};
-use crate::api::{Call, Item, Outcome, Request, Response, Schema, Text, Transition, transition};
+use crate::api::{
+    Call, Feature, Features, Item, Outcome, Request, Response, Schema, Support, Text, Transition, transition,
+};
+use crate::finding::{Note, NoteKind};
 use crate::history::{History, Operation};
 use crate::linearizability::modelled::{
     Modelled, Names, Said, Translated, Vocabulary, VocabularyError, Weak,
 };
 use crate::specification::Model;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
 const MODEL: &str = "api-concurrent";
+
+const AMBIGUOUS: &str = "the history is not linearizable, unless the server accepts updates that DynamoDB rejects; the workload \
+                         api lists those";
 
 /// A typical item in memory.
 const ITEM_BYTES: usize = 4096;
@@ -32,12 +38,52 @@ impl Check for Concurrent {
             Call::CreateTable(schema) => Some((schema.name.clone(), Arc::new(schema.clone()))),
             _ => None,
         };
-        Modelled::new(Items { schemas: creations.filter_map(schema).collect() }).examine(history, budget)
+        let schemas: BTreeMap<_, _> = creations.filter_map(schema).collect();
+        let examine =
+            |is_lenient| Modelled::new(Items { schemas: &schemas, is_lenient }).examine(history, budget);
+        let mut report = examine(false);
+        // Accepting an invalid request is no race, and only a warning in `api`.
+        if report.valid == Validity::Invalid {
+            let lenient = examine(true);
+            report = match lenient.valid {
+                Validity::Invalid => lenient,
+                Validity::Valid | Validity::Unknown => {
+                    Report { valid: Validity::Unknown, unknown: vec![AMBIGUOUS.to_owned()], ..lenient }
+                }
+            };
+        }
+        note_rejections(history, &mut report);
+        report
     }
 }
 
-struct Items {
-    schemas: BTreeMap<Text, Arc<Schema>>,
+/// Rejected requests constrain nothing, so a feature that is always rejected was not tested.
+fn note_rejections(history: &History<'_>, report: &mut Report) {
+    let mut support = Support::default();
+    for operation in history.operations() {
+        if let (Ok(recorded), Ok(Outcome::Response(response))) =
+            (request(operation, MODEL), outcome(operation.completion))
+        {
+            support.count(Features::of(&recorded.request), response.is_served());
+        }
+    }
+    let failing: Vec<_> = support.failing().map(|(feature, _)| feature).collect();
+    if failing.iter().any(|feature| matches!(feature, Feature::UpdateItem | Feature::GetItem)) {
+        report.valid = report.valid.max(Validity::Unknown);
+        report.unknown.push("the server rejected every UpdateItem or every GetItem".to_owned());
+    } else if !failing.is_empty() {
+        let names: Vec<_> = failing.iter().map(|feature| feature.name()).collect();
+        report.notes.push(Note::new(
+            NoteKind::NotTested,
+            format!("{}, which the server always rejected", names.join(", ")),
+        ));
+    }
+}
+
+struct Items<'s> {
+    schemas: &'s BTreeMap<Text, Arc<Schema>>,
+    /// Whether the server may accept a write that is invalid on its item.
+    is_lenient: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -70,7 +116,7 @@ impl std::hash::Hash for Step {
     }
 }
 
-impl Model for Items {
+impl Model for Items<'_> {
     type State = State;
     type Op = Step;
 
@@ -81,7 +127,9 @@ impl Model for Items {
     fn step(&self, state: &State, step: &Step) -> impl Iterator<Item = State> {
         let before = if let State::Known(item) = state { Some(item.as_deref()) } else { None };
         match transition(&step.schema, before, &step.request, step.response.as_deref()) {
-            Transition::Impossible => None,
+            Transition::Invalid if self.is_lenient => Some(State::Anything),
+            Transition::Invalid if step.response.is_none() => Some(state.clone()),
+            Transition::Impossible | Transition::Invalid => None,
             Transition::Unchanged => Some(state.clone()),
             Transition::Changed(item) => Some(State::Known(item.map(Arc::new))),
             Transition::Unspecified => Some(State::Anything),
@@ -99,7 +147,7 @@ impl Model for Items {
     }
 }
 
-impl Vocabulary for Items {
+impl Vocabulary for Items<'_> {
     fn name(&self) -> &'static str {
         MODEL
     }

@@ -3,7 +3,7 @@
 //! The history holds the trials in which the workload shrank a mismatch. They are checked like other requests, and the last
 //! that shows the mismatch again is its counterexample.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::Value;
@@ -11,17 +11,14 @@ use serde_json::Value;
 use super::{outcome, request};
 use crate::anomaly::dynamodb as names;
 use crate::api::{
-    Call, Causes, Database, Feature, Features, Kind, Mismatch, Outcome, Recorded, Request, Signature, Trial,
-    Verdict,
+    Aspect, Call, Causes, Database, Difference, Feature, Features, Kind, Mismatch, Outcome, Recorded,
+    Request, Search, Signature, Support, Text, Trial, Verdict,
 };
 use crate::finding::Finding;
 use crate::finding::facts::api::{ApiFacts, Counterexample, compare, headline};
 use crate::history::{History, Key, Operation};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, Report, Usage, judge_by_examining};
-
-/// Server errors after which a feature that was never served counts as unsupported.
-const SERVER_ERRORS: u64 = 3;
 
 pub(super) struct Api {
     /// Whether warnings are violations.
@@ -62,8 +59,11 @@ struct Replay {
     cases: BTreeMap<u64, Case>,
     usage: Usage,
     trials: u64,
-    /// For each feature, the responses that were checked and the server errors.
-    features: BTreeMap<Feature, [u64; 2]>,
+    support: Support,
+    /// For each feature, the first request with it that got a server error.
+    failures: BTreeMap<Feature, Case>,
+    /// The tables and indexes whose last read lagged. No index means the stream.
+    lagging: BTreeSet<(Text, Option<Text>)>,
     undecided: Vec<String>,
 }
 
@@ -90,6 +90,11 @@ impl Check for Api {
                 Err(error) => return Report::undecided(error.to_string()),
             }
         }
+        for table in
+            clients.values().flat_map(|client| client.database.tables()).filter(|table| table.is_stale())
+        {
+            replay.undecided.push(format!("the final state of table {} is unchecked: no Scan of it succeeded after the model lost track", table.schema.name));
+        }
         replay.report(self.is_exact)
     }
 }
@@ -100,10 +105,7 @@ impl Client {
         let is_same =
             |attempt: &Attempt| (attempt.trial.of, attempt.trial.number) == (trial.of, trial.number);
         let mut attempt = self.attempt.take().filter(is_same).unwrap_or_else(|| {
-            let scans = self
-                .database
-                .tables()
-                .map(|table| Call::Search(crate::api::Search::scan(&table.schema.name)));
+            let scans = self.database.tables().map(|table| Call::Search(Search::scan(&table.schema.name)));
             let leftovers = scans.flat_map(|scan| self.database.restoration(&scan.into())).collect();
             Attempt { trial, leftovers, steps: Vec::new() }
         });
@@ -146,14 +148,18 @@ impl Replay {
         let is_checked = !matches!(verdict, Verdict::Unchecked);
         self.usage.examined += u64::from(is_checked);
         self.usage.context += u64::from(!is_checked && !matches!(outcome, Outcome::Failed));
-        let is_error = matches!(
-            operation.completion.and_then(|event| event.error_name()),
-            Some("http-500" | "http-501")
-        );
-        let is_served = matches!(&outcome, Outcome::Response(response) if is_checked && response.is_served());
-        for feature in Features::of(request).iter() {
-            let counts = self.features.entry(feature).or_default();
-            *counts = [counts[0] + u64::from(is_served), counts[1] + u64::from(is_error)];
+        self.count_features(client, operation, request, &outcome);
+        let follower = match &request.call {
+            Call::Search(search) if search.rounds > 0 => Some((search.table.clone(), search.index.clone())),
+            Call::Poll(poll) => Some((poll.table.clone(), None)),
+            _ => None,
+        };
+        if let Some(follower) = follower.filter(|_| is_checked) {
+            _ = if matches!(verdict, Verdict::Lagging) {
+                self.lagging.insert(follower)
+            } else {
+                self.lagging.remove(&follower)
+            };
         }
         match verdict {
             Verdict::Mismatch(mismatch) => self.add(client, operation, &mismatch),
@@ -165,6 +171,39 @@ impl Replay {
                 compare(&mismatch.difference),
             )),
             Verdict::Agrees | Verdict::Unchecked | Verdict::Lagging | Verdict::Suspect => {}
+        }
+    }
+
+    fn count_features(
+        &mut self,
+        client: &Client,
+        operation: &Operation<'_>,
+        request: &Arc<Request>,
+        outcome: &Outcome,
+    ) {
+        let features = Features::of(request);
+        if matches!(outcome, Outcome::Response(response) if response.is_served()) {
+            return self.support.count(features, true);
+        }
+        let error = operation.completion.and_then(|event| event.error_name());
+        let Some(error) = error.filter(|name| Support::is_server_error(name)) else { return };
+        self.support.count(features, false);
+        let difference = Difference {
+            aspect: Aspect::Outcome,
+            member: None,
+            expected: vec!["success".into()],
+            actual: error.into(),
+        };
+        for feature in features.iter().filter(|_| client.database.invalidity(request).is_none()) {
+            self.failures.entry(feature).or_insert_with(|| {
+                let sequence = [client.database.restoration(request), vec![Arc::clone(request)]].concat();
+                let (kind, features) = (Kind::ValidRequestRejected, vec![feature].into());
+                Case::new(
+                    client,
+                    operation,
+                    &Mismatch { kind, difference: difference.clone(), origin: None, features, sequence },
+                )
+            });
         }
     }
 
@@ -186,23 +225,18 @@ impl Replay {
             case.is_reproduced = true;
             return;
         }
-        let case = Case {
-            key: operation.key().cloned(),
-            original: shown,
-            shown,
-            features,
-            ops: mismatch.origin.into_iter().chain([operation.index]).collect(),
-            counterexample: client.counterexample(mismatch.sequence.clone(), mismatch),
-            is_reproduced: false,
-        };
-        self.cases.insert(operation.index, case);
+        self.cases.insert(operation.index, Case::new(client, operation, mismatch));
     }
 
-    fn report(self, is_exact: bool) -> Report {
+    fn report(mut self, is_exact: bool) -> Report {
         let mut findings = Findings::new();
         self.undecided.into_iter().for_each(|reason| findings.undecided(reason));
         let mut warnings = BTreeMap::<&str, Vec<String>>::new();
-        for (case, count) in group(self.cases.into_values().collect()) {
+        let failing = self
+            .support
+            .failing()
+            .filter_map(|(feature, count)| Some((self.failures.remove(&feature)?, count)));
+        for (case, count) in group(self.cases.into_values().collect()).into_iter().chain(failing) {
             if is_exact || case.shown.kind.is_violation() {
                 findings.list(case.into_finding(count));
             } else {
@@ -210,17 +244,19 @@ impl Replay {
                 warnings.entry(title).or_default().push(format!("{entry} ({count})"));
             }
         }
-        let crashing =
-            self.features.iter().filter(|(_, [served, errors])| *served == 0 && *errors >= SERVER_ERRORS);
-        for (feature, [_, errors]) in crashing {
-            let entries = warnings.entry("features that got only server errors").or_default();
-            entries.push(format!("{} ({errors})", feature.name()));
+        if !self.lagging.is_empty() {
+            findings.blind_spot(&format!(
+                "{} global indexes or streams had not caught up when they were last read",
+                self.lagging.len()
+            ));
         }
         for (title, entries) in warnings {
             findings.warning(format!("{title}: {}", entries.join("; ")));
         }
-        let served = self.features.iter().filter(|(_, [served, _])| *served > 0);
-        findings.stat("features", served.map(|(one, [served, _])| (one.name(), *served)).collect::<Value>());
+        findings.stat(
+            "features",
+            self.support.served().map(|(one, count)| (one.name(), count)).collect::<Value>(),
+        );
         findings.stat("shrinking_requests", self.trials);
         Report { usage: Some(self.usage), ..findings.report() }
     }
@@ -232,13 +268,21 @@ fn group(mut cases: Vec<Case>) -> Vec<(Case, u64)> {
         (!case.is_reproduced, case.features.iter().count(), case.counterexample.requests.len())
     });
     let (mut causes, mut groups) = (Causes::default(), Vec::<(Case, u64)>::new());
-    let mut unexplained = BTreeMap::<Kind, usize>::new();
+    let mut unexplained = BTreeMap::<(Kind, Features), usize>::new();
     for case in cases {
+        let Signature { kind, features } = case.shown;
+        // After one wrong record, the model may misjudge those that follow.
+        let is_aftermath =
+            |(known, _): &(Case, u64)| kind == Kind::WrongStreamContent && known.shown.kind == kind;
         let group = match case.is_reproduced {
             true => causes.add(case.original, case.shown),
-            false => causes
-                .find(case.shown)
-                .unwrap_or_else(|| *unexplained.entry(case.shown.kind).or_insert(groups.len())),
+            false => causes.find(case.shown).or_else(|| groups.iter().position(is_aftermath)).unwrap_or_else(
+                || {
+                    // Wrong data that comes and goes is about faults or timing, not about the request's details.
+                    let details = if kind.is_violation() { Features::NONE } else { features.operations() };
+                    *unexplained.entry((kind, details)).or_insert(groups.len())
+                },
+            ),
         };
         match groups.get_mut(group) {
             Some((_, count)) => *count += 1,
@@ -249,6 +293,19 @@ fn group(mut cases: Vec<Case>) -> Vec<(Case, u64)> {
 }
 
 impl Case {
+    fn new(client: &Client, operation: &Operation<'_>, mismatch: &Mismatch) -> Self {
+        let signature = Signature::of(mismatch);
+        Self {
+            key: operation.key().cloned(),
+            original: signature,
+            shown: signature,
+            features: mismatch.features,
+            ops: mismatch.origin.into_iter().chain([operation.index]).collect(),
+            counterexample: client.counterexample(mismatch.sequence.clone(), mismatch),
+            is_reproduced: false,
+        }
+    }
+
     fn into_finding(self, count: u64) -> Finding {
         let Self { key, shown: Signature { kind, .. }, features, ops, counterexample, is_reproduced, .. } =
             self;

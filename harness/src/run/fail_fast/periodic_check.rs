@@ -39,7 +39,7 @@ impl Judge {
     fn take(&mut self, event: Event) -> Vec<Finding> {
         match self {
             Self::Whole(_, events) => {
-                events.push(event);
+                events.push(event.compacted());
                 Vec::new()
             }
             Self::Isolation(monitor) => {

@@ -141,7 +141,11 @@ impl<'h> Splitter<'h> {
 
 /// The value. Dereferencing a packed transaction would keep it unpacked for as long as the history lives.
 fn unpacked(value: &LazyValue) -> Cow<'_, Value> {
-    if value.is_transaction() { Cow::Owned(value.to_value()) } else { Cow::Borrowed(value) }
+    if value.is_transaction() || value.is_text() {
+        Cow::Owned(value.to_value())
+    } else {
+        Cow::Borrowed(value)
+    }
 }
 
 fn shape(op: &Operation<'_>, value: &Value) -> Shape {

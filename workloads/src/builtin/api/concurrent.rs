@@ -83,9 +83,11 @@ impl SharedItem {
             let request = self.round.request_on_item(&|_, _| guess);
             (transition(&schema, Some(guess), &request, None), request)
         });
-        let (next, request) = drawn.find(|(next, _)| *next != Transition::Unspecified).unwrap_or_else(|| {
-            (Transition::Changed(None), Call::Write(Write::new(&schema.name, key, Change::Delete)).into())
-        });
+        let (next, request) = drawn
+            .find(|(next, _)| !matches!(next, Transition::Unspecified | Transition::Invalid))
+            .unwrap_or_else(|| {
+                (Transition::Changed(None), Call::Write(Write::new(&schema.name, key, Change::Delete)).into())
+            });
         if let Transition::Changed(item) = next {
             self.guess = item;
         }

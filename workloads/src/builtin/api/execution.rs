@@ -10,12 +10,16 @@ use serde_json::{Map, Value, json};
 use tokio::sync::Mutex;
 
 use crate::builtin::stream::consumer::{Consumer, Delivery};
+use crate::dynamodb::outcome::Seen;
 use crate::dynamodb::request::RequestKind;
 use crate::dynamodb::{self, Answer, Client, Failure, Outcome};
 use crate::set_up::error::concerns_access;
 
 /// Pages of one read. A table has a few items, and a server may end a page after each partition.
 const PAGES_MAX: usize = 256;
+
+/// Items of one read. Only those with an indeterminate write outlast their round.
+const ITEMS_MAX: usize = 10_000;
 
 /// The fields of a response that the model reads.
 const RECORDED: [&str; 10] = [
@@ -78,18 +82,22 @@ operations! {
     ReadStatementTransaction: "ExecuteTransaction", ReadTransaction;
 }
 
-/// The type of the error, if the server rejected the request for what it says.
+/// The type of the error, if the server rejected the request for what it says. An unknown name may come from a gateway,
+/// after the write was applied.
 fn rejection(failure: &Failure) -> Option<&str> {
+    let is_known = |name| matches!(Seen::from_status(400, name), Seen::Service(_));
     match failure.error.as_str() {
         dynamodb::outcome::CONDITION_FAILED => Some("ConditionalCheckFailedException"),
         name @ ("TransactionCanceledException" | "ResourceNotFoundException") => Some(name),
-        name => (failure.is_refusal() && !concerns_access(failure)).then_some(name),
+        name => (is_known(name) && failure.is_refusal() && !concerns_access(failure)).then_some(name),
     }
 }
 
 pub(super) struct Execution<'a> {
     pub(super) client: &'a Client,
     pub(super) node: usize,
+    /// Whether requests may name a table that does not exist. Otherwise that error is a failure.
+    pub(super) expects_missing_tables: bool,
 }
 
 /// The response, or why there is none.
@@ -115,7 +123,9 @@ impl Execution<'_> {
         let mut response = if let Some(Value::Object(members)) = parsed { members } else { Map::new() };
         response.retain(|name, _| name == "NextToken" || RECORDED.contains(&name.as_str()));
         let Some(failure) = answer.outcome.failure() else { return Ok(response) };
-        match rejection(failure) {
+        let is_missing = |name: &&str| *name == "ResourceNotFoundException" && !self.expects_missing_tables;
+        let is_certain = matches!(answer.outcome, Outcome::Fail(_));
+        match rejection(failure).filter(|name| is_certain && !is_missing(name)) {
             Some(name) => {
                 response.extend([
                     ("Error".to_owned(), name.into()),
@@ -134,10 +144,16 @@ impl Execution<'_> {
         } else {
             ("LastEvaluatedKey", "ExclusiveStartKey")
         };
-        let (mut pages, mut segment) = (Vec::new(), 0);
+        let (mut pages, mut segment, mut items) = (Vec::new(), 0, 0);
         while pages.len() < PAGES_MAX && !dynamodb::exchange::is_full() {
             let mut page = self.send(request, &body).await?;
             let next = page.remove(cursor).filter(|next| *next != json!({}) && *next != "");
+            items += page.get("Items").and_then(Value::as_array).map_or(0, Vec::len);
+            if items > ITEMS_MAX {
+                return Err(
+                    Outcome::garbled(true, format!("a read returned more than {ITEMS_MAX} items")).into()
+                );
+            }
             pages.push(page);
             match next {
                 Some(next) => body[start] = next,
@@ -156,9 +172,10 @@ impl Execution<'_> {
         let (mut reads, mut snapshots) = (Vec::new(), Vec::new());
         for round in 0..search.rounds.max(1) {
             let read = self.read(request, body.clone()).await?;
+            let pages = read["Pages"].as_array().map_or(1, Vec::len);
             reads.extend((!reads.contains(&read)).then_some(read));
             // Their number varies, so that a server that takes its replicas in turn cannot keep one for the read.
-            for _ in 0..if search.rounds == 0 { 0 } else { 1 + round % 3 } {
+            for _ in 0..if search.rounds > 1 { pages + round as usize % 2 } else { search.rounds as usize } {
                 let snapshot = self.snapshot(search).await?;
                 snapshots.extend((!snapshots.contains(&snapshot)).then_some(snapshot));
             }

@@ -1,17 +1,13 @@
 //! The generator of the workload `api`. A worker takes any session that has no request in flight.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use growler_checker::internal::api::{self, Feature, Features, Outcome, Recorded, Schema};
+use growler_checker::internal::api::{self, Features, Outcome, Recorded, Schema, Support};
 
-use super::session::{Ending, Knowledge, Session};
+use super::session::{Completed, Ending, Knowledge, Session};
 use crate::generator::prelude::*;
 use crate::generator::refused_by_cap;
 use crate::workload::Deadline;
-
-/// Server errors after which a feature that was never served is avoided. Each such write costs its keys.
-const SERVER_ERRORS: u32 = 3;
 
 pub(super) fn invocation_of(key: Key, recorded: &Recorded) -> Invocation {
     invocation(recorded.request.operation(), json!(recorded)).on(key)
@@ -33,9 +29,6 @@ struct Slot {
 pub(super) struct ApiGenerator {
     slots: Vec<Slot>,
     knowledge: Knowledge,
-    /// The server errors of each feature.
-    errors: BTreeMap<Feature, u32>,
-    served: Features,
     deadline: Deadline,
     now: Duration,
     is_finishing: bool,
@@ -55,30 +48,10 @@ impl ApiGenerator {
         Self {
             slots: tables.iter().enumerate().map(slot).collect(),
             knowledge: Knowledge::default(),
-            errors: BTreeMap::new(),
-            served: Features::NONE,
             deadline,
             now: Duration::ZERO,
             is_finishing: false,
             ending: None,
-        }
-    }
-
-    fn count_errors(&mut self, features: Features, event: &Event) {
-        let served = self.served;
-        if event.kind == EventType::Ok {
-            self.served = served.union(features);
-        } else if matches!(event.error_name(), Some("http-500" | "http-501")) {
-            features.iter().for_each(|feature| *self.errors.entry(feature).or_default() += 1);
-        } else {
-            return;
-        }
-        if event.kind != EventType::Ok || self.served != served {
-            let crashing = self
-                .errors
-                .iter()
-                .filter(|(one, errors)| **errors >= SERVER_ERRORS && !self.served.has(**one));
-            self.knowledge.crashing = crashing.map(|(feature, _)| vec![*feature].into()).collect();
         }
     }
 }
@@ -89,8 +62,7 @@ impl Generator for ApiGenerator {
         if self.is_finishing && self.ending.is_none() {
             let deadline =
                 if self.deadline.is_bound { api::Deadline::MaxLag } else { api::Deadline::CatchUp };
-            self.ending =
-                Some(Ending { began: self.now, due: self.now.saturating_add(self.deadline.wait), deadline });
+            self.ending = Some(Ending { began: self.now, wait: self.deadline.wait, deadline });
         }
         let (mut wait, count) = (IDLE, self.slots.len());
         for at in (0..count).map(|offset| (context.client as usize + offset) % count) {
@@ -123,9 +95,16 @@ impl Generator for ApiGenerator {
         let outcome = api::outcome(Some(event)).unwrap_or(Outcome::Indeterminate);
         let (op, features) = slot.open;
         let now = self.now.max(Duration::from_nanos(event.time));
-        slot.session.complete(op, &outcome, now, self.ending, &self.knowledge);
+        let is_server_error = event.error_name().is_some_and(Support::is_server_error);
+        slot.session.complete(
+            &Completed { op, outcome: &outcome, is_server_error, now },
+            self.ending,
+            &mut self.knowledge,
+        );
         slot.is_done |= self.ending.is_some() && refused_by_cap(event);
-        self.count_errors(features, event);
+        if is_server_error || matches!(&outcome, Outcome::Response(response) if response.is_served()) {
+            self.knowledge.support.count(features, !is_server_error);
+        }
     }
 
     fn finish(&mut self) {

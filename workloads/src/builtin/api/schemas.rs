@@ -24,13 +24,8 @@ const KEYS: [(Type, Option<Type>); 12] = {
     ]
 };
 
-const STREAMS: [Option<ViewType>; 5] = [
-    Some(ViewType::NewAndOldImages),
-    Some(ViewType::KeysOnly),
-    Some(ViewType::NewImage),
-    Some(ViewType::OldImage),
-    None,
-];
+const STREAMS: [ViewType; 4] =
+    [ViewType::NewAndOldImages, ViewType::KeysOnly, ViewType::NewImage, ViewType::OldImage];
 
 fn attribute(name: &str, kind: Type) -> Attribute {
     Attribute { name: name.into(), kind }
@@ -47,8 +42,10 @@ pub(super) fn plain(prefix: &str, number: usize) -> Schema {
 pub(super) fn draw(prefix: &str, count: usize, rng: &mut ChaCha8Rng) -> Vec<Schema> {
     let (mut projections, streams) = (rng.random_range(0..3_usize), rng.random_range(0..STREAMS.len()));
     let table = |number: usize| {
-        let mut schema =
-            Schema { stream: STREAMS[(streams + number) % STREAMS.len()], ..plain(prefix, number) };
+        let mut schema = Schema {
+            stream: (number % 5 != 4).then(|| STREAMS[(streams + number) % STREAMS.len()]),
+            ..plain(prefix, number)
+        };
         let mut any =
             |name| attribute(name, *[Type::S, Type::S, Type::N, Type::B].choose(rng).unwrap_or(&Type::S));
         let (g1, g2, l1) = (any("g1"), any("g2"), any("l1"));

@@ -7,50 +7,44 @@
 //! that had an indeterminate write. It also leaves a key alone while its index entry is late, so that a lost update of the
 //! index still shows at the end of the run.
 
+mod completion;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use growler_checker::internal::api::{
-    CONFIRMATIONS, Call, Causes, Change, Database, Deadline, Features, Get, Item, IteratorType, Kind,
-    Mismatch, Outcome, Poll, Recorded, Request, Schema, Search, Signature, Table, Text, Trial, Verdict,
-    Write,
+    Call, Causes, Change, Database, Deadline, Features, Get, Index, Item, Kind, Poll, Recorded, Request,
+    Schema, Search, Support, Table, Text, Trial, Write,
 };
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-use super::grammar::Round;
+pub(super) use self::completion::Completed;
+use super::grammar::{Round, Toggle};
 use super::shrinker::{Sequence, Shrinker};
-
-/// How long an index or stream gets to catch up during the load. Within these bounds it is a few times the longest lag so far.
-const PATIENCE: [Duration; 2] = [Duration::from_millis(300), Duration::from_secs(5)];
-
-/// The longest pause between two reads of an index or stream that lags.
-const PAUSE_MAX: Duration = Duration::from_millis(500);
-
-/// How long after the load a new mismatch is still shrunk.
-const LATE_SHRINKING: Duration = Duration::from_secs(10);
-
-/// Attempts at a request that the server fails for a passing reason.
-const ATTEMPTS: u32 = 4;
 
 /// Keys of a table that are left alone because an index lags.
 const PARKED_MAX: usize = 8;
+
+/// A table with more items that must not be deleted is scanned only rarely. Otherwise the history would grow quadratically.
+const FROZEN_MAX: usize = 40;
 
 /// What all sessions have learned about the server.
 #[derive(Default)]
 pub(super) struct Knowledge {
     causes: Causes,
-    /// Features that only ever got server errors.
-    pub(super) crashing: Vec<Features>,
+    /// A feature that only gets server errors is avoided, since each such write costs its keys.
+    pub(super) support: Support,
+    has_wrong_stream: bool,
 }
 
 /// The end of the load.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Ending {
     pub(super) began: Duration,
-    /// When indexes and streams must have caught up.
-    pub(super) due: Duration,
+    /// How long indexes and streams get after a session's last write.
+    pub(super) wait: Duration,
     pub(super) deadline: Deadline,
 }
 
@@ -62,7 +56,8 @@ enum Phase {
     Emptying,
     /// The queue holds this trial, which began with this operation.
     Trial(Sequence, Option<u64>),
-    Final,
+    /// Indexes and streams must have caught up by this time.
+    Final(Duration),
 }
 
 /// A request, until it has a verdict.
@@ -80,13 +75,6 @@ struct Step {
 impl<T: Into<Arc<Request>>> From<T> for Step {
     fn from(request: T) -> Self {
         Self { request: request.into(), trial: None, attempts: 0, since: None, parked: Vec::new() }
-    }
-}
-
-impl Step {
-    /// Its place in [`Session::lags`].
-    fn lag(&self) -> usize {
-        usize::from(matches!(self.request.call, Call::Poll(_)))
     }
 }
 
@@ -115,6 +103,8 @@ pub(super) struct Session {
     log: Sequence,
     shrinker: Option<Shrinker>,
     reads_back: bool,
+    /// Whether the current round reads whole tables and indexes.
+    scans: bool,
     /// Whether the server supports reading streams.
     has_streams: bool,
     /// The longest that a global index, and a stream, took to catch up. None before one has.
@@ -137,6 +127,7 @@ impl Session {
             log: Vec::new(),
             shrinker: None,
             reads_back: true,
+            scans: true,
             has_streams: true,
             lags: [None; 2],
         }
@@ -154,8 +145,14 @@ impl Session {
             let stale = self
                 .database
                 .tables()
-                .find(|table| table.is_stale() && self.tables.contains(&table.schema.name));
-            if let Some(scan) = stale.filter(|_| !is_trial).map(|table| scan(&table.schema.name))
+                .find(|table| table.needs_scan() && self.tables.contains(&table.schema.name));
+            if stale.is_some() && is_trial {
+                // The model could not check the rest of it.
+                self.queue.clear();
+                self.phase = Phase::Comparing;
+                continue;
+            }
+            if let Some(scan) = stale.map(|table| scan(&table.schema.name))
                 && self.queue.front().is_none_or(|step| *step.request != scan)
             {
                 self.queue.push_front(scan.into());
@@ -164,7 +161,7 @@ impl Session {
                 Some(true) => break,
                 Some(false) if is_trial => self.queue.clear(),
                 Some(false) => drop(self.queue.pop_front()),
-                None if matches!(self.phase, Phase::Final) || self.tables.is_empty() => return None,
+                None if matches!(self.phase, Phase::Final(_)) || self.tables.is_empty() => return None,
                 None => self.advance(now, ending, knowledge),
             }
         }
@@ -205,19 +202,13 @@ impl Session {
 
     /// Fills the empty queue, or moves to the next phase.
     fn advance(&mut self, now: Duration, ending: Option<Ending>, knowledge: &mut Knowledge) {
-        match self.phase {
-            Phase::Round(_, 1..) if ending.is_none() => self.generate(knowledge),
-            Phase::Round(..) if ending.is_some() => self.begin_final_reads(),
-            Phase::Round(..) => self.compare(true),
-            Phase::Comparing | Phase::Trial(..) => self.empty(),
-            Phase::Emptying | Phase::Final => {
-                if self.begin_trial(now, knowledge) {
-                } else if ending.is_some() {
-                    self.begin_final_reads();
-                } else {
-                    self.begin_round();
-                }
-            }
+        match (&self.phase, ending) {
+            (Phase::Round(_, 1..), None) => self.generate(knowledge),
+            (Phase::Round(..), None) => self.compare(true),
+            (Phase::Comparing | Phase::Trial(..), _) => self.empty(),
+            (Phase::Emptying, _) if self.shrinker.is_some() => self.begin_trial(now, knowledge),
+            (_, Some(ending)) => self.begin_final_reads(now.saturating_add(ending.wait)),
+            (_, None) => self.begin_round(),
         }
     }
 
@@ -240,7 +231,13 @@ impl Session {
                 self.queue.push_back(Request::from(Call::Write(put)).into());
             }
         }
-        self.queue.extend(self.used.iter().map(|table| Step::from(scan(table))));
+        let frozen = self.used().map(Table::frozen).sum::<usize>();
+        self.scans = round.below(frozen) < FROZEN_MAX;
+        if !self.scans {
+            round.set(Toggle::Scans, false);
+            round.set(Toggle::Indexes, false);
+        }
+        self.queue.extend(self.used.iter().filter(|_| self.scans).map(|table| Step::from(scan(table))));
         self.log.clear();
         self.reads_back = round.chance(80);
         let length = 15 + round.below(30);
@@ -253,16 +250,19 @@ impl Session {
         *left -= 1;
         let database = &self.database;
         let request = round.request(&|table, key| database.table(table)?.item(key));
-        if !knowledge.causes.is_empty() || !knowledge.crashing.is_empty() {
-            let features = Features::of(&request);
-            let is_known = knowledge.causes.expects(features, database.invalidity(&request))
-                || knowledge.crashing.iter().any(|crashing| features.includes(*crashing));
-            if is_known && round.chance(98) {
-                return;
-            }
+        let features = Features::of(&request);
+        let is_known = knowledge.support.failing().any(|(feature, _)| features.has(feature))
+            || (!knowledge.causes.is_empty()
+                && knowledge.causes.expects(features, database.invalidity(&request)));
+        if is_known && round.chance(98) {
+            return;
         }
         let mut checks: Vec<Request> = match request.writes() {
             _ if !self.reads_back => Vec::new(),
+            writes if !self.scans => writes
+                .iter()
+                .map(|write| Call::Get(Get::new(&write.table, write.canonical_key())).into())
+                .collect(),
             [write] if database.invalidity(&request).is_none() => {
                 vec![Call::Get(Get::new(&write.table, write.canonical_key())).into()]
             }
@@ -283,7 +283,7 @@ impl Session {
 
     fn comparisons(table: &Table, with_indexes: bool) -> impl Iterator<Item = Request> {
         let indexes = table.schema.indexes.iter().filter(move |index| index.is_global && with_indexes);
-        let read = |index: &growler_checker::internal::api::Index| {
+        let read = |index: &Index| {
             Call::Search(Search {
                 index: Some(index.name.clone()),
                 rounds: 1,
@@ -295,8 +295,12 @@ impl Session {
     }
 
     fn compare(&mut self, with_indexes: bool) {
-        self.queue =
-            self.used().flat_map(|table| Self::comparisons(table, with_indexes)).map(Step::from).collect();
+        self.queue = self
+            .used()
+            .filter(|_| self.scans)
+            .flat_map(|table| Self::comparisons(table, with_indexes))
+            .map(Step::from)
+            .collect();
         self.phase = Phase::Comparing;
     }
 
@@ -306,7 +310,7 @@ impl Session {
             let delete =
                 |key: &Item| Call::Write(Write::new(&table.schema.name, key.clone(), Change::Delete)).into();
             requests.extend(table.deletable().map(delete));
-            if self.shrinker.is_none() {
+            if self.shrinker.is_none() && self.scans {
                 requests.push(scan(&table.schema.name));
             }
             if self
@@ -321,15 +325,14 @@ impl Session {
         self.phase = Phase::Emptying;
     }
 
-    fn begin_trial(&mut self, now: Duration, knowledge: &mut Knowledge) -> bool {
-        let Some(mut shrinker) = self.shrinker.take() else { return false };
+    fn begin_trial(&mut self, now: Duration, knowledge: &mut Knowledge) {
+        let Some(mut shrinker) = self.shrinker.take() else { return };
         let Some(requests) = shrinker.next(&self.database, now, |request| self.can_send(request)) else {
             shrinker
                 .result()
                 .into_iter()
                 .for_each(|shrunk| _ = knowledge.causes.add(shrinker.original, shrunk));
-            self.empty();
-            return true;
+            return self.empty();
         };
         let step = |(step, request): (usize, &Arc<Request>)| Step {
             trial: Some(Trial { of: shrinker.op, number: shrinker.trials, step }),
@@ -340,155 +343,16 @@ impl Session {
             self.used.extend((self.tables.contains(name) && !self.used.contains(name)).then(|| name.clone()));
         }
         (self.phase, self.shrinker) = (Phase::Trial(requests, None), Some(shrinker));
-        true
     }
 
-    fn begin_final_reads(&mut self) {
+    fn begin_final_reads(&mut self, due: Duration) {
+        self.scans = true;
         self.used.clone_from(&self.tables);
         self.queue = self
             .used()
             .flat_map(|table| Self::comparisons(table, true).chain(poll(table)))
             .map(Step::from)
             .collect();
-        self.phase = Phase::Final;
+        self.phase = Phase::Final(due);
     }
-
-    /// The request in flight, which is operation `op`, has ended.
-    pub(super) fn complete(
-        &mut self,
-        op: u64,
-        outcome: &Outcome,
-        now: Duration,
-        ending: Option<Ending>,
-        knowledge: &Knowledge,
-    ) {
-        self.is_busy = false;
-        let Some(mut step) = self.queue.pop_front() else { return };
-        if let Phase::Trial(_, start) = &mut self.phase {
-            start.get_or_insert(op);
-        }
-        let verdict = self.database.observe(op, &step.request, outcome);
-        step.attempts += 1;
-        let again = match verdict {
-            Verdict::Mismatch(mismatch) => {
-                return self.mismatch(op, &step, mismatch, now, (ending, knowledge));
-            }
-            Verdict::Lagging => self.wait(&mut step, now, ending),
-            Verdict::Suspect => confirm(&mut step),
-            Verdict::Unchecked => self.retries(&mut step, outcome, now, ending),
-            Verdict::Agrees
-                if matches!(step.request.call, Call::Poll(_) | Call::Search(Search { rounds: 1, .. })) =>
-            {
-                let lag = &mut self.lags[step.lag()];
-                *lag = (*lag).max(step.since.map(|since| now.saturating_sub(since)));
-                false
-            }
-            Verdict::Agrees | Verdict::Overdue(_) => false,
-        };
-        if again {
-            self.queue.push_front(step);
-        }
-    }
-
-    /// Whether to send a request again that was not checked.
-    fn retries(&mut self, step: &mut Step, outcome: &Outcome, now: Duration, ending: Option<Ending>) -> bool {
-        let stale = step
-            .request
-            .tables()
-            .next()
-            .filter(|name| self.database.table(name).is_some_and(Table::is_stale));
-        if let Some(name) =
-            stale.filter(|name| *step.request == scan(name) && matches!(outcome, Outcome::Response(_)))
-        {
-            // Its Scan does not end, so the model cannot follow it any more.
-            self.tables.retain(|table| table != name);
-        }
-        if !matches!(outcome, Outcome::Failed) {
-            return false;
-        }
-        match (&self.phase, ending) {
-            (Phase::Final, Some(ending)) => now < ending.due || step.attempts < ATTEMPTS,
-            (Phase::Round(..), _) => false,
-            (Phase::Trial(..), _) if step.attempts >= ATTEMPTS => {
-                self.queue.clear();
-                false
-            }
-            _ => step.attempts < ATTEMPTS,
-        }
-    }
-
-    /// Whether to read a lagging index or stream again.
-    fn wait(&mut self, step: &mut Step, now: Duration, ending: Option<Ending>) -> bool {
-        let ending = ending.filter(|_| matches!(self.phase, Phase::Final));
-        let waited = now.saturating_sub(step.since.unwrap_or(now));
-        let table = step.request.tables().next().and_then(|name| self.database.table(name));
-        let is_old = matches!(step.request.call, Call::Search(_))
-            && table.is_some_and(|table| table.lagging().all(|key| step.parked.contains(key)));
-        let patience =
-            self.lags[step.lag()].map_or(PATIENCE[1], |lag| (lag * 4).clamp(PATIENCE[0], PATIENCE[1]));
-        if ending.is_none() && (waited >= patience || is_old) {
-            self.lags[step.lag()] = Some(if is_old { patience / 4 } else { patience / 2 });
-            // LATEST would skip the records that are still due.
-            let skips = |next: &mut Step| {
-                matches!(next.request.call, Call::Poll(Poll { iterator: Some(IteratorType::Latest), .. }))
-            };
-            self.queue.pop_front_if(skips);
-            return false;
-        }
-        let deadline = ending.filter(|ending| now >= ending.due).map(|ending| ending.deadline);
-        match &mut Arc::make_mut(&mut step.request).call {
-            Call::Search(search) => search.deadline = deadline,
-            Call::Poll(poll) => (poll.iterator, poll.deadline) = (None, deadline),
-            _ => {}
-        }
-        self.resumes = now + (waited / 2).min(PAUSE_MAX);
-        true
-    }
-
-    fn mismatch(
-        &mut self,
-        op: u64,
-        step: &Step,
-        mismatch: Box<Mismatch>,
-        now: Duration,
-        (ending, knowledge): (Option<Ending>, &Knowledge),
-    ) {
-        if mismatch.kind == Kind::WrongStreamContent {
-            // What it waited for was missing, not late.
-            self.lags[1] = Some(Duration::ZERO);
-        }
-        let is_rejection = matches!(mismatch.kind, Kind::ValidRequestRejected | Kind::MissingTable);
-        match &step.request.call {
-            Call::Search(search) if is_rejection && step.request.is_plain_read() => {
-                return self.tables.retain(|table| *table != search.table);
-            }
-            Call::Poll(Poll { iterator: None, .. }) if is_rejection => return self.has_streams = false,
-            _ => {}
-        }
-        match (&self.phase, &mut self.shrinker, step.trial) {
-            (Phase::Trial(requests, Some(start)), Some(shrinker), Some(trial)) => {
-                if mismatch.reproduces(shrinker.original.kind, *start) {
-                    shrinker.reproduced(&self.database, requests[..=trial.step].to_vec(), mismatch);
-                }
-                self.queue.clear();
-            }
-            (_, None, _) => {
-                let is_late = ending.is_some_and(|ending| now >= ending.began + LATE_SHRINKING);
-                if !is_late
-                    && mismatch.kind != Kind::MissingTable
-                    && knowledge.causes.find(Signature::of(&mismatch)).is_none()
-                {
-                    self.shrinker = Some(Shrinker::new(op, &mismatch, std::mem::take(&mut self.log), now));
-                    self.compare(false);
-                }
-            }
-            _ => {}
-        }
-    }
-}
-
-/// Whether to repeat a read that differed from its global index, in enough rounds to rule out lag.
-fn confirm(step: &mut Step) -> bool {
-    let Call::Search(search) = &mut Arc::make_mut(&mut step.request).call else { return false };
-    std::mem::replace(&mut search.rounds, CONFIRMATIONS) < CONFIRMATIONS
 }

@@ -19,6 +19,9 @@ pub(super) type Sequence = Vec<Arc<Request>>;
 /// The time for one mismatch.
 const TIME: Duration = Duration::from_secs(15);
 
+/// Requests that are simplified one by one.
+const SHORT: usize = 8;
+
 pub(super) struct Shrinker {
     /// The index of the operation that had the mismatch.
     pub(super) op: u64,
@@ -146,12 +149,17 @@ fn steps(database: &Database, requests: &[Arc<Request>], kind: Kind) -> Vec<Sequ
         length /= 2;
     }
     // A long round is cut down first.
-    for (at, request) in requests.iter().enumerate().rev().take(8) {
+    let is_as_valid = |trial: &Sequence| {
+        trial.iter().zip(requests).all(|(new, old)| database.invalidity(new) == database.invalidity(old))
+    };
+    let substitutions = if requests.len() <= SHORT { simplify::substitutions(requests) } else { Vec::new() };
+    for (at, request) in requests.iter().enumerate().rev().take(SHORT) {
         let invalidity = database.invalidity(request);
         let simpler =
             simplify::request(request).into_iter().filter(|one| database.invalidity(one) == invalidity);
         steps.extend(simpler.map(|one| [&requests[..at], &[Arc::new(one)], &requests[at + 1..]].concat()));
     }
+    steps.extend(substitutions.into_iter().filter(is_as_valid));
     steps
 }
 

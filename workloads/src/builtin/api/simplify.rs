@@ -1,10 +1,14 @@
 //! The requests that are one step simpler than a given one, the simplest first. Each can still be written in its syntax.
 
+use std::sync::Arc;
+
 use growler_checker::internal::api::AttributeValue::{L, M, N, S};
 use growler_checker::internal::api::{
     Action, AttributeValue, Call, Change, Condition, Get, Item, Operand, Request, Search, Style, Syntax,
     Write,
 };
+use serde::Deserialize;
+use serde_json::{Value, json};
 
 /// Collects changed copies of a value.
 struct Variants<'a, T> {
@@ -103,6 +107,25 @@ pub(super) fn request(request: &Request) -> Vec<Request> {
         Call::CreateTable(_) | Call::Poll(_) => Vec::new(),
     };
     all.each(calls, |copy, call| copy.call = call).done()
+}
+
+/// The sequences in which a value that occurs several times, such as a key, is simpler everywhere.
+pub(super) fn substitutions(requests: &[Arc<Request>]) -> Vec<Vec<Arc<Request>>> {
+    fn collect(json: &Value, found: &mut Vec<AttributeValue>) {
+        found.extend(AttributeValue::deserialize(json).ok().filter(|_| json.is_object()));
+        let members = json.as_object().into_iter().flat_map(|members| members.values());
+        members.chain(json.as_array().into_iter().flatten()).for_each(|inner| collect(inner, found));
+    }
+    let (whole, mut found) = (json!(requests), Vec::new());
+    collect(&whole, &mut found);
+    found.sort();
+    // As text, since a value's JSON cannot occur inside a string.
+    let (text, quote) = (whole.to_string(), |one: &AttributeValue| json!(one).to_string());
+    let repeated = found.chunk_by(|a, b| a == b).filter(|same| same.len() > 1).map(|same| &same[0]);
+    let pairs = repeated.flat_map(|old| value(old).into_iter().map(move |new| (old, new)));
+    pairs
+        .filter_map(|(old, new)| serde_json::from_str(&text.replace(&quote(old), &quote(&new))).ok())
+        .collect()
 }
 
 fn write(write: &Write) -> Vec<Write> {
@@ -226,7 +249,8 @@ fn value(whole: &AttributeValue) -> Vec<AttributeValue> {
         all.with(|copy| *copy = S("a".into())).with(|copy| *copy = S("b".into()));
     }
     let others: Vec<AttributeValue> = match whole {
-        N(_) => vec![N("1".into()), whole.canonical()],
+        N(text) if text == "1" => Vec::new(),
+        N(_) => vec![N("1".into()), N("2".into()), whole.canonical()],
         L(list) => lists(list, 0, value).into_iter().map(L).collect(),
         M(members) => item(members).into_iter().map(M).collect(),
         set if set.kind().is_set() => {

@@ -21,7 +21,10 @@ const PAGE_BYTES_MAX: usize = 1 << 20;
 
 /// Whether an operation takes `ReturnConsumedCapacity`.
 pub(super) fn is_metered(operation: &str) -> bool {
-    operation.ends_with("Item") || operation.ends_with("Items") || matches!(operation, "Query" | "Scan")
+    operation.ends_with("Item")
+        || operation.ends_with("Items")
+        || matches!(operation, "Query" | "Scan")
+        || operation.contains("Execute")
 }
 
 /// The write and read units that a response reports, if it has plausible ones.
@@ -65,14 +68,18 @@ struct Access<'a> {
 impl Access<'_> {
     fn key(&self) -> (&str, &str) {
         let item = self.part.get("Item").or(self.part.get("Key")).unwrap_or(self.part);
-        (text(&item["pk"]["S"]), text(&item["sk"]["S"]))
+        let part = |name: &str| inner(&item[name]).map_or("", text);
+        (part("pk"), part("sk"))
     }
 
     /// A bound on the size of what it writes: an item is smaller than its JSON.
     fn bytes(&self) -> usize {
         let length = |field: &str| self.part.get(field).map_or(0, |value| value.to_string().len());
         let is_update = self.part.get("UpdateExpression").is_some();
-        length("Item") + length("Key") + if is_update { length("ExpressionAttributeValues") } else { 0 }
+        length("Item")
+            + length("Key")
+            + length("AttributeUpdates")
+            + if is_update { length("ExpressionAttributeValues") } else { 0 }
     }
 }
 
@@ -154,6 +161,7 @@ impl Inventory {
             "BatchGetItem" => (0.0, reads()),
             "TransactGetItems" => (0.0, 2.0 * reads()),
             "Query" | "Scan" => (0.0, strength * named.page_units(request)),
+            _ if operation.contains("Execute") => self.statement_units(operation, request),
             // Billed by the call, at about the price of a read unit.
             "GetRecords" => (0.0, 1.0),
             // The backfill writes each item to the new index, and no response reports that.
@@ -164,6 +172,23 @@ impl Inventory {
             _ => (0.0, 0.0),
         };
         [0.0, writes, reads]
+    }
+
+    /// The write and read units of PartiQL statements. Each is taken to use the most expensive table, and to scan it.
+    fn statement_units(&self, operation: &str, request: &Value) -> (f64, f64) {
+        let listed = elements(&request["Statements"]).iter().chain(elements(&request["TransactStatements"]));
+        let factor = if operation == "ExecuteTransaction" { 2.0 } else { 1.0 };
+        let most = |units: &dyn Fn(&Table) -> f64| factor * self.0.values().map(units).fold(1.0, f64::max);
+        listed.chain(request.get("Statement").map(|_| request)).fold(
+            (0.0, 0.0),
+            |(writes, reads), statement| match text(&statement["Statement"])
+                .get(..6)
+                .is_some_and(|verb| verb.eq_ignore_ascii_case("SELECT"))
+            {
+                true => (writes, reads + most(&|table| table.page_units(request))),
+                false => (writes + most(&|table| table.write_units(statement.to_string().len())), reads),
+            },
+        )
     }
 
     /// The number of regions in which a request's writes are applied.

@@ -157,13 +157,16 @@ impl Round {
             Test::Between => {
                 let low = self.near_ordered(value);
                 let [low, high] = self.bounds(low);
-                Condition::Between(subject, low, high)
+                Condition::Between(subject, self.or_path(item, &path, low), high)
             }
             Test::In => {
                 let last = self.near_ordered(value);
                 let mut list: Vec<_> = (0..self.below(3)).map(|_| self.key_value(last.kind())).collect();
                 list.insert(self.below(list.len() + 1), last);
-                Condition::In(subject, list.into_iter().map(Operand::Value).collect())
+                Condition::In(
+                    subject,
+                    list.into_iter().map(|one| self.or_path(item, &path, Operand::Value(one))).collect(),
+                )
             }
             Test::Existence if self.chance(50) => Condition::Exists(path),
             Test::Existence => Condition::NotExists(path),
@@ -172,14 +175,23 @@ impl Round {
                 let kind = value.filter(|_| self.chance(60)).map_or(other, AttributeValue::kind);
                 Condition::Type(path, kind.name().into())
             }
-            Test::Prefix => Condition::BeginsWith(path.clone(), Operand::Value(self.fragment(value, true))),
-            Test::Contains => self.contains(path.clone(), value),
+            Test::Prefix => {
+                let prefix = Operand::Value(self.fragment(value, true));
+                Condition::BeginsWith(path.clone(), self.or_path(item, &path, prefix))
+            }
+            Test::Contains => self.contains(item, &path),
             Test::Size => {
                 let (size, comparator) =
                     (N(self.below(4).to_string().into()), self.pick(&[Comparator::Eq, order]));
                 Condition::Compare(Operand::Size(path), comparator, Operand::Value(size))
             }
         }
+    }
+
+    /// The literal, or in an expression sometimes a path other than `subject`.
+    fn or_path(&mut self, item: &Item, subject: &Path, literal: Operand) -> Operand {
+        let is_path = self.syntax == Syntax::Expression && self.maybe(Toggle::Copies, 20);
+        is_path.then(|| self.path(item)).filter(|other| other != subject).map_or(literal, Operand::Path)
     }
 
     fn comparison(
@@ -189,18 +201,16 @@ impl Round {
         comparator: Comparator,
         literal: AttributeValue,
     ) -> Condition {
-        let other = self.path(item);
         let is_modern = self.syntax == Syntax::Expression;
-        let reads_other = is_modern && other != path && self.maybe(Toggle::Copies, 20);
-        let (left, right) =
-            (Operand::Path(path), if reads_other { Operand::Path(other) } else { Operand::Value(literal) });
+        let (right, left) = (self.or_path(item, &path, Operand::Value(literal)), Operand::Path(path));
         match is_modern && self.maybe(Toggle::Styles, 10) {
             true => Condition::Compare(right, comparator, left),
             false => Condition::Compare(left, comparator, right),
         }
     }
 
-    fn contains(&mut self, path: Path, value: Option<&AttributeValue>) -> Condition {
+    fn contains(&mut self, item: &Item, path: &Path) -> Condition {
+        let value = path.resolve(item);
         let elements = if let Some(L(list)) = value {
             list.clone()
         } else {
@@ -212,7 +222,7 @@ impl Round {
             Some(_) => self.near(element),
             None => self.fragment(value, false),
         };
-        let contains = Condition::Contains(path, Operand::Value(part));
+        let contains = Condition::Contains(path.clone(), self.or_path(item, path, Operand::Value(part)));
         if self.is_legacy() && self.chance(40) { Condition::Not(Box::new(contains)) } else { contains }
     }
 
@@ -268,7 +278,11 @@ impl Round {
             Verb::Copy if syntax == Syntax::Expression && self.chance(50) => {
                 let other = Some(self.path(item)).filter(|other| !is_inside(&path, other) && self.chance(30));
                 let source = other.unwrap_or_else(|| path.clone());
-                Action::Set(path, Operand::IfNotExists(source, Box::new(Operand::Value(self.value(1)))))
+                let stored = self
+                    .path_to(item, |value| value.kind().is_ordered())
+                    .filter(|other| *other != source && self.chance(30));
+                let fallback = stored.map_or_else(|| Operand::Value(self.value(1)), Operand::Path);
+                Action::Set(path, Operand::IfNotExists(source, Box::new(fallback)))
             }
             Verb::Copy => {
                 let source = self.path_to(item, |_| true).filter(|source| !is_inside(&path, source));

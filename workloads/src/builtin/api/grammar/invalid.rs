@@ -2,8 +2,8 @@
 
 use growler_checker::internal::api::AttributeValue::{B, Bool, L, N, S};
 use growler_checker::internal::api::{
-    Action, Binary, Call, Change, Comparator, Condition, Flaw, Item, Operand, Path, Request, ReturnValues,
-    Schema, Search, Select, Syntax, Text, Type, Write,
+    Action, AttributeValue, Binary, Call, Change, Comparator, Condition, Flaw, Item, Operand, Path, Request,
+    ReturnValues, Schema, Search, Select, Syntax, Text, Type, Write,
 };
 
 use super::Round;
@@ -14,9 +14,8 @@ const OVERSIZED_BATCH: usize = 26;
 
 impl Round {
     pub(super) fn invalidate(&mut self, request: &mut Request) {
-        // PartiQL has other rules for most of these, and few are recorded.
         if request.syntax == Syntax::Partiql {
-            return;
+            return self.invalidate_statement(&mut request.call);
         }
         let has_expressions = request.syntax == Syntax::Expression;
         match &mut request.call {
@@ -40,6 +39,22 @@ impl Round {
             }
             Call::Search(search) => self.invalidate_search(search),
             Call::CreateTable(_) | Call::Poll(_) => {}
+        }
+    }
+
+    /// Few of PartiQL's rules are recorded. An invalid parameter and a missing table are.
+    fn invalidate_statement(&mut self, call: &mut Call) {
+        let write = match call {
+            Call::Write(write) => Some(write),
+            Call::TransactWrite(writes) => writes.last_mut(),
+            _ => None,
+        };
+        match write {
+            Some(Write { change: Change::Put(attributes), .. }) => {
+                _ = attributes.insert("z".into(), AttributeValue::Ss(Vec::new()))
+            }
+            Some(write) => write.table = format!("{}-missing", write.table).into(),
+            None => {}
         }
     }
 

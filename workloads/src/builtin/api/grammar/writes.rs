@@ -13,14 +13,6 @@ const VALUES_MAX: usize = 60;
 #[rustfmt::skip]
 enum Verb { Put, Update, Delete, Check }
 
-fn count(value: &AttributeValue) -> usize {
-    1 + match value {
-        AttributeValue::L(list) => list.iter().map(count).sum(),
-        AttributeValue::M(members) => members.values().map(count).sum(),
-        _ => 0,
-    }
-}
-
 impl Round {
     fn verb(&mut self, item: &Item) -> Verb {
         let options = [
@@ -28,8 +20,8 @@ impl Round {
             (Toggle::Updates, 9, Verb::Update),
             (Toggle::Deletes, 1, Verb::Delete),
         ];
-        let needs_put =
-            item.values().map(count).sum::<usize>() > VALUES_MAX || (item.is_empty() && self.chance(50));
+        let needs_put = item.values().map(AttributeValue::count).sum::<usize>() > VALUES_MAX
+            || (item.is_empty() && self.chance(50));
         if needs_put { Verb::Put } else { self.choose(&options, Verb::Update) }
     }
 
