@@ -73,6 +73,9 @@ async fn a_statement_queries_an_index_by_its_own_keys() {
         let expected: Vec<Value> = expected.iter().map(|sk| json!({"sk": {"S": sk}})).collect();
         assert_eq!(found["Items"], json!(expected), "{statement}");
     }
+    let unprojected = json!({"Statement": "SELECT v FROM tab.global WHERE g = 'y'"});
+    let error = server.refused("ExecuteStatement", unprojected).await;
+    assert!(format!("{error:?}").contains("does not project [v]"), "{error:?}");
 }
 
 #[tokio::test]

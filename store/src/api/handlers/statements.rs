@@ -19,7 +19,7 @@ use crate::api::request::constraint::Constraints;
 use crate::api::request::parameters::schema;
 use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage, UsageByTable, shown_by_table};
 use crate::api::response::reply::{Reply, reply};
-use crate::expression::Projection;
+use crate::expression::{Path, Projection};
 use crate::item::json::{RawValue, Wire};
 use crate::item::{Item, KeyAttribute, TableSchema};
 use crate::mutation::Action;
@@ -277,7 +277,13 @@ impl StatementRequest {
             scan_index_forward: select.order.as_ref().map(|(_, descending)| !descending),
             ..PageRequest::default()
         };
-        let shape = PageFilter { filter, ..PageFilter::default() };
+        // A local index fetches the columns that it lacks, and a global one rejects them.
+        let mut roots: Vec<_> = select.columns.iter().flatten().map(|column| &column.path.root).collect();
+        roots.sort();
+        roots.dedup();
+        let projection = (index.is_some() && !roots.is_empty())
+            .then(|| Projection(roots.into_iter().map(|root| Path::attribute(root)).collect()));
+        let shape = PageFilter { filter, projection, ..PageFilter::default() };
         let found = match &key_condition {
             Some(condition) => page.query(backend, schema, condition, &shape, start).await?,
             None => page.scan(backend, schema, &shape, start, None).await?,
