@@ -129,8 +129,7 @@ impl Mismatch {
     #[must_use]
     pub fn reproduces(&self, original: Kind, start: u64) -> bool {
         let is_stored = matches!(self.kind, Kind::WrongItem | Kind::RejectedRequestApplied);
-        (self.kind == original
-            || (is_stored && original.is_violation() && original != Kind::WrongStreamContent))
+        (self.kind == original || (is_stored && original.is_violation()))
             && self.origin.is_none_or(|origin| origin >= start)
     }
 }

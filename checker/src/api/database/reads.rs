@@ -253,10 +253,12 @@ impl Database {
         };
         // Its record shows that those before it are not merely late.
         let later = Change::Put([("later".into(), AttributeValue::Bool(true))].into());
-        let later = Arc::new(Call::Write(Write::new(&poll.table, wrong.key, later)).into());
+        let later = Arc::new(Call::Write(Write::new(&poll.table, wrong.key.clone(), later)).into());
+        // If the item is wrong too, the stream is not at fault.
+        let get = Arc::new(Call::Get(Get::new(&poll.table, wrong.key)).into());
         let then = match wrong.iterator {
             Some(_) => vec![read(None), read(wrong.iterator), later, read(None)],
-            None => vec![later, read(None)],
+            None => vec![get, later, read(None)],
         };
         let defect = (Kind::WrongStreamContent, wrong.difference);
         let mut mismatch = match &wrong.origin {

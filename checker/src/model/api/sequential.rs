@@ -16,7 +16,7 @@ use crate::api::{
 };
 use crate::finding::Finding;
 use crate::finding::facts::api::{ApiFacts, Counterexample, compare, headline};
-use crate::history::{History, Key, Operation};
+use crate::history::{History, Key, Operation, Process};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, Report, Usage, judge_by_examining};
 
@@ -94,6 +94,13 @@ impl Check for Api {
             clients.values().flat_map(|client| client.database.tables()).filter(|table| table.is_stale())
         {
             replay.undecided.push(format!("the final state of table {} is unchecked: no Scan of it succeeded after the model lost track", table.schema.name));
+        }
+        // A fault may have changed the item, unless the rejected request did so again in a trial.
+        let first_fault = history.events().iter().find(|event| event.process == Process::Nemesis);
+        for (_, case) in replay.cases.range_mut(first_fault.map_or(u64::MAX, |event| event.index)..) {
+            if case.shown.kind == Kind::RejectedRequestApplied && !case.is_reproduced {
+                case.shown.kind = Kind::WrongItem;
+            }
         }
         replay.report(self.is_exact)
     }
@@ -271,9 +278,12 @@ fn group(mut cases: Vec<Case>) -> Vec<(Case, u64)> {
     let mut unexplained = BTreeMap::<(Kind, Features), usize>::new();
     for case in cases {
         let Signature { kind, features } = case.shown;
-        // After one wrong record, the model may misjudge those that follow.
-        let is_aftermath =
-            |(known, _): &(Case, u64)| kind == Kind::WrongStreamContent && known.shown.kind == kind;
+        // After a wrong record or item, the model may expect the wrong records.
+        let is_aftermath = |(known, _): &(Case, u64)| {
+            use Kind::{RejectedRequestApplied, WrongItem, WrongStreamContent};
+            kind == WrongStreamContent
+                && matches!(known.shown.kind, WrongStreamContent | WrongItem | RejectedRequestApplied)
+        };
         let group = match case.is_reproduced {
             true => causes.add(case.original, case.shown),
             false => causes.find(case.shown).or_else(|| groups.iter().position(is_aftermath)).unwrap_or_else(

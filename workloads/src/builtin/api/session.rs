@@ -14,8 +14,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_checker::internal::api::{
-    Call, Causes, Change, Database, Deadline, Features, Get, Index, Item, Kind, Poll, Recorded, Request,
-    Schema, Search, Support, Table, Text, Trial, Write,
+    Call, Causes, Change, Condition, Database, Deadline, Features, Get, Index, Item, Kind, Poll, Recorded,
+    Request, Schema, Search, Support, Table, Text, Trial, Write,
 };
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -281,8 +281,8 @@ impl Session {
         self.queue.extend(checks.into_iter().map(Step::from));
     }
 
-    fn comparisons(table: &Table, with_indexes: bool) -> impl Iterator<Item = Request> {
-        let indexes = table.schema.indexes.iter().filter(move |index| index.is_global && with_indexes);
+    fn comparisons(table: &Table, is_thorough: bool) -> impl Iterator<Item = Request> {
+        let indexes = table.schema.indexes.iter().filter(move |index| index.is_global && is_thorough);
         let read = |index: &Index| {
             Call::Search(Search {
                 index: Some(index.name.clone()),
@@ -291,14 +291,21 @@ impl Session {
             })
             .into()
         };
-        [scan(&table.schema.name)].into_iter().chain(indexes.map(read))
+        // A Scan has no order.
+        let (name, partition) = (&table.schema.name, &table.schema.key.partition.name);
+        let first = table.items().next().filter(|_| is_thorough && table.schema.key.sort.is_some());
+        let key = first
+            .and_then(|item| item.get(partition))
+            .map(|value| Condition::equals(partition, value.clone()));
+        let query = key.map(|key| Call::Search(Search { key: vec![key], ..Search::scan(name) }).into());
+        [scan(name)].into_iter().chain(query).chain(indexes.map(read))
     }
 
-    fn compare(&mut self, with_indexes: bool) {
+    fn compare(&mut self, is_thorough: bool) {
         self.queue = self
             .used()
             .filter(|_| self.scans)
-            .flat_map(|table| Self::comparisons(table, with_indexes))
+            .flat_map(|table| Self::comparisons(table, is_thorough))
             .map(Step::from)
             .collect();
         self.phase = Phase::Comparing;

@@ -9,9 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_checker::internal::api::{
-    Call, Change, Database, Get, Item, Kind, Mismatch, Request, Search, Signature, Write,
+    Call, Change, Database, Get, Item, Kind, Mismatch, Request, Search, Signature, Text, Write,
 };
 
+use super::grammar::numbered;
 use super::simplify;
 
 pub(super) type Sequence = Vec<Arc<Request>>;
@@ -97,18 +98,44 @@ impl Shrinker {
             next.or_else(|| self.completed(database).filter(|trial| trial.iter().all(|one| can_send(one))))?;
         self.tried.insert(next.clone());
         self.trials += 1;
-        Some(next)
+        Some(self.rekeyed(database, next, (self.op as usize * 256 + self.trials as usize) * 64))
     }
 
     /// These requests of the current trial showed the mismatch.
     pub(super) fn reproduced(&mut self, database: &Database, requests: Sequence, mismatch: Box<Mismatch>) {
+        let requests = self.rekeyed(database, requests, 0);
         self.steps = steps(database, &requests, mismatch.kind);
         self.tried.insert(requests.clone());
         self.proposals.clear();
         if mismatch.sequence.len() < requests.len() {
-            self.proposals.push(mismatch.sequence.clone());
+            self.proposals.push(self.rekeyed(database, mismatch.sequence.clone(), 0));
         }
         self.best = Some((requests, mismatch));
+    }
+
+    /// Gives a trial of a stream its own partition keys, numbered from `first`. Deleting an item does not delete its records.
+    fn rekeyed(&self, database: &Database, mut requests: Sequence, first: usize) -> Sequence {
+        let mut known = Vec::new();
+        let mut rekey = |table: &Text, key: &mut Item| {
+            let partition = &database.table(table)?.schema.key.partition;
+            let value = key.get_mut(&partition.name).filter(|value| value.kind() == partition.kind)?;
+            let at = known.iter().position(|one| *one == value.canonical()).unwrap_or(known.len());
+            known.extend((at == known.len()).then(|| value.canonical()));
+            *value = numbered(partition.kind, first + at);
+            Some(())
+        };
+        for request in requests.iter_mut().filter(|_| self.original.kind == Kind::WrongStreamContent) {
+            match &mut Arc::make_mut(request).call {
+                Call::Write(Write { table, key, .. }) | Call::Get(Get { table, key, .. }) => {
+                    _ = rekey(table, key)
+                }
+                Call::BatchWrite(writes) | Call::TransactWrite(writes) => {
+                    writes.iter_mut().for_each(|write| _ = rekey(&write.table, &mut write.key));
+                }
+                _ => {}
+            }
+        }
+        requests
     }
 
     /// What it shrank to, if it recurred at all.
@@ -152,7 +179,11 @@ fn steps(database: &Database, requests: &[Arc<Request>], kind: Kind) -> Vec<Sequ
     let is_as_valid = |trial: &Sequence| {
         trial.iter().zip(requests).all(|(new, old)| database.invalidity(new) == database.invalidity(old))
     };
-    let substitutions = if requests.len() <= SHORT { simplify::substitutions(requests) } else { Vec::new() };
+    let substitutions = if requests.len() <= SHORT && kind != Kind::WrongStreamContent {
+        simplify::substitutions(requests)
+    } else {
+        Vec::new()
+    };
     for (at, request) in requests.iter().enumerate().rev().take(SHORT) {
         let invalidity = database.invalidity(request);
         let simpler =

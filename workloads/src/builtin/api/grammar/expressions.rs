@@ -246,9 +246,13 @@ impl Round {
         actions
     }
 
-    /// An action on another element of the same list, whose indexes the first may shift.
+    /// An action that the first could disturb: it copies what that writes, or takes another element of the same list.
     fn sibling(&mut self, action: &Action, item: &Item) -> Option<Action> {
         let mut path = action.path().clone();
+        if self.syntax == Syntax::Expression && path.resolve(item).is_some() && self.maybe(Toggle::Copies, 30)
+        {
+            return Some(Action::Set(Path::of(self.name()), Operand::Path(path)));
+        }
         let (Some(Segment::Index(_)), Some(L(list))) = (path.0.pop(), path.resolve(item)) else {
             return None;
         };

@@ -60,6 +60,9 @@ impl Round {
             filter: self.maybe(Toggle::Filters, 60).then(|| self.condition(item, 0)),
             ..Search::scan(&schema.name)
         };
+        if search.limit.is_some() && search.filter.is_none() && self.chance(25) {
+            search.filter = Some(self.condition(item, 0));
+        }
         if let Some(index) = index {
             let is_missing = |path: &Path| !schema.projects(index, path.attribute());
             search.projection.retain(|path| !index.is_global || !is_missing(path));

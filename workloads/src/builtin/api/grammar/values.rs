@@ -180,7 +180,9 @@ impl Round {
             let sort = schema.key.sort.as_ref().map(|sort| self.key_value(sort.kind));
             parts.push((if is_shared { partition.clone() } else { self.key_value(*kind) }, sort));
         }
-        if self.has(Toggle::Separators)
+        if let Some(sort) = schema.key.sort.as_ref().filter(|_| self.chance(35)) {
+            parts = misordered(sort.kind).into_iter().map(|key| (partition.clone(), Some(key))).collect();
+        } else if self.has(Toggle::Separators)
             && schema.key.attributes().filter(|key| key.kind == Type::S).count() == 2
         {
             parts.truncate(1);
@@ -207,6 +209,15 @@ impl Round {
             }
         }
         self.pools.push(Pool { schema: Arc::clone(schema), keys });
+    }
+}
+
+/// Sort keys that the usual wrong encodings put in another order.
+fn misordered(kind: Type) -> Vec<AttributeValue> {
+    match kind {
+        Type::N => ["-10", "-2", "-0.7", "0.001", "9", "10"].map(|number| N(number.into())).into(),
+        Type::B => BINARIES[3..].iter().map(|bytes| B(Binary(bytes.to_vec()))).collect(),
+        _ => ["B", "a", "ab", "é", "\u{ff5e}", "\u{1f600}"].map(|text| S(text.into())).into(),
     }
 }
 
