@@ -1,6 +1,7 @@
 //! The checker's integration tests, in one binary. Declare each new test file here.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+mod api;
 mod bank;
 mod causes;
 mod copies;

@@ -22,7 +22,7 @@ fn show(events: &[Event]) -> String {
     events.iter().map(|event| serde_json::to_string(event).expect("JSON") + "\n").collect()
 }
 
-/// The models that compute each value from the requests. `tests/api` has their oracle.
+/// The models that compute each value from the requests. `tests/api.rs` has their oracle.
 const COMPUTED: [&str; 2] = ["api", "api-concurrent"];
 
 /// Every pair that can be checked, with the check.

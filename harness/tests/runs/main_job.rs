@@ -86,6 +86,22 @@ fn a_planted_bug_is_a_violation_with_a_certificate_and_an_expected_one_is_not() 
 }
 
 #[test]
+fn the_bundled_store_agrees_with_the_reference_model() {
+    for (workload, check) in [("api", "api"), ("api-concurrent", "linearizable")] {
+        let out = tempfile::tempdir().unwrap();
+        let options =
+            "--seed 1 --nodes 1 --faults none --time 3s --timeout 30s --recovery 60s --min-ok 50 --workload";
+        let (exit, verdict, folder) =
+            test(out.path(), &options.split(' ').chain([workload]).collect::<Vec<_>>());
+        assert_eq!(exit, 0, "{verdict:#}");
+        assert_eq!(verdict["notes"], Value::Null, "no warning, and nothing untested");
+        assert!(verdict["checks"][check]["stats"]["used_examined"].as_u64().unwrap() >= 25, "{verdict:#}");
+        let again = run(&["check", folder.to_str().unwrap(), "--json"]);
+        assert_eq!(serde_json::from_str::<Value>(&stdout(&again)).unwrap(), verdict, "{}", stderr(&again));
+    }
+}
+
+#[test]
 fn a_run_that_proves_nothing_is_vacuous() {
     let out = tempfile::tempdir().unwrap();
     let (exit, verdict, _) = test(out.path(), &["--faults", "none", "--time", "2s", "--min-ok", "1000000"]);

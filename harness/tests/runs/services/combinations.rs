@@ -42,6 +42,17 @@ fn index_passes_behind_aws() {
 }
 
 #[test]
+fn api_passes_behind_aws_without_a_warning() {
+    let service = Service::start(AWS);
+    service.assert_ended(&test(&service, "--workload api --promise dynamodb-exact --time 4s"), 0);
+}
+
+#[test]
+fn api_concurrent_passes_behind_aws() {
+    passes(AWS, "api-concurrent");
+}
+
+#[test]
 fn stream_passes_behind_alternator() {
     passes(ALTERNATOR, "stream");
 }

@@ -1,0 +1,153 @@
+//! `api-concurrent` against an oracle that tries every order, and has its own idea of what each request does.
+
+use growler_checker::verdict::Validity;
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+use serde_json::json;
+
+use super::evaluated;
+use super::notation::{history, operation};
+
+const HISTORIES: u64 = 1500;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum State {
+    Absent,
+    /// The item has only its key.
+    Bare,
+    Holds(u32),
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Call {
+    Get,
+    Put(u32),
+    Insert(u32),
+    Add(u32),
+    Swap(u32, u32),
+    Remove,
+    Delete,
+}
+
+impl Call {
+    fn random(rng: &mut ChaCha8Rng) -> Self {
+        let (a, b) = (rng.random_range(1..3), rng.random_range(1..3));
+        let calls = [
+            Self::Get,
+            Self::Get,
+            Self::Put(a),
+            Self::Insert(a),
+            Self::Add(a),
+            Self::Swap(a, b),
+            Self::Remove,
+            Self::Delete,
+        ];
+        calls[rng.random_range(0..calls.len())]
+    }
+
+    fn request(self) -> String {
+        match self {
+            Self::Get => json!({"get": 1}),
+            Self::Put(n) => json!({"put": {"sk": 1, "n": n}, "returns": "ALL_OLD"}),
+            Self::Insert(n) => json!({"put": {"sk": 1, "n": n}, "syntax": "partiql"}),
+            Self::Add(n) => json!({"update": 1, "do": [["add", "n", n]]}),
+            Self::Swap(old, new) => json!({"update": 1, "do": [["set", "n", new]], "if": ["eq", "$n", old]}),
+            Self::Remove => json!({"update": 1, "do": [["remove", "n"]]}),
+            Self::Delete => json!({"delete": 1}),
+        }
+        .to_string()
+    }
+
+    /// The next state, and the response.
+    fn apply(self, state: State) -> (State, String) {
+        let item = match state {
+            State::Absent => json!(null),
+            State::Bare => json!({"sk": 1}),
+            State::Holds(n) => json!({"sk": 1, "n": n}),
+        };
+        let ok = |next| (next, "ok".to_owned());
+        match (self, state) {
+            (Self::Get, _) => (state, json!({"Item": item}).to_string()),
+            (Self::Put(n), _) => (State::Holds(n), json!({"Attributes": item}).to_string()),
+            (Self::Insert(n), State::Absent) | (Self::Add(n), State::Absent | State::Bare) => {
+                ok(State::Holds(n))
+            }
+            (Self::Insert(_), _) => (state, json!({"Error": "DuplicateItemException"}).to_string()),
+            (Self::Add(n), State::Holds(old)) => ok(State::Holds(old + n)),
+            (Self::Swap(old, new), State::Holds(held)) if held == old => ok(State::Holds(new)),
+            (Self::Swap(..), _) => (state, "false".to_owned()),
+            (Self::Delete, _) | (Self::Remove, State::Absent) => ok(State::Absent),
+            (Self::Remove, _) => ok(State::Bare),
+        }
+    }
+}
+
+/// Invocations are at even times, and completions at odd ones.
+#[derive(Debug)]
+struct Op {
+    call: Call,
+    /// Or `fail` or `info`.
+    response: String,
+    start: u32,
+    end: u32,
+}
+
+/// A server that sometimes responds from another state, or forgets a write.
+fn random_ops(rng: &mut ChaCha8Rng) -> Vec<Op> {
+    let mut state = State::Absent;
+    let op = |position: u32| {
+        let call = Call::random(rng);
+        let strange = [State::Absent, State::Bare, State::Holds(1), State::Holds(2)][rng.random_range(0..4)];
+        let (next, mut response) = call.apply(if rng.random_bool(0.2) { strange } else { state });
+        match rng.random_range(0..12) {
+            0 => "fail".clone_into(&mut response),
+            1 => "info".clone_into(&mut response),
+            2 => (state, response) = (next, "info".to_owned()),
+            3 => {}
+            _ => state = next,
+        }
+        let time = 2 * position + 4;
+        Op {
+            call,
+            response,
+            start: time - 2 * rng.random_range(0..3),
+            end: time + 1 + 2 * rng.random_range(0..3),
+        }
+    };
+    (0..6).map(op).collect()
+}
+
+/// Whether these operations have an order from this state. Indeterminate ones may come at any later time, or never.
+fn has_order(left: &[&Op], state: State) -> bool {
+    let due = || left.iter().filter(|op| op.response != "info");
+    due().next().is_none()
+        || left.iter().enumerate().any(|(at, op)| {
+            let (next, response) = op.call.apply(state);
+            due().all(|other| other.end > op.start)
+                && (op.response == "info" || op.response == response)
+                && has_order(&[&left[..at], &left[at + 1..]].concat(), next)
+        })
+}
+
+#[test]
+fn the_check_agrees_with_an_enumeration_of_orders() {
+    let mut invalid = 0;
+    for seed in 0..HISTORIES {
+        let ops = random_ops(&mut ChaCha8Rng::seed_from_u64(seed));
+        let mut events = Vec::new();
+        for (process, op) in ops.iter().enumerate() {
+            let (f, both) = operation(&format!("{} => {}", op.call.request(), op.response));
+            let timed = [op.start, op.end].into_iter().zip(both);
+            events.extend(timed.map(|(time, (kind, value))| (time, (process, kind, f, value))));
+        }
+        events.sort_by_key(|(time, _)| *time);
+        let events = history(events.into_iter().map(|(_, event)| event));
+        let evaluation = evaluated(&events, "api-concurrent", "linearizable");
+        let possible: Vec<_> = ops.iter().filter(|op| op.response != "fail").collect();
+        let expected = if has_order(&possible, State::Absent) { Validity::Valid } else { Validity::Invalid };
+        assert_eq!(evaluation.validity(), expected, "seed {seed}: {ops:#?}");
+        assert!(evaluation.findings().all(|finding| finding.name() == "nonlinearizable"), "seed {seed}");
+        invalid += u64::from(expected == Validity::Invalid);
+    }
+    assert!((HISTORIES / 10..HISTORIES * 9 / 10).contains(&invalid), "{invalid}");
+}

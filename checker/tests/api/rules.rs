@@ -1,0 +1,110 @@
+//! The rules of `docs/api.md#rules-and-their-sources`: DynamoDB's response is accepted, and another is not.
+
+use serde_json::{Value, json};
+
+use super::notation::{parse, request};
+use super::{expect, lines};
+
+/// The columns of each row. The last one is the syntax, unless a row has its own.
+fn rows(table: &str) -> impl Iterator<Item = Vec<&str>> {
+    lines(table).map(|line| line.split(" | ").chain(["expression"]).collect())
+}
+
+/// The item with these attributes and the key 1, or null.
+fn keyed(attributes: &str) -> Value {
+    let mut item = parse(attributes);
+    if item.is_object() {
+        item["sk"] = json!(1);
+    }
+    item
+}
+
+/// Stores the item, and expects this verdict after the steps.
+fn expect_on(item: &Value, steps: &[String], verdict: &str) {
+    let store = if item.is_null() { json!({"delete": 1}) } else { json!({"put": item}) };
+    let store = format!("{store} => ok");
+    expect(&[&store].into_iter().chain(steps).map(String::as_str).collect::<Vec<_>>(), verdict);
+}
+
+/// A wrong item: the one that a careless server would return, or else one with an attribute too many.
+fn other_than(right: &Value, careless: &Value) -> Value {
+    if right == careless { json!({"sk": 1, "extra": 1}) } else { careless.clone() }
+}
+
+#[test]
+fn conditions() {
+    for row in rows(include_str!("conditions.txt")) {
+        let (item, condition) = (keyed(row[0]), parse(row[1]));
+        let update = json!({"update": 1, "do": [["set", "z", 1]], "if": condition, "syntax": row[3]});
+        let verdicts: &[(&str, &str)] = match row[2] {
+            "true" => &[("ok", "valid"), ("false", "wrong-condition-result")],
+            "false" => &[("false", "valid"), ("ok", "wrong-condition-result")],
+            "open" => &[("ok", "valid"), ("false", "valid")],
+            "invalid" => {
+                &[("invalid", "valid"), ("ok", "invalid-request-accepted"), ("false", "wrong-error-type")]
+            }
+            other => panic!("{other}"),
+        };
+        for (response, verdict) in verdicts {
+            expect_on(&item, &[format!("{update} => {response}")], verdict);
+        }
+        if let (Ok(holds), true) = (row[2].parse::<bool>(), item.is_object()) {
+            let scan = json!({"search": [], "filter": condition, "syntax": row[3]});
+            for (items, is_right) in [(json!([item]), holds), (json!([]), !holds)] {
+                let step = format!("{scan} => {}", json!({"Pages": [{"Items": items}]}));
+                expect_on(&item, &[step], if is_right { "valid" } else { "wrong-read-result" });
+            }
+        }
+    }
+}
+
+#[test]
+fn updates() {
+    for row in rows(include_str!("updates.txt")) {
+        let (item, update) = (keyed(row[0]), json!({"update": 1, "do": parse(row[1]), "syntax": row[3]}));
+        let then_read = |response: &str, read: &Value| {
+            [format!("{update} => {response}"), format!("{} => {}", json!({"get": 1}), json!({"Item": read}))]
+        };
+        if row[2] == "invalid" {
+            expect_on(&item, &then_read("invalid", &item), "valid");
+            expect_on(&item, &then_read("ok", &item), "invalid-request-accepted");
+        } else {
+            let after = keyed(row[2]);
+            expect_on(&item, &then_read("ok", &after), "valid");
+            expect_on(&item, &then_read("ok", &other_than(&after, &item)), "wrong-item");
+        }
+    }
+}
+
+#[test]
+fn return_values() {
+    for row in rows(include_str!("returns.txt")) {
+        let (item, right) = (keyed(row[0]), parse(row[3]));
+        let update = json!({"update": 1, "do": parse(row[1]), "returns": row[2]});
+        for (returned, verdict) in [(other_than(&right, &item), "wrong-write-result"), (right, "valid")] {
+            expect_on(&item, &[format!("{update} => {}", json!({"Attributes": returned}))], verdict);
+        }
+    }
+}
+
+#[test]
+fn projections() {
+    for row in rows(include_str!("projections.txt")) {
+        let (item, get) = (keyed(row[0]), json!({"get": 1, "projection": parse(row[1])}));
+        let (right, wrong) = match row[2] {
+            "invalid" => ("invalid".to_owned(), "invalid-request-accepted"),
+            result => (json!({"Item": parse(result)}).to_string(), "wrong-read-result"),
+        };
+        expect_on(&item, &[format!("{get} => {right}")], "valid");
+        expect_on(&item, &[format!("{get} => {}", json!({"Item": item}))], wrong);
+    }
+}
+
+#[test]
+fn requests_are_sent_in_each_syntax() {
+    for line in lines(include_str!("wire.txt")) {
+        let (short, body) = line.split_once(" => ").unwrap();
+        let body = body.replace(": KEY", r#": {"pk": {"S": "p"}, "sk": {"N": "1"}}"#);
+        assert_eq!(request(&parse(short)).body(), parse(&body), "{short}");
+    }
+}
