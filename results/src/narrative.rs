@@ -242,6 +242,9 @@ impl Phrases {
         if let Some(result) = CustomCall::of_operation(op).and_then(|call| call.result) {
             return format!("returned {}", self.present(result));
         }
+        if let Some(response) = api::response(op, self.chars_max) {
+            return response;
+        }
         match op.invocation.f.as_str() {
             "read" | FINAL_READ | REPLICA_READ => match total_read(op, end) {
                 Some(total) => format!("found a total of {total}"),

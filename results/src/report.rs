@@ -126,7 +126,7 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
         findings => Serde(findings),
         convergence => Serde(convergence),
         copies => Serde(copies::sections(contents)),
-        exposure => contents.results.as_ref().and_then(|results| Some(results.exposure.as_ref()?.words())),
+        exposure => contents.results.as_ref().and_then(|results| Some(results.exposure.as_ref()?.words())).filter(|_| !meaning::is_sequential(contents)),
         sensitivity => sensitivity::rows(contents),
         tracks => tracks::tracks(contents, &series, &availability, axis),
         tables => tables::tables(contents, &availability),

@@ -1,6 +1,7 @@
 //! The integration tests of histories, verdicts and reports, in one binary. Declare each new test file here.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+mod api_findings;
 mod cause;
 mod comparison;
 mod contradictions;

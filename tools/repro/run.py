@@ -31,6 +31,10 @@ CASES = [
     "bug=index-entry-stays:index",
     "bug=local-index-apart:index",
     "bug=expires-renewed:ttl",
+    "bug=update-reads-own-writes:api",
+    "bug=parentheses-ignored:api",
+    "bug=filter-before-limit:api",
+    "bug=negative-keys-reversed:api",
     "proxy=put-returns-new:register",
     "proxy=batch-drops-one:batch",
     "proxy=cancelled-leaks:cancel",
@@ -69,7 +73,7 @@ def run_script(script: Path, url: str, seconds: float, label: str) -> tuple[int,
 
 
 def run_case(case: str, healthy: str, options: argparse.Namespace) -> bool:
-    """Prints a line for the first finding of each type, and returns whether the case passed."""
+    """Prints a line for each distinct finding, and returns whether the case passed."""
     server, workload = case.split(":")
     kind, _, name = server.partition("=")
     growler, out = options.bin / "growler", options.out / case.replace(":", "-")
@@ -87,8 +91,10 @@ def run_case(case: str, healthy: str, options: argparse.Namespace) -> bool:
             return False
         findings = json.loads((run / "exchanges.json").read_text())["findings"]
         first = {finding["type"]: finding["number"] for finding in reversed(findings)}
+        # Each finding of the check `api` has another cause.
+        chosen = [one for one in findings if one["check"] == "api" or one["number"] == first[one["type"]]]
         reproduced, sound = False, True
-        for anomaly, number in sorted(first.items()):
+        for anomaly, number in sorted((finding["type"], finding["number"]) for finding in chosen):
             subprocess.run([growler, "repro", run, "--finding", str(number)], capture_output=True, check=True)
             script = run / "repro" / f"finding-{number}.py"
             if not script.exists():

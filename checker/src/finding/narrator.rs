@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::op::Op;
+use crate::api::{OPERATIONS, Recorded};
 use crate::finding::wording::{self, clipped, shown};
 use crate::history::payload::CustomCall;
 use crate::history::{Operation, Outcome};
@@ -159,6 +160,9 @@ fn predicate(operation: &Operation<'_>) -> String {
     if let Some(call) = CustomCall::of_operation(operation) {
         return custom_predicate(operation, call);
     }
+    if let Some(predicate) = request_predicate(operation) {
+        return predicate;
+    }
     let (outcome, result) = (operation.outcome(), operation.result());
     let is_empty = result.is_none_or(Value::is_null);
     match (operation.f(), outcome) {
@@ -188,6 +192,22 @@ fn predicate(operation: &Operation<'_>) -> String {
         (Outcome::Fail, Some(found)) => format!("failed to {verb} {object}, finding {found}"),
         (Outcome::Fail, None) => format!("failed to {verb} {object}"),
     }
+}
+
+/// The predicate of an operation that records a DynamoDB request. None for any other.
+fn request_predicate(operation: &Operation<'_>) -> Option<String> {
+    let recorded =
+        OPERATIONS.contains(&operation.f()).then(|| operation.invocation.value.parse::<Recorded>())?;
+    let response = operation.result().unwrap_or(&Value::Null);
+    let item = response.get("Item").or(response.get("Attributes")).or(response["Items"].get(0));
+    let outcome = match (operation.outcome(), response["Error"].as_str(), item) {
+        (Outcome::Info, ..) => ", with an unknown outcome".to_owned(),
+        (Outcome::Fail, ..) => ", which failed".to_owned(),
+        (_, Some(error), _) => format!(" and got {}", clipped(error)),
+        (_, None, None) if operation.f() != "GetItem" => String::new(),
+        (_, None, item) => format!(" and got {}", shown(item)),
+    };
+    Some(format!("sent {}{outcome}", recorded.ok()?.request.summary()))
 }
 
 /// The names of a user's own functions mean nothing to growler, so they are quoted.

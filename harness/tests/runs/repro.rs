@@ -1,7 +1,7 @@
 //! Findings keep their exchanges, and `growler repro` turns them into a bug report and a script.
 
 use std::fs::read_to_string;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::Arc;
 
@@ -21,17 +21,24 @@ fn python(arguments: &[&str]) -> std::io::Result<Output> {
 
 /// Finds the planted bug, and runs the script of the first finding with and without it.
 fn reproduce(bug: &str, workload: &str) {
+    reproduce_run(bug, |broken, out| {
+        let place = ["--endpoint", broken.url(), "--out", out.to_str().unwrap()];
+        let found =
+            run(&[&["test", "--workload", workload, "--fail-fast", "--time", "60s"][..], &place].concat());
+        assert_eq!(code(found.status), 1, "{}", stderr(&found));
+        latest(out)
+    });
+}
+
+/// The same for the run that `record` makes in a directory.
+fn reproduce_run(bug: &str, record: impl Fn(&Store, &Path) -> PathBuf) {
     if !python(&["-c", "import sys; sys.exit(sys.version_info < (3, 10))"])
         .is_ok_and(|ran| ran.status.success())
     {
         return skip("python", "repro scripts need Python 3.10");
     }
     let (out, broken) = (tempfile::tempdir().unwrap(), Store::start(&["--nodes", "1", "--bug", bug]));
-    let place = ["--endpoint", broken.url(), "--out", out.path().to_str().unwrap()];
-    let found =
-        run(&[&["test", "--workload", workload, "--fail-fast", "--time", "60s"][..], &place].concat());
-    assert_eq!(code(found.status), 1, "{}", stderr(&found));
-    let folder = latest(out.path());
+    let folder = record(&broken, out.path());
     assert_eq!(code(run(&["repro", folder.to_str().unwrap()]).status), 0);
     let script = folder.join("repro/finding-1.py");
     let (script, runner) = (script.to_str().unwrap(), format!("{ROOT}/tests/support/without_boto3.py"));
@@ -65,6 +72,29 @@ fn a_script_reproduces_a_skipped_item() {
 #[test]
 fn a_script_reproduces_a_lost_stream_record() {
     reproduce("stream-record-lost", "stream");
+}
+
+#[test]
+fn a_script_sends_the_requests_of_a_counterexample() {
+    // The numbers and the binary key must arrive as they are spelled.
+    const HISTORY: &str = r#"
+{"process":0,"type":"invoke","f":"CreateTable","value":{"request":{"call":{"create_table":{"name":"t","key":{"partition":{"name":"pk","type":"B"}}}}}}}
+{"process":0,"type":"ok","f":"CreateTable","value":{}}
+{"process":0,"type":"invoke","f":"PutItem","value":{"request":{"call":{"write":{"table":"t","key":{"pk":{"B":"/w=="}},"change":{"put":{"a":{"N":"1.50"},"b":{"N":"2E1"}}}}}}}}
+{"process":0,"type":"ok","f":"PutItem","value":{}}
+{"process":0,"type":"invoke","f":"UpdateItem","value":{"request":{"call":{"write":{"table":"t","key":{"pk":{"B":"/w=="}},"change":{"update":[{"set":[["a"],{"path":["b"]}]},{"set":[["b"],{"path":["a"]}]}]}}}}}}
+{"process":0,"type":"ok","f":"UpdateItem","value":{}}
+{"process":0,"type":"invoke","f":"Scan","value":{"request":{"call":{"search":{"table":"t"}}}}}
+{"process":0,"type":"ok","f":"Scan","value":{"Reads":[{"Pages":[{"Items":[{"pk":{"B":"/w=="},"a":{"N":"20"},"b":{"N":"20"}}]}]}]}}
+"#;
+    reproduce_run("update-reads-own-writes", |_, out| {
+        let history = out.join("history.jsonl");
+        std::fs::write(&history, HISTORY.trim_start()).unwrap();
+        let checked = run(&["check", history.to_str().unwrap(), "--model", "api", "--json"]);
+        assert_eq!(code(checked.status), 1, "{checked:?}");
+        std::fs::write(out.join("results.json"), checked.stdout).unwrap();
+        out.to_owned()
+    });
 }
 
 #[test]

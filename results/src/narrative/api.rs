@@ -9,7 +9,7 @@ use growler_checker::internal::facts::api::{ApiFacts, Counterexample, headline};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::text::words::{displayed, unquoted};
+use crate::text::words::{clip, counted, displayed, unquoted};
 
 const LINE_CHARS_MAX: usize = 2_000;
 const DIFFERENCES_MAX: usize = 6;
@@ -24,6 +24,27 @@ pub(crate) fn counterexample(facts: &Facts) -> Option<&Counterexample> {
 pub(super) fn summary(op: &Operation<'_>) -> Option<String> {
     let recorded = OPERATIONS.contains(&op.f()).then(|| Recorded::deserialize(op.argument()))?;
     Some(recorded.ok()?.request.summary())
+}
+
+/// The response to such an operation, in short. None for other operations.
+pub(super) fn response(op: &Operation<'_>, chars_max: usize) -> Option<String> {
+    let response = op.result().filter(|_| OPERATIONS.contains(&op.f()))?;
+    let length = |list: &Value| list.as_array().map(Vec::len);
+    let pages = response["Reads"][0]["Pages"].as_array();
+    let shown = ["Item", "Attributes", "Items", "Responses"].iter().find_map(|name| response.get(name));
+    let shown = shown.map(|value| clip(&value.to_string(), chars_max));
+    Some(match (response["Error"].as_str(), shown, pages, length(&response["Records"])) {
+        (Some(error), None, ..) => format!("rejected with {}", clip(error, chars_max)),
+        (Some(error), Some(item), ..) => format!("rejected with {} and {item}", clip(error, chars_max)),
+        (None, Some(shown), ..) => format!("returned {shown}"),
+        (None, None, Some(pages), _) => {
+            let items: usize = pages.iter().filter_map(|page| length(&page["Items"])).sum();
+            format!("returned {} on {}", counted(items, "item"), counted(pages.len(), "page"))
+        }
+        (None, None, None, Some(records)) => format!("returned {}", counted(records, "record")),
+        _ if op.f() == "GetItem" => "found nothing".to_owned(),
+        _ => "ok".to_owned(),
+    })
 }
 
 #[derive(Debug, Serialize)]

@@ -5,6 +5,7 @@
 
 use growler_checker::{anomaly, promise};
 
+use crate::files::contents::Contents;
 use crate::verdict::figures::{CHECK, GOODPUT};
 
 /// The anomaly's definition in the catalogue. Empty for a name that this version does not know.
@@ -31,6 +32,11 @@ pub(super) fn forbidden(check: &str, promise: &str) -> String {
 /// Whether a check tests the consistency model, rather than an option or a requirement on every system.
 pub(super) fn is_of_the_promise(check: &str) -> bool {
     OUTSIDE_THE_MODEL.iter().all(|(name, _)| *name != check)
+}
+
+/// Whether the run had the check `api`: each client had its own tables, so it tested responses and not concurrency.
+pub(super) fn is_sequential(contents: &Contents<'_>) -> bool {
+    contents.results.iter().any(|results| results.checks.contains_key("api"))
 }
 
 /// The checks that test no consistency model, and the source of their rules.

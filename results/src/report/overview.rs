@@ -6,7 +6,7 @@ use growler_checker::verdict::Validity;
 use serde::Serialize;
 
 use super::findings::anomalies;
-use super::meaning::is_of_the_promise;
+use super::meaning::{is_of_the_promise, is_sequential};
 use crate::files::contents::Contents;
 use crate::files::test_file::check_line;
 use crate::text::words::{count, duration, join_and, moment};
@@ -73,7 +73,9 @@ fn reasons(contents: &Contents<'_>) -> Vec<String> {
 /// What the verdict means here, in one sentence.
 fn lead(contents: &Contents<'_>, verdict: Option<Verdict>) -> String {
     let promise = contents.promise();
-    let promised = if promise.is_empty() {
+    let promised = if is_sequential(contents) {
+        "DynamoDB's documented behaviour".to_owned()
+    } else if promise.is_empty() {
         "The consistency model".to_owned()
     } else {
         format!("The consistency model “{promise}”")

@@ -23,6 +23,7 @@ pub(super) fn tables(contents: &Contents<'_>, availability: &Availability) -> Va
     context! {
         checks => checks.map(check).collect::<Value>(),
         functions => by_function(contents.operations).into_iter().map(function).collect::<Value>(),
+        rejections_are_ok => contents.operations.first().is_some_and(|op| op.f() == "CreateTable"),
         faults => contents.faults().map(fault).collect::<Value>(),
         recoveries => contents.recoveries().iter().map(recovery).collect::<Value>(),
         recovery_matrix => matrix(contents.recoveries()),

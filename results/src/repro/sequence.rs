@@ -16,7 +16,8 @@ use crate::narrative::api::subject;
 const TABLE_PREFIX: &str = "repro-table-";
 
 const UNSPECIFIED: &str = "AWS does not document the effect of one of the requests";
-const UNREPEATABLE: &str = "the expected response depends on a request that failed or stayed indeterminate, which a script cannot repeat";
+const UNREPEATABLE: &str =
+    "the expected response depends on more than these requests, such as a write that was throttled";
 
 /// The fields of a script's `CASE`. The error says why there is no script.
 pub(super) fn derive(counterexample: &Counterexample) -> Result<Vec<(&'static str, Value)>, &'static str> {
