@@ -14,6 +14,7 @@ use growler_workloads::workload::{Description, Mode, Options, Popularity, SetUpE
 
 use crate::clean::{self, table_prefix};
 use crate::interrupt::Interrupt;
+use crate::spec::Endpoints;
 use crate::terminal::say;
 
 /// A survey of all workloads does not wait for expiry as long as a test does.
@@ -40,6 +41,7 @@ pub(crate) async fn offers(
     let tables = Tables { prefix: table_prefix(Path::new(&now)), existing: existing.map(str::to_owned) };
     let mut options = Options::default();
     options.ttl_wait = TTL_WAIT;
+    options.is_remote = Endpoints::parse(&[endpoint.to_owned()]).is_ok_and(|parsed| parsed.is_remote());
     let mut offers: Vec<Offer> = Vec::new();
     for workload in growler_workloads::workloads().iter().filter(|workload| !workload.is_opt_in()) {
         let gone =

@@ -3,5 +3,6 @@
 pub(crate) mod creation;
 pub(crate) mod expiry;
 pub(crate) mod old_images;
+pub(crate) mod removal;
 pub(crate) mod replicas;
 pub(crate) mod request_tokens;

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::call::Call;
 use super::item::Item;
 use super::rule::{self, Inspection};
-use crate::anomaly::dynamodb::{ITEM_NOT_CREATED, WRONG_ERROR, WRONG_RETURN_VALUES};
+use crate::anomaly::dynamodb::{ATTRIBUTE_NOT_REMOVED, ITEM_NOT_CREATED, WRONG_ERROR, WRONG_RETURN_VALUES};
 use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 use crate::history::{CONDITION_FAILED, History};
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
@@ -48,7 +48,15 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) {
         }
         (_, Some(_)) => {}
         ("GetItem", None) => attributes::inspect_requested(inspection, &call.request, &call.response["Item"]),
-        ("PutItem" | "UpdateItem" | "DeleteItem", None) => return_values(inspection, call),
+        ("PutItem" | "UpdateItem" | "DeleteItem", None) => match removed_before(inspection, call) {
+            Some(attribute) if call.response["Attributes"].get(attribute).is_some() => {
+                let rule = Rule::AttributeNotRemoved { attribute: attribute.to_owned() };
+                inspection.violation(ATTRIBUTE_NOT_REMOVED, Some(attributes::target(&call.request)), rule);
+            }
+            // The item of this probe does not have the table's layout.
+            Some(_) => {}
+            None => return_values(inspection, call),
+        },
         ("Query" | "Scan", None) => {
             call.items().for_each(|item| attributes::inspect(inspection, &call.request, item));
         }
@@ -83,6 +91,18 @@ fn leaves_item_absent(inspection: &Inspection<'_>, update: &Call) -> bool {
         && condition.is_none_or(|text| text.starts_with("attribute_not_exists") && !text.contains(" AND "))
         && update.error.as_deref().is_none_or(|error| definite.contains(&error))
         && (finds_item(control_read, control), finds_item(read, update)) == (Some(true), Some(false))
+}
+
+/// The attribute that the operation's previous call removed from the item that this one returns.
+fn removed_before<'c>(inspection: &Inspection<'c>, update: &Call) -> Option<&'c str> {
+    let removal = inspection.earlier().last()?;
+    let is_acknowledged = removal.error.is_none() && !removal.response.is_null();
+    let shows_item =
+        update.request["ReturnValues"] == "ALL_NEW" && update.request["Key"] == removal.request["Key"];
+    removal.request["UpdateExpression"]
+        .as_str()?
+        .strip_prefix("REMOVE ")
+        .filter(|_| is_acknowledged && shows_item)
 }
 
 fn return_values(inspection: &mut Inspection<'_>, call: &Call) {

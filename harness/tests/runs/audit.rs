@@ -159,14 +159,18 @@ fn a_sweep_that_precedes_the_load_is_checked() {
 }
 
 #[test]
-fn an_ignored_remove_breaks_neither_locks_nor_indexes() {
+fn an_ignored_remove_fails_the_audit_and_breaks_neither_locks_nor_indexes() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let url = intercepting(&store, |request| request.contains("REMOVE "), "200 OK", "{}");
     let options = "--only mutex,index --time 2m --max-requests 3000 --timeout 30s --min-ok 1 --min-exposure 0 \
                    --min-sensitivity 0";
-    let (result, _) = audit(&url, out.path(), &Vec::from_iter(options.split_whitespace()), "pass");
+    let (result, _) = audit(&url, out.path(), &Vec::from_iter(options.split_whitespace()), "violation");
     assert_eq!(answers(&result), ["kept"; 2]);
-    for workload in ["mutex", "index"] {
+    let [cause] = &result["causes"].as_array().unwrap()[..] else { panic!("{result}") };
+    assert_eq!(cause["cause"], "requests");
+    for (at, workload) in ["index", "mutex"].into_iter().enumerate() {
+        let finding = &cause["findings"][at];
+        assert!(finding["anomaly"] == "attribute-not-removed" && finding["workload"] == workload, "{cause}");
         assert!(result["not_tested"][workload].to_string().contains("REMOVE"), "{result}");
     }
 }

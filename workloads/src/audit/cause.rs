@@ -8,6 +8,7 @@ pub(super) const CONDITIONAL: &str = "conditional";
 macro_rules! causes {
     ($($cause:ident = $name:literal, $summary:literal;)*) => {
         /// A kind of defect. The most severe sorts first: damaged data, then wrong reads, then the rest.
+        /// [`Cause::Requests`] is outside this order.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         #[non_exhaustive]
         pub enum Cause {
@@ -37,7 +38,6 @@ macro_rules! causes {
 }
 
 causes! {
-    Requests = "requests", "Requests have wrong results even with one client";
     LostWrites = "lost-writes", "Single-item writes are lost or misapplied";
     Conditions = "conditions", "Condition expressions are not enforced correctly";
     Atomicity = "atomicity", "Transactions are partly applied or partly visible";
@@ -64,6 +64,7 @@ causes! {
     Availability = "availability", "Nodes crash or do not recover";
     Responses = "responses", "Responses break the rules of the API";
     Other = "other", "Other anomalies";
+    Requests = "requests", "Requests have wrong results even with one client";
 }
 
 impl Cause {

@@ -208,7 +208,7 @@ impl Binding for Indexes {
         use Feature::{
             DescendingQuery, GlobalIndex, IndexRange, IndexScan, LocalIndex, ParallelScan, ScanFilter,
         };
-        self.0.probe_removal(client).await?;
+        self.0.probe_removal(client, journal).await?;
         self.0.probe_requests(client, journal).await?;
         let (local, queries, scan) = (Read::Local("g0"), Read::Queries(GLOBAL.name), Read::Scan(GLOBAL.name));
         let probes: [(Feature, &[Feature], Read<'_>); 8] = [

@@ -11,7 +11,8 @@ use crate::dynamodb::request::{Expressions, UpdateItem, WriteOutput};
 use crate::generator::invocation;
 use crate::operations::creation::ItemCreation;
 use crate::operations::expiry::{self, MONTH, in_seconds};
-use crate::set_up::features::{Feature, Features, removal_defect};
+use crate::operations::removal;
+use crate::set_up::features::{Feature, Features};
 use leases::LeaseGenerator;
 
 pub(crate) static MUTEX: Descriptor = Descriptor {
@@ -112,8 +113,8 @@ impl Binding for Locks {
     async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         let (values, op) = (acquisition(0), invocation("acquire", Value::Null));
         self.creation.probe(client, journal, &self.table, &self.acquisition("", &values), op).await;
-        let place = self.table.partition("probe");
-        let defect = removal_defect(client, MUTEX.name(), self.table.name(), self.table.only(&place)).await?;
+        let release = invocation("release", 0.into()).on("probe");
+        let defect = removal::defect(client, journal, MUTEX.name(), &self.table, release).await?;
         self.features.leave_out(Feature::Remove, defect);
         Ok(self.features.notes())
     }

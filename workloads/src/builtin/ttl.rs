@@ -78,8 +78,6 @@ pub(crate) struct Expiring {
     replaced: Replaced,
     /// How long the first expired item may stay.
     wait: Duration,
-    /// How long the load lasts.
-    duration: Duration,
     witnesses: Vec<Key>,
 }
 
@@ -95,8 +93,7 @@ struct Register<'a> {
 impl Expiring {
     pub(crate) fn new(shape: &Shape, options: &Options) -> Self {
         let table = shape.tables.table(TTL.name(), false, Some(Layout::Expiring));
-        let (wait, duration) = (options.ttl_wait, options.duration);
-        Self { table, replaced: Replaced::default(), wait, duration, witnesses: Vec::new() }
+        Self { table, replaced: Replaced::default(), wait: options.ttl_wait, witnesses: Vec::new() }
     }
 
     fn put<'a>(&'a self, partition: &'a str, value: i64, via: &str) -> PutItem<'a, Register<'a>> {

@@ -1,14 +1,10 @@
 //! Optional request shapes. One that the server rejects is left out, and the rest is still tested.
-//!
-//! So is a `REMOVE` that the server ignores. The workload `api` reports that, and elsewhere it would look like a race.
 
 use std::collections::BTreeMap;
 
 use growler_checker::finding::{Note, NoteKind};
-use serde::Serialize;
 
-use crate::dynamodb::request::{Expressions, UpdateItem};
-use crate::dynamodb::{Answer, Client, Number};
+use crate::dynamodb::{Answer, Client};
 use crate::set_up::error::{PrepareError, rejects_shape};
 use crate::set_up::retry::Retrier;
 
@@ -49,9 +45,6 @@ impl Feature {
         }
     }
 }
-
-/// How often a `REMOVE` must be ignored. A write that is lost now and then is for the load to find.
-const REMOVALS: usize = 3;
 
 /// The features that are left out, each with the reason.
 #[derive(Debug, Clone, Default)]
@@ -94,41 +87,4 @@ pub(crate) async fn rejection<T, F: Future<Output = Answer<T>>>(
         }
         retrier.give_up_or_wait(client.home(), feature.name(), failure).await?;
     }
-}
-
-/// Why `REMOVE` cannot be used, if the server rejects or ignores it. It writes to the item with this key, which nothing may read.
-///
-/// # Errors
-/// When the server does not respond in time, or denies access.
-pub(crate) async fn removal_defect<K: Serialize + Copy + Send + Sync>(
-    client: &Client,
-    workload: &'static str,
-    table_name: &str,
-    key: K,
-) -> Result<Option<String>, PrepareError> {
-    let one = [(":one", Number(1))];
-    let expressions = Expressions::new(None, &one);
-    let set =
-        UpdateItem { table_name, key, update_expression: "SET u = :one", expressions, return_values: None };
-    let remove = UpdateItem { update_expression: "REMOVE u", expressions: Expressions::default(), ..set };
-    // Not every workload may call GetItem.
-    let show = UpdateItem { update_expression: "SET n = :one", return_values: Some("ALL_NEW"), ..set };
-    for _ in 0..REMOVALS {
-        // The workload's own probes deal with a server that rejects this, or creates no item.
-        if rejection(client, workload, Feature::Call("UpdateItem"), || client.send(client.home(), &set))
-            .await?
-            .is_some()
-        {
-            return Ok(None);
-        }
-        let removal = || client.send(client.home(), &remove);
-        if let Some(rejection) = rejection(client, workload, Feature::Remove, removal).await? {
-            return Ok(Some(rejection));
-        }
-        let shown = client.send(client.home(), &show).await.outcome.into_result().ok();
-        if !shown.and_then(|shown| shown.attributes).is_some_and(|item| item.0.contains_key("u")) {
-            return Ok(None);
-        }
-    }
-    Ok(Some("the server keeps the attribute; the workload api tests this".to_owned()))
 }

@@ -13,6 +13,11 @@ anomalies! {
         about: "an item is not what the writes before the read specify",
         parent: Some(API_MISMATCH), severity: Corrupt, cause: Inferred(Requests), outdated: false,
         formerly: &[], script: Replay, expected: Some(AS_DOCUMENTED);
+    ATTRIBUTE_NOT_REMOVED = "attribute-not-removed",
+        about: "an item still had an attribute after its REMOVE was acknowledged",
+        parent: Some(WRONG_ITEM), severity: Corrupt, cause: Certain(Requests), outdated: false,
+        formerly: &[], script: Unsupported("a probe found it; the workload `api` finds the same defect, with a script"),
+        expected: Some("REMOVE deletes the attribute from the item.");
     REJECTED_REQUEST_APPLIED = "rejected-request-applied",
         about: "an item changed after a request that was rejected, or that only checked it",
         parent: Some(API_MISMATCH), severity: Corrupt, cause: Inferred(Requests), outdated: false,

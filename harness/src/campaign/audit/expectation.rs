@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 
 use growler_checker::anomaly::admits;
-use growler_checker::anomaly::dynamodb::is_specific;
-use growler_results::audit::{Answer, Asked, Audit};
+use growler_checker::anomaly::dynamodb::{ATTRIBUTE_NOT_REMOVED, is_specific};
+use growler_checker::internal::api::Feature;
+use growler_results::audit::{Answer, Asked, Audit, FindingCount};
 use growler_results::verdict::Verdict;
 use growler_workloads::audit::Cause;
 
 use super::outcome::Finding;
-use super::selection::Selection;
+use super::selection::{API, Selection};
 
 /// The verdict for a row that would otherwise pass. If it had to be decided and is not, its first reason says so.
 pub(super) fn enforce(row: &mut Asked, selection: &Selection, earlier: Option<&Audit>) -> Verdict {
@@ -34,11 +35,11 @@ fn was_kept(workload: &str, earlier: &Audit) -> bool {
     earlier.table.promises.iter().any(|row| row.workload == workload && row.answer == Answer::Kept)
 }
 
-/// The selected guarantees that the earlier audit has no row for, and that `--require` does not name. They cannot fail this one.
+/// The selected guarantees that the earlier audit has no row for, and that `--require` does not cover. They cannot fail this one.
 pub(super) fn unlisted(selection: &Selection, earlier: &Audit) -> Vec<&'static str> {
     let is_listed = |name: &str| earlier.table.promises.iter().any(|row| row.workload == name);
     let selected = selection.guarantees().into_iter().map(|guarantee| guarantee.workload);
-    selected.filter(|name| !is_listed(name) && !selection.names_as_required(name)).collect()
+    selected.filter(|name| !is_listed(name) && !selection.requires(name)).collect()
 }
 
 /// Marks the findings that the earlier audit covers.
@@ -67,15 +68,24 @@ pub(super) fn mark_known(findings: &mut [Finding<'_>], earlier: &Audit, unlisted
     }
 }
 
+/// Whether a listed finding of `api` is this one. One name covers many defects, so its features must be among this one's. A bare
+/// operation says too little to cover any other request.
+fn covers(listed: &FindingCount, finding: &Finding<'_>) -> bool {
+    let is_operation =
+        |name: &String| Feature::ALL.iter().any(|one| *one <= Feature::Selects && one.name() == name);
+    listed.anomaly == finding.name
+        && listed.features.iter().all(|name| finding.features.contains(&name.as_str()))
+        && (listed.features.len() == finding.features.len() || !listed.features.iter().all(is_operation))
+}
+
 fn is_listed(finding: &Finding<'_>, earlier: &Audit) -> bool {
     if !finding.features.is_empty() {
-        // One name covers many defects of requests. Shrinking may end at another name, or at more or fewer features.
-        let mut listed =
-            earlier.causes.iter().flat_map(|group| &group.findings).map(|listed| &listed.features);
-        return listed.any(|listed| {
-            let shared = listed.iter().filter(|name| finding.features.contains(&name.as_str())).count();
-            shared > 0 && shared == listed.len().min(finding.features.len())
-        });
+        return earlier.causes.iter().flat_map(|group| &group.findings).any(|listed| covers(listed, finding));
+    }
+    // An audit without `api` had no such probe, and blamed the defect on the guarantee of the run.
+    let lacks_api = earlier.table.promises.iter().all(|row| row.workload != API);
+    if finding.name == ATTRIBUTE_NOT_REMOVED && lacks_api && !was_kept(finding.workload, earlier) {
+        return true;
     }
     // A listed name is one that was found, not a category. Only a name that replaced it matches too.
     let matches = |listed: &String| {

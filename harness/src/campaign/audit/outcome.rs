@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::Context;
+use growler_checker::anomaly::dynamodb::ATTRIBUTE_NOT_REMOVED;
 use growler_checker::finding;
 use growler_checker::history::History;
 use growler_checker::internal::api::Feature;
@@ -21,7 +22,7 @@ pub(super) struct Outcome {
     pub(super) guarantee: &'static Guarantee,
     pub(super) run: Run,
     pub(super) results: Option<Results>,
-    /// The findings of a violation, each with what attribution needs of it.
+    /// The findings of a violation, or those that the plan allowed, each with what attribution needs of it.
     evidence: Vec<(finding::Finding, Evidence)>,
 }
 
@@ -52,15 +53,17 @@ impl Outcome {
 
     fn load(&mut self, run: &Path) -> anyhow::Result<()> {
         let results: &Results = self.results.insert(read_results(run)?);
-        if self.run.verdict == Some(Verdict::Violation) {
+        let is_violation = self.run.verdict == Some(Verdict::Violation);
+        let mut found: Vec<_> = results.checks.keys().flat_map(|check| results.findings_of(check)).collect();
+        found.retain(|finding| is_violation || finding.name() == ATTRIBUTE_NOT_REMOVED);
+        if is_violation || !found.is_empty() {
             let events = read_history(run)?.events;
             let history = History::new(&events)?;
             let describe = |finding| {
                 let evidence = Evidence::of(self.guarantee, &finding, history.operations());
                 (finding, evidence)
             };
-            self.evidence =
-                results.checks.keys().flat_map(|check| results.findings_of(check)).map(describe).collect();
+            self.evidence = found.into_iter().map(describe).collect();
         }
         Ok(())
     }

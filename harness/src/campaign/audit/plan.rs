@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use growler_checker::anomaly::dynamodb::ATTRIBUTE_NOT_REMOVED;
 use growler_results::audit::Audit;
 use growler_workloads::audit::{GUARANTEES, Guarantee};
 use growler_workloads::internal::{TableKind, table_kind};
@@ -24,6 +25,9 @@ const TIME: Duration = Duration::from_secs(300);
 
 /// The load of each run if `--time` is too short for any, and its time for checking. Released versions accepted every `--time`.
 const FALLBACK: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(10));
+
+/// The workloads that report an ignored `REMOVE` before their load, and then do without it.
+const PROBE_REMOVAL: [&str; 2] = ["mutex", "index"];
 
 /// Which runs may overlap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -176,6 +180,10 @@ impl Plan {
             let ahead = at - usize::from(beside.is_some_and(|beside| beside < at));
             let own = if ahead < *parallel as usize || *beside == Some(at) { first.as_str() } else { "" };
             write!(text, "[[test]]\nname = \"{name}\"\n[test.options]\nworkload = \"{name}\"\n{own}")?;
+            // The run still decides its own guarantee, and the audit counts the finding.
+            if PROBE_REMOVAL.contains(&name) {
+                writeln!(text, "allow = [\"{ATTRIBUTE_NOT_REMOVED}\"]")?;
+            }
             let needed = least_load(guarantee, options);
             if needed > load {
                 writeln!(text, "time = \"{}ms\"", needed.as_millis())?;

@@ -79,10 +79,6 @@ impl Selection {
         names.filter(|name| !self.includes(name)).map(str::to_owned).collect()
     }
 
-    pub(super) fn names_as_required(&self, workload: &str) -> bool {
-        self.require.iter().any(|name| name == workload)
-    }
-
     pub(super) fn requires(&self, workload: &str) -> bool {
         self.require.iter().any(|name| name == workload || (name == ALL && !self.is_optional(workload)))
     }

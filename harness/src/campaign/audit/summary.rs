@@ -16,7 +16,9 @@ pub(super) fn row(outcome: &Outcome, findings: &[Finding<'_>]) -> Asked {
     let Outcome { guarantee, run, results, .. } = outcome;
     let against: Vec<_> =
         findings.iter().filter(|f| f.attribution.breaks.contains(&guarantee.workload)).collect();
-    let in_run: Vec<_> = findings.iter().filter(|f| f.workload == guarantee.workload).collect();
+    let is_violation = run.verdict == Some(Verdict::Violation);
+    let in_run: Vec<_> =
+        findings.iter().filter(|f| is_violation && f.workload == guarantee.workload).collect();
     let answer = match run.verdict {
         // Even if its own workload passed, or was rejected by the server.
         _ if !against.is_empty() => Answer::Broken,
@@ -73,7 +75,7 @@ pub(super) fn reasons(rows: &[Asked], counts_as: impl Fn(&Asked) -> Verdict) -> 
                 _ if names.is_empty() => continue,
                 (Verdict::Violation, Answer::Broken) => String::new(),
                 (Verdict::Violation, Answer::NotOffered) => ", but required".to_owned(),
-                (Verdict::Violation, _) => ", with anomalies of another cause".to_owned(),
+                (Verdict::Violation, _) => ", with anomalies in the run".to_owned(),
                 _ => format!(", with the verdict {verdict}"),
             };
             reasons.push(format!("{}{why}: {}", answer.words(), names.join(", ")));
@@ -88,6 +90,9 @@ pub(super) fn causes(findings: &[Finding<'_>], rows: &[Asked]) -> Vec<CauseGroup
     for finding in findings {
         by_cause.entry(finding.attribution.cause).or_default().push(finding);
     }
+    let mut by_cause = Vec::from_iter(by_cause);
+    // What one client can provoke is to be fixed first.
+    by_cause.sort_by_key(|(cause, _)| *cause != Cause::Requests);
     by_cause.iter().map(|(cause, findings)| group(*cause, findings, rows)).collect()
 }
 

@@ -337,7 +337,7 @@ fn the_reasons_agree_with_the_table() {
     let expected = [
         "broken: register",
         "not offered, but required: bank",
-        "not shown, with anomalies of another cause: item",
+        "not shown, with anomalies in the run: item",
         "not shown, with the verdict vacuous: set",
     ];
     assert_eq!(reasons, expected);
@@ -387,8 +387,10 @@ fn a_row_that_the_expect_file_lacks_is_reported_and_does_not_fail() {
     assert!(audit.lines()[0].contains("not in --expect-file"));
     assert_eq!(Runs::new().ended("api", Vacuous, &[]).verdict(&earlier), Pass);
     assert_eq!(Runs::new().ended("api", Internal, &[]).verdict(&earlier), Internal);
-    runs.selection.require = names(&["api"]);
-    assert_eq!(runs.verdict(&earlier), Violation);
+    for required in ["api", "all"] {
+        runs.selection.require = names(&[required]);
+        assert_eq!(runs.verdict(&earlier), Violation);
+    }
 
     // Its side effects fail only a guarantee that was kept.
     let runs = Runs::new().mismatched(ADD).found("counter", "lost-increment", "UpdateItem");
@@ -403,6 +405,10 @@ fn a_known_defect_of_requests_covers_no_other_of_its_name() {
     assert_eq!(verdict(ADD), Pass);
     assert_eq!(verdict(&[Feature::UpdateItem, Feature::Add, Feature::Number]), Pass);
     assert_eq!(verdict(&[Feature::UpdateItem, Feature::Remove]), Violation);
+    assert_eq!(verdict(&[Feature::UpdateItem]), Violation);
+    let bare = Runs::new().mismatched(&[Feature::UpdateItem]);
+    assert_eq!(bare.verdict(&bare.audit(None)), Pass);
+    assert_eq!(Runs::new().mismatched(ADD).verdict(&bare.audit(None)), Violation);
     let race = Runs::new().mismatched(ADD).found("counter", "lost-increment", "UpdateItem");
     assert_eq!(race.verdict(&earlier), Violation);
 }

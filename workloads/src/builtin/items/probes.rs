@@ -9,6 +9,7 @@ use super::{
 };
 use crate::dynamodb::{Client, Failure};
 use crate::generator::invocation;
+use crate::operations::removal;
 use crate::pages::Options;
 use crate::set_up::error::{PrepareError, is_unsupported, rejects_shape};
 use crate::set_up::features::{self, Feature};
@@ -77,10 +78,13 @@ impl Items {
     }
 
     /// Leaves updates out if they cannot remove an index key. Only for a workload that does not scan its table.
-    pub(crate) async fn probe_removal(&mut self, client: &Client) -> Result<(), PrepareError> {
-        let (name, place) = (self.description.name, self.table.partition("probe-remove"));
-        let defect =
-            features::removal_defect(client, name, self.table.name(), self.table.only(&place)).await?;
+    pub(crate) async fn probe_removal(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+    ) -> Result<(), PrepareError> {
+        let update = write(UPDATE, NEVER_WRITTEN.into()).on("probe-remove");
+        let defect = removal::defect(client, journal, self.description.name, &self.table, update).await?;
         if let Some(defect) = defect {
             self.offered.writes.retain(|(via, _)| *via != UPDATE);
             self.features.leave_out(Feature::Call("UpdateItem"), Some(format!("it needs REMOVE: {defect}")));

@@ -18,6 +18,9 @@ use crate::tables::Tracker;
 /// The writes of each witness: no expiry time, a distant one, an extended one, and one that was removed.
 const SCRIPTS: [&[&str]; 4] = [&[LASTING], &[LASTING, RENEWED], &[SOON, RENEWED], &[SOON, LASTING]];
 
+/// A server that deletes an expired item within this time sweeps often. A longer delay is only a lower bound of its period.
+const PROMPT: Duration = Duration::from_secs(5);
+
 /// The pause between two reads of the expired item is a tenth of the time waited, within these limits.
 const PAUSE: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(2)];
 
@@ -39,7 +42,7 @@ fn operations(key: &Key, script: &[&'static str]) -> Vec<(&'static str, Invocati
 }
 
 impl Expiring {
-    /// Writes the witnesses, waits for a sweep, and reads them. Returns a note if the load will probably see no sweep.
+    /// Writes the witnesses, waits for a sweep, and reads them. Returns a note if the load may see no sweep.
     pub(super) async fn witness_sweep(
         &mut self,
         client: &Client,
@@ -55,9 +58,9 @@ impl Expiring {
             is_missing |= retrier.repeat("GetItem", client.home(), attempt).await?.is_null();
         }
         let why = match delay {
-            Some(delay) if delay <= self.duration => return Ok(None),
+            Some(delay) if delay <= PROMPT => return Ok(None),
             Some(delay) => {
-                format!("an expired item stayed for {} s, longer than the load lasts", delay.as_secs())
+                format!("an expired item stayed for {} s, so the load may see no sweep", delay.as_secs())
             }
             // The checks must see a server that deletes only the wrong items.
             None if is_missing => format!("an expired item was still present after {:?}", self.wait),

@@ -32,6 +32,8 @@ facts! {
         FailedWithoutCondition {},
         /// UpdateItem of an absent item ended with this error, or with none, and the item was still absent.
         ItemNotCreated { error: Option<String> },
+        /// The new item of the update that followed an acknowledged `REMOVE` has the attribute.
+        AttributeNotRemoved { attribute: String },
 
         UnrequestedTable { member: String, table: String },
         UnrequestedKey { member: String },
@@ -133,6 +135,11 @@ impl ResponseRule {
                 "did not create {item}: it {}, and a strongly consistent GetItem then found no item. The same update of \
                  an existing item succeeded",
                 error.as_ref().map_or("was acknowledged".to_owned(), |error| format!("failed with {error}"))
+            ),
+            Self::AttributeNotRemoved { attribute } => format!(
+                "returned {item} with its attribute `{0}`, although `REMOVE {0}` had just been acknowledged and no \
+                 other client uses the item",
+                clipped(attribute)
             ),
             Self::FailedWithoutCondition {} => {
                 "failed with ConditionalCheckFailedException, but has no condition".to_owned()
