@@ -146,7 +146,8 @@ impl Database {
                 let versions = table.content(key).versions().unwrap_or_default();
                 let of_item = Difference::new(Aspect::Item, versions, items.get(key));
                 let mut mismatch = self.wrong_item(&Get::new(name, key.clone()), of_item);
-                if let Some(difference) = difference() {
+                // After an indeterminate write, the item's own difference shows both versions that it may have.
+                if let Some(difference) = difference().filter(|_| versions.len() == 1) {
                     self.widen(&mut mismatch, request, difference);
                 }
                 Verdict::Mismatch(mismatch)

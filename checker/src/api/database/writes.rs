@@ -28,7 +28,7 @@ impl Database {
         let predictions = self.predict(request, &keys);
         let (fates, defect) = match outcome {
             Outcome::Response(response) => self.check_write(request, &predictions, response),
-            Outcome::Failed => (vec![Fate::Rejected; writes.len()], None),
+            Outcome::Failed => return Verdict::Unchecked,
             Outcome::Indeterminate => (vec![Fate::Indeterminate; writes.len()], None),
         };
         let is_stale = request.tables().any(|name| self.table(name).is_some_and(|table| table.is_stale));

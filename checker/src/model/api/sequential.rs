@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::{outcome, request};
 use crate::anomaly::dynamodb as names;
 use crate::api::{
-    Aspect, Call, Causes, Database, Difference, Feature, Features, Kind, Mismatch, Outcome, Recorded,
+    Aspect, Call, Causes, Database, Difference, Feature, Features, Item, Kind, Mismatch, Outcome, Recorded,
     Request, Search, Signature, Support, Text, Trial, Verdict,
 };
 use crate::finding::Finding;
@@ -221,9 +221,17 @@ impl Replay {
             && mismatch.reproduces(case.original.kind, steps[0].0)
         {
             let (ops, requests): (Vec<_>, Vec<_>) = steps.iter().cloned().unzip();
-            let is_seen = |put: &&Arc<Request>| match requests.last().map(|request| &request.call) {
-                Some(Call::Search(search)) => put.tables().any(|table| *table == search.table),
-                _ => false,
+            let is_seen = |put: &&Arc<Request>| {
+                let Some(left) = put.writes().first() else { return false };
+                let is_left = |table: &Text, key: &Item| {
+                    let schema = client.database.table(table).map(|table| &table.schema);
+                    *table == left.table && schema.is_some_and(|schema| schema.key.extract(key) == left.key)
+                };
+                requests.iter().any(|request| {
+                    matches!(&request.call, Call::Search(search) if search.table == left.table)
+                        || request.writes().iter().any(|write| is_left(&write.table, &write.key))
+                        || request.gets().iter().any(|get| is_left(&get.table, &get.key))
+                })
             };
             let requests = leftovers.iter().filter(is_seen).chain(&requests).cloned().collect();
             let counterexample = client.counterexample(requests, mismatch);

@@ -96,13 +96,14 @@ impl SharedItem {
 }
 
 impl Generator for ConcurrentGenerator {
-    fn next(&mut self, _: &Context) -> Next {
+    fn next(&mut self, context: &Context) -> Next {
         if self.is_finishing {
             self.reading.extend(self.unread.front().cloned());
             let idle = if self.reading.is_empty() { Next::Done } else { Next::Wait(IDLE) };
             return self.unread.pop_front().map_or(idle, Next::Op);
         }
-        let at = self.rng.random_range(0..self.items.len());
+        // Chosen at random, a slow item would collect all clients, and the search grows exponentially with their number.
+        let at = context.client as usize % self.items.len();
         if self.items[at].requests >= self.requests_per_item
             || self.items[at].indeterminate >= INDETERMINATE_MAX
         {
