@@ -5,6 +5,7 @@ mod notation;
 mod rules;
 
 use growler_checker::anomaly::catalogue;
+use growler_checker::finding::NoteKind;
 use growler_checker::history::{Event, History, Names};
 use growler_checker::verdict::Validity;
 use growler_checker::{Evaluation, Options, evaluate};
@@ -51,7 +52,8 @@ fn expect(steps: &[&str], expected: &str) {
     let is_warning = WARNINGS.contains(&expected);
     assert_eq!(verdict(&region), if is_warning { "valid" } else { expected }, "{shown}");
     if region.validity() == Validity::Valid {
-        assert_eq!(region.notes().count(), usize::from(is_warning), "{shown}");
+        let warnings = region.notes().filter(|note| matches!(note.kind, NoteKind::Remark));
+        assert_eq!(warnings.count(), usize::from(is_warning), "{shown}");
     }
 }
 
@@ -116,6 +118,12 @@ fn a_cause_covers_the_mismatches_that_have_its_features_and_no_others() {
         found.iter().map(|one| (one["ops"].to_string(), one["count"].as_u64())).collect();
     counts.sort();
     assert_eq!(counts, [("[10,12]".to_owned(), Some(2)), ("[30]".to_owned(), Some(1))]);
+}
+
+#[test]
+fn a_table_that_the_model_lost_track_of_does_not_pass() {
+    let events = sequential(&[r#"{"put": {"sk": 1, "a": {"SS": []}}} => ok"#, r#"{"get": 1} => ok"#]);
+    assert_eq!(verdict(&evaluated(&events, "api", "dynamodb-region")), "unknown");
 }
 
 #[test]

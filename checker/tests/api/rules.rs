@@ -5,6 +5,9 @@ use serde_json::{Value, json};
 use super::notation::{parse, request};
 use super::{expect, lines};
 
+/// Tells the model the state after an invalid write that was accepted.
+const SCAN: &str = r#"{"search": []} => {"Pages": [{}]}"#;
+
 /// The columns of each row. The last one is the syntax, unless a row has its own.
 fn rows(table: &str) -> impl Iterator<Item = Vec<&str>> {
     lines(table).map(|line| line.split(" | ").chain(["expression"]).collect())
@@ -46,7 +49,9 @@ fn conditions() {
             other => panic!("{other}"),
         };
         for (response, verdict) in verdicts {
-            expect_on(&item, &[format!("{update} => {response}")], verdict);
+            let mut steps = vec![format!("{update} => {response}")];
+            steps.extend((*verdict == "invalid-request-accepted").then(|| SCAN.to_owned()));
+            expect_on(&item, &steps, verdict);
         }
         if let (Ok(holds), true) = (row[2].parse::<bool>(), item.is_object()) {
             let scan = json!({"search": [], "filter": condition, "syntax": row[3]});
@@ -67,7 +72,7 @@ fn updates() {
         };
         if row[2] == "invalid" {
             expect_on(&item, &then_read("invalid", &item), "valid");
-            expect_on(&item, &then_read("ok", &item), "invalid-request-accepted");
+            expect_on(&item, &[format!("{update} => ok"), SCAN.to_owned()], "invalid-request-accepted");
         } else {
             let after = keyed(row[2]);
             expect_on(&item, &then_read("ok", &after), "valid");

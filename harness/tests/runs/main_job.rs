@@ -94,7 +94,8 @@ fn the_bundled_store_agrees_with_the_reference_model() {
         let (exit, verdict, folder) =
             test(out.path(), &options.split(' ').chain([workload]).collect::<Vec<_>>());
         assert_eq!(exit, 0, "{verdict:#}");
-        assert_eq!(verdict["notes"], Value::Null, "no warning, and nothing untested");
+        let mut notes = verdict["typed_notes"].as_array().into_iter().flatten();
+        assert_eq!(notes.find(|note| note["kind"] == "remark"), None, "a warning");
         assert!(verdict["checks"][check]["stats"]["used_examined"].as_u64().unwrap() >= 25, "{verdict:#}");
         let again = run(&["check", folder.to_str().unwrap(), "--json"]);
         assert_eq!(serde_json::from_str::<Value>(&stdout(&again)).unwrap(), verdict, "{}", stderr(&again));
