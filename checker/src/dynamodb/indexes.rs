@@ -24,6 +24,7 @@ use crate::history::{History, INDEX_READ, INDEX_STATUS, Operation};
 use crate::sensitivity::{AMID_WRITES, CONCURRENT, Sampled, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use cursor::Skip;
 use entries::{Comparison, IndexRead, is_successful};
 pub use lag::WithIndexEntries;
 use versions::{Requirement, Versions};
@@ -110,7 +111,7 @@ impl Indexes {
             Ok(table) => {
                 let mut skipping = self.check_reads(history, &table, &mut findings);
                 skipping.extend(check_convergence(history, &table, &mut findings));
-                cursor::blame(&skipping).into_iter().for_each(|finding| findings.add(finding));
+                cursor::blame(history, &skipping).into_iter().for_each(|finding| findings.add(finding));
             }
             Err(index) => {
                 findings.undecided(format!("event {index}: indexes need plain writes of unique integers"));
@@ -125,7 +126,7 @@ impl Indexes {
         history: &History<'h>,
         table: &Table<'h>,
         findings: &mut Findings,
-    ) -> Vec<Operation<'h>> {
+    ) -> Vec<Skip<'h>> {
         let mut skipping = Vec::new();
         let (mut reads, mut single_pages, mut vanished, mut example) = (0_u64, 0_u64, 0_u64, None);
         for operation in history.operations().iter().filter(is_successful) {
@@ -146,7 +147,7 @@ impl Indexes {
             }
             single_pages += u64::from(read.pages == 1);
             let differences = table.compare(&read, Requirement::Acknowledged);
-            skipping.extend(lacks_entry(&differences).then_some(read.operation));
+            skipping.extend(Skip::of(&read, &differences));
             for (key, found) in differences {
                 if found.name() == VANISHED_INDEX_ENTRY && !self.strict {
                     vanished += 1;
@@ -166,10 +167,6 @@ impl Indexes {
         }
         skipping
     }
-}
-
-fn lacks_entry(differences: &[(&str, IndexRule)]) -> bool {
-    differences.iter().any(|(_, found)| found.name() == MISSING_INDEX_ENTRY)
 }
 
 /// The sentences for a global index that still differs from the table in its last read.
@@ -200,11 +197,7 @@ fn describe_lag(history: &History<'_>, read: &IndexRead<'_>, differences: &[(&st
 
 /// Checks that each global index matches the table after the last write. The read at a bounded deadline is not marked eventual.
 /// Returns those reads that lack an entry.
-fn check_convergence<'h>(
-    history: &History<'h>,
-    table: &Table<'h>,
-    findings: &mut Findings,
-) -> Vec<Operation<'h>> {
+fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mut Findings) -> Vec<Skip<'h>> {
     let (operations, mut skipping) = (history.operations(), Vec::new());
     let writes = operations.iter().filter(|operation| operation.f() == "write");
     let quiet = writes.map(|write| write.ret.unwrap_or(write.call)).max().unwrap_or(0);
@@ -218,7 +211,7 @@ fn check_convergence<'h>(
         for read in due.filter(is_successful).filter_map(IndexRead::new) {
             is_decided = true;
             let differences = table.compare(&read, Requirement::Observed);
-            skipping.extend(lacks_entry(&differences).then_some(read.operation));
+            skipping.extend(Skip::of(&read, &differences));
             for (key, found) in differences {
                 report(findings, &read, key, found);
             }

@@ -255,13 +255,13 @@ fn a_cursor_without_the_index_key_is_the_cause_only_if_paging_goes_wrong() {
     expect("repeated-item wrong-cursor", "register", &ops(short(), &[&a, &b], None));
     expect("wrong-cursor", "register", &ops(short(), &[], Some("ValidationException")));
     expect("missing-index-entry", "register", &ops(whole(), &[], None));
-    expect("missing-index-entry wrong-cursor", "register", &ops(short(), &[], None));
+    // Unless another read shows the entry, it may really be lost.
+    expect("missing-index-entry", "register", &ops(short(), &[], None));
+    let control = with(index_read("lsi", &[]), "value", json!([[["g0/01", 1], ["g0/02", 2]]]));
+    let controlled = [ops(short(), &[], None), vec![control]].concat();
+    expect("missing-index-entry wrong-cursor", "register", &controlled);
     // A single page lacks the entry too, so the cursor does not explain that.
-    expect(
-        "missing-index-entry",
-        "register",
-        &[ops(short(), &[], None), vec![index_read("lsi", &[1])]].concat(),
-    );
+    expect("missing-index-entry", "register", &[controlled, vec![index_read("lsi", &[1])]].concat());
 }
 
 #[test]

@@ -106,13 +106,27 @@ impl Model {
             }
             _ if request.writes().is_empty() => {}
             _ => {
+                let before = self.items();
                 self.is_uncertain |= !self.database.assume(request);
-                for table in self.database.tables() {
-                    self.versions.extend(table.items().map(|item| (table.schema.name.clone(), item.clone())));
+                let after = self.items();
+                // The last response shows nothing if an earlier write had another outcome than the model's.
+                if before != after {
+                    entry["succeeds"] = true.into();
+                } else if self.database.invalidity(request).is_some() {
+                    entry["succeeds"] = false.into();
                 }
+                self.versions.extend(after);
             }
         }
         Ok(entry)
+    }
+
+    /// The items of all tables, each with its table's name.
+    fn items(&self) -> Vec<(Text, Item)> {
+        let tables = self.database.tables();
+        tables
+            .flat_map(|table| table.items().map(move |item| (table.schema.name.clone(), item.clone())))
+            .collect()
     }
 
     /// The Scan of the index that a request reads, the entries that it must come to hold, and those that it may show before.

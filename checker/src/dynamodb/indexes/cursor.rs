@@ -1,18 +1,54 @@
-//! Blames missing entries on cursors that lack the index key, if no other read misses any.
+//! Blames missing entries on cursors that lack the index key, if the index has those entries and no other read misses any.
 
+use super::entries::{IndexRead, is_successful};
 use crate::anomaly::dynamodb::WRONG_CURSOR;
 use crate::dynamodb::call::Calls;
 use crate::dynamodb::item::INDEX_KEY;
 use crate::finding::Finding;
+use crate::finding::facts::dynamodb::index::IndexRule;
 use crate::finding::facts::dynamodb::page::{CursorEffect, PageRule};
 use crate::finding::facts::dynamodb::{CallFacts, DynamodbFacts};
-use crate::history::Operation;
+use crate::history::{History, Operation};
 
-/// The finding for all these reads, each of which skipped an entry. None unless each has such a cursor.
-pub(super) fn blame(reads: &[Operation<'_>]) -> Option<Finding> {
-    let (first, others) = reads.split_first()?;
-    let finding = short_cursor(first).filter(|_| others.iter().all(|read| short_cursor(read).is_some()))?;
-    Some(Finding { count: reads.len() as u64, ..finding })
+/// A read of an index that lacks entries.
+pub(super) struct Skip<'h> {
+    read: Operation<'h>,
+    /// The key and value of each.
+    entries: Vec<(String, i64)>,
+}
+
+impl<'h> Skip<'h> {
+    /// None if no entry is missing.
+    pub(super) fn of(read: &IndexRead<'h>, differences: &[(&str, IndexRule)]) -> Option<Self> {
+        let entries = differences.iter().filter_map(|(key, rule)| match rule {
+            IndexRule::MissingEntry { write } => Some(((*key).to_owned(), write.value?)),
+            _ => None,
+        });
+        let entries: Vec<_> = entries.collect();
+        (!entries.is_empty()).then_some(Self { read: read.operation, entries })
+    }
+
+    /// Whether another read shows that the index had one of the entries.
+    fn is_contradicted_by(&self, other: &IndexRead<'_>) -> bool {
+        let shows = |(key, value): &(String, i64)| {
+            other
+                .entries
+                .get(key.as_str())
+                .is_some_and(|all| all.iter().any(|one| one.as_i64() == Some(*value)))
+        };
+        self.read.via() == Some(other.index) && self.entries.iter().any(shows)
+    }
+}
+
+/// The finding for the first of these reads that skipped an entry which another read showed. None unless each has such a
+/// cursor.
+pub(super) fn blame(history: &History<'_>, skips: &[Skip<'_>]) -> Option<Finding> {
+    if skips.is_empty() || skips.iter().any(|skip| short_cursor(&skip.read).is_none()) {
+        return None;
+    }
+    let reads: Vec<_> =
+        history.operations().iter().filter(is_successful).filter_map(IndexRead::new).collect();
+    short_cursor(&skips.iter().find(|skip| reads.iter().any(|other| skip.is_contradicted_by(other)))?.read)
 }
 
 fn short_cursor(read: &Operation<'_>) -> Option<Finding> {

@@ -88,6 +88,15 @@ def read_index(session: Connection, case: Json, request: Json) -> list[Call]:
     return calls
 
 
+def check_premise(request: Json, call: Call) -> None:
+    """Raises an error if a write before the last request had another outcome than the case relies on."""
+    failures = ["Code" in member for member in members_of(call)] if call.api == "BatchExecuteStatement" else []
+    if request.get("succeeds") is True and (call.error or (failures and all(failures))):
+        raise RuntimeError(f"{call.api} had to succeed, but failed with {call.error or 'every statement'}")
+    if request.get("succeeds") is False and not call.error and not any(failures):
+        raise RuntimeError(f"{call.api} had to be rejected, but succeeded")
+
+
 def send_all(session: Connection, case: Json) -> list[Call]:
     """Sends the requests, and returns the calls of the last."""
     streams: dict[str, StreamReader] = {}
@@ -97,6 +106,8 @@ def send_all(session: Connection, case: Json) -> list[Call]:
             return read_index(session, case, request)
         if request["api"] != "GetRecords":
             calls = perform(session, request["api"], request["params"])
+            if not is_last:
+                check_premise(request, calls[-1])
             continue
         stream = streams[request["table"]] = streams.get(request["table"]) or StreamReader(session, request["table"])
         owed = stream.poll(request["iterator"], request["records"], session.options.settle * (4 if is_last else 1))

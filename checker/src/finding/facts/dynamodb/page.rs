@@ -102,8 +102,7 @@ impl PageRule {
                 match effect {
                     CursorEffect::Rejected => "The server then rejected that key as ExclusiveStartKey",
                     CursorEffect::Repeated => "The next page repeated an entry",
-                    CursorEffect::Skipped =>
-                        "This read skipped an entry, and only reads with such a cursor did",
+                    CursorEffect::Skipped => "This read skipped an entry that another read showed",
                 }
             ),
             Self::CursorOutsideQuery { comparison } => {
