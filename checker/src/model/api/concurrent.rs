@@ -20,6 +20,9 @@ const MODEL: &str = "api-concurrent";
 const AMBIGUOUS: &str = "the history is not linearizable, unless the server accepts updates that DynamoDB rejects; the workload \
                          api lists those";
 
+/// A step evaluates a request, which costs about as much as so many steps of a register.
+const STEP_COST: u64 = 20;
+
 /// A typical item in memory.
 const ITEM_BYTES: usize = 4096;
 
@@ -39,6 +42,7 @@ impl Check for Concurrent {
             _ => None,
         };
         let schemas: BTreeMap<_, _> = creations.filter_map(schema).collect();
+        let budget = &Budget { steps: budget.steps / STEP_COST, ..*budget };
         let examine =
             |is_lenient| Modelled::new(Items { schemas: &schemas, is_lenient }).examine(history, budget);
         let mut report = examine(false);
@@ -89,7 +93,7 @@ struct Items<'s> {
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum State {
     Known(Option<Arc<Item>>),
-    /// From a write whose result no source specifies until the next put or delete.
+    /// From a write whose result is not specified until a request shows or replaces the whole item.
     Anything,
 }
 
@@ -100,11 +104,20 @@ struct Step {
     schema: Arc<Schema>,
     request: Arc<Request>,
     response: Option<Arc<Response>>,
+    /// A weakened write may leave anything. If it were only optional, each would double the states.
+    is_weakened: bool,
+}
+
+impl Step {
+    fn may_write(&self) -> bool {
+        !self.request.writes().is_empty()
+            && self.response.as_ref().is_none_or(|response| response.error().is_none())
+    }
 }
 
 impl PartialEq for Step {
     fn eq(&self, other: &Self) -> bool {
-        (self.index, self.response.is_some()) == (other.index, other.response.is_some())
+        (self.index, self.is_weakened) == (other.index, other.is_weakened)
     }
 }
 
@@ -126,7 +139,11 @@ impl Model for Items<'_> {
 
     fn step(&self, state: &State, step: &Step) -> impl Iterator<Item = State> {
         let before = if let State::Known(item) = state { Some(item.as_deref()) } else { None };
-        match transition(&step.schema, before, &step.request, step.response.as_deref()) {
+        let next = match step.is_weakened {
+            true => Transition::Unspecified,
+            false => transition(&step.schema, before, &step.request, step.response.as_deref()),
+        };
+        match next {
             Transition::Invalid if self.is_lenient => Some(State::Anything),
             Transition::Invalid if step.response.is_none() => Some(state.clone()),
             Transition::Impossible | Transition::Invalid => None,
@@ -137,9 +154,9 @@ impl Model for Items<'_> {
         .into_iter()
     }
 
+    /// A plain GetItem is not among these, since it resolves [`State::Anything`].
     fn is_read(&self, step: &Step) -> bool {
-        step.request.writes().is_empty()
-            || step.response.as_ref().is_some_and(|response| response.error().is_some())
+        !step.may_write() && !step.request.is_plain_read()
     }
 
     fn bytes(&self, _: &State) -> usize {
@@ -176,10 +193,17 @@ impl Vocabulary for Items<'_> {
                 Outcome::Indeterminate if is_write => None,
                 _ => return Ok(None),
             };
-        let op = Step { index: operation.index, schema: Arc::clone(schema), request, response };
-        let weak = match self.is_read(&op) {
-            true => Weak::Nothing,
-            false => Weak::InTime(Step { response: None, ..op.clone() }),
+        let op = Step {
+            index: operation.index,
+            schema: Arc::clone(schema),
+            request,
+            response,
+            is_weakened: false,
+        };
+        let weak = if op.may_write() {
+            Weak::InTime(Step { is_weakened: true, ..op.clone() })
+        } else {
+            Weak::Nothing
         };
         Ok(Some(Said { op, weak }))
     }
