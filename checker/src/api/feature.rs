@@ -48,7 +48,7 @@ features! {
     AllOld: "ALL_OLD", AllNew: "ALL_NEW", UpdatedOld: "UPDATED_OLD", UpdatedNew: "UPDATED_NEW",
     ReturnsOnFailure: "ReturnValuesOnConditionCheckFailure",
     Projection: "projection", Select: "Select", Count: "Select COUNT", SortCondition: "sort key condition",
-    Limit: "Limit", Descending: "descending order", Start: "ExclusiveStartKey", Segments: "parallel Scan",
+    Limit: "Limit", Descending: "descending order", Start: "chosen start key", Segments: "parallel Scan",
     LocalIndex: "local index", GlobalIndex: "global index",
     Latest: "LATEST", AtSequenceNumber: "AT_SEQUENCE_NUMBER", AfterSequenceNumber: "AFTER_SEQUENCE_NUMBER",
     Number: "number", LongNumber: "long number", Fraction: "fraction", NumberSpelling: "number spelling", Binary: "binary",

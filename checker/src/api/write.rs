@@ -216,12 +216,10 @@ pub fn transition(
         }
         (Call::Get(get), Some(response)) => {
             let actual = returned(response.item.as_ref().or(response.items.first()));
-            let expected =
-                before.map(|item| returned(item.map(|item| project(item, &get.projection)).as_ref()));
-            if expected.is_some_and(|expected| expected != actual) {
-                Transition::Impossible
-            } else {
-                Transition::Unchanged
+            match before.map(|item| returned(item.map(|item| project(item, &get.projection)).as_ref())) {
+                None if request.is_plain_read() => Transition::Changed(actual),
+                Some(expected) if expected != actual => Transition::Impossible,
+                _ => Transition::Unchanged,
             }
         }
         (Call::Write(write), _) => {
