@@ -57,7 +57,8 @@ impl Round {
     /// A round without tables yet.
     pub(super) fn new(seed: u64) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let toggles = rng.random();
+        // Update expressions have the largest grammar, so three rounds in four have them.
+        let toggles = rng.random::<u64>() | (rng.random::<u64>() & 1 << Toggle::Updates as u32);
         let mut round = Self {
             rng,
             toggles,

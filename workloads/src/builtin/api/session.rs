@@ -317,7 +317,8 @@ impl Session {
             let delete =
                 |key: &Item| Call::Write(Write::new(&table.schema.name, key.clone(), Change::Delete)).into();
             requests.extend(table.deletable().map(delete));
-            if self.shrinker.is_none() && self.scans {
+            // A server with wrong data may also fail to delete it, and the next trial must start from a known state.
+            if self.shrinker.as_ref().map_or(self.scans, |shrinker| shrinker.original.kind.is_violation()) {
                 requests.push(scan(&table.schema.name));
             }
             if self

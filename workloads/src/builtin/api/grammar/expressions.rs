@@ -65,6 +65,15 @@ impl Round {
         (0..5).map(|_| self.path(item)).find(|path| path.resolve(item).is_some_and(&test))
     }
 
+    /// The path of some element of a top-level list.
+    fn element(&mut self, item: &Item) -> Option<Path> {
+        let length = |value: &AttributeValue| if let L(list) = value { list.len() } else { 0 };
+        let (name, list) =
+            item.iter().filter(|_| !self.is_legacy()).max_by_key(|(_, value)| length(value))?;
+        (length(list) > 0)
+            .then(|| Path(vec![Segment::Name(name.clone()), Segment::Index(self.below(length(list)))]))
+    }
+
     /// A value that equals the given one, or has its type, or is anything.
     fn near(&mut self, value: Option<&AttributeValue>) -> AttributeValue {
         match (value, self.below(10)) {
@@ -278,7 +287,7 @@ impl Round {
         let depth = u32::from(path.is_nested());
         match self.choose(&options, Verb::Set) {
             Verb::Set => Action::Set(path, Operand::Value(self.value(depth))),
-            Verb::Remove => Action::Remove(path),
+            Verb::Remove => Action::Remove(self.element(item).filter(|_| self.chance(50)).unwrap_or(path)),
             Verb::Copy if syntax == Syntax::Expression && self.chance(50) => {
                 let other = Some(self.path(item)).filter(|other| !is_inside(&path, other) && self.chance(30));
                 let source = other.unwrap_or_else(|| path.clone());

@@ -52,8 +52,11 @@ impl Round {
             if self.maybe(Toggle::Separators, 30) {
                 string = [string.as_str(), self.pick(&SEPARATORS), self.pick(&["", "b"])].concat().into();
             }
-            let number =
-                if self.maybe(Toggle::Decimals, 60) { self.pick(&DECIMALS) } else { self.pick(&INTEGERS) };
+            let number = if self.maybe(Toggle::Decimals, 60) || self.maybe(Toggle::Arithmetic, 30) {
+                self.pick(&DECIMALS)
+            } else {
+                self.pick(&INTEGERS)
+            };
             let values = [S(string), N(number.into()), B(Binary(self.pick(&BINARIES).into()))];
             self.scalars.iter_mut().zip(values).for_each(|(pool, value)| pool.push(value));
         }
@@ -113,6 +116,9 @@ impl Round {
             (Toggle::Lists, 4 * nests, Type::L),
             (Toggle::Maps, 3 * nests, Type::M),
             (Toggle::Sets, 3, set),
+            // What the round's actions need.
+            (Toggle::Add, 2, set),
+            (Toggle::Remove, 2 * nests, Type::L),
         ];
         if self.chance(20) { Type::S } else { self.choose(&options, Type::S) }
     }
@@ -124,7 +130,7 @@ impl Round {
 
     pub(super) fn value_of(&mut self, kind: Type, depth: u32) -> AttributeValue {
         let is_empty = self.maybe(Toggle::EmptyValues, 15);
-        let length = if is_empty { 0 } else { 1 + self.below(if depth == 0 { 4 } else { 2 }) };
+        let length = if is_empty { 0 } else { 1 + self.below(if depth == 0 { 5 } else { 2 }) };
         match kind {
             Type::S if is_empty => S(Text::default()),
             Type::B if is_empty => B(Binary(Vec::new())),
