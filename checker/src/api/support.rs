@@ -9,8 +9,8 @@ const FAILURES: u64 = 3;
 
 #[derive(Debug, Default)]
 pub struct Support {
-    /// The requests with each feature that were served, and those that failed.
-    counts: BTreeMap<Feature, [u64; 2]>,
+    /// The requests that were served, and those that failed, by operation and feature. The operation is a feature too.
+    counts: BTreeMap<(Feature, Feature), [u64; 2]>,
 }
 
 impl Support {
@@ -18,26 +18,33 @@ impl Support {
     #[must_use]
     pub fn is_server_error(name: &str) -> bool {
         const PASSING: [&str; 6] = ["Throttl", "Exceeded", "Conflict", "InProgress", "503", "429"];
-        (name.starts_with("http-") || name.starts_with(char::is_uppercase))
+        (name.starts_with("http-") || name == "garbled-answer" || name.starts_with(char::is_uppercase))
             && !PASSING.iter().any(|part| name.contains(part))
     }
 
     pub fn count(&mut self, features: Features, is_served: bool) {
-        features
-            .iter()
-            .for_each(|feature| self.counts.entry(feature).or_default()[usize::from(!is_served)] += 1);
+        let Some(operation) = features.iter().next() else { return };
+        for feature in features.iter() {
+            self.counts.entry((operation, feature)).or_default()[usize::from(!is_served)] += 1;
+        }
     }
 
-    pub fn served(&self) -> impl Iterator<Item = (Feature, u64)> {
-        self.counts
-            .iter()
-            .filter(|(_, [served, _])| *served > 0)
-            .map(|(feature, [served, _])| (*feature, *served))
+    /// The requests that were served with each feature.
+    #[must_use]
+    pub fn served(&self) -> BTreeMap<Feature, u64> {
+        let mut all = BTreeMap::new();
+        for ((_, feature), [served, _]) in self.counts.iter().filter(|(_, [served, _])| *served > 0) {
+            *all.entry(*feature).or_default() += served;
+        }
+        all
     }
 
-    /// The features that only ever failed, and how often.
-    pub fn failing(&self) -> impl Iterator<Item = (Feature, u64)> {
-        let failing = self.counts.iter().filter(|(_, [served, failed])| *served == 0 && *failed >= FAILURES);
-        failing.map(|(feature, [_, failed])| (*feature, *failed))
+    /// The operations that only ever failed, and the features that did so in an operation that works. Each has its count.
+    pub fn failing(&self) -> impl Iterator<Item = (Features, u64)> {
+        let works = |operation: Feature| self.counts[&(operation, operation)][0] > 0;
+        let failing = self.counts.iter().filter(move |((operation, feature), [served, failed])| {
+            *served == 0 && *failed >= FAILURES && (operation == feature || works(*operation))
+        });
+        failing.map(|((operation, feature), [_, failed])| (vec![*operation, *feature].into(), *failed))
     }
 }

@@ -222,6 +222,7 @@ impl CheckCommand {
         if test.is_some_and(|test| !test.has_external_client())
             && input.stats.ok > 0
             && !dynamodb::has_calls(history)
+            && !history.operations().iter().any(|operation| operation.invocation.value.is_text())
         {
             input.evaluation.remarks.push(Note::remark(dynamodb::NOT_APPLICABLE));
         }

@@ -6,7 +6,8 @@
 //!
 //! - every client invocation has a pair whose first element is an integer or a string;
 //! - none of them is a transaction, whose value is a list of steps;
-//! - at least one invocation has no other reading: `[k nil]` (a plain read has no argument), or a `cas` of `[k [old new]]`;
+//! - at least one invocation has no other reading: `[k nil]` (a plain read has no argument), a `cas` of `[k [old new]]`,
+//!   or a request of the model `api`;
 //! - every `ok` has a pair with the same key as its invocation.
 //!
 //! A history of only writes is never split, because `[1 2]` may be an ordinary value. Such a history cannot be invalid
@@ -15,6 +16,7 @@
 use std::collections::HashMap;
 
 use growler_checker::history::{Event, EventType, Key, Names, Process};
+use growler_checker::internal::api;
 use serde_json::Value;
 
 /// Moves keys out of values, if the history is one of independent objects.
@@ -68,7 +70,7 @@ fn recognised(events: &[Event]) -> bool {
                 if compares && !is_pair {
                     return false;
                 }
-                certain |= value.is_null() || compares;
+                certain |= value.is_null() || compares || api::OPERATIONS.contains(&&*event.f);
                 open.insert(process, key);
             }
             (EventType::Ok, Some((key, _))) => {

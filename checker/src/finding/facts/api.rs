@@ -44,6 +44,7 @@ impl ApiFacts {
         let requests: Vec<_> = requests.iter().map(|request| clip(request.summary())).collect();
         let repeat = match reproduced {
             true => "",
+            false if *kind == Kind::ValidRequestRejected => "",
             false => " This was not reproduced, so it may depend on a fault, on timing or on other requests.",
         };
         format!(

@@ -61,7 +61,7 @@ impl Check for Concurrent {
     }
 }
 
-/// Rejected requests constrain nothing, so a feature that is always rejected was not tested.
+/// Rejected requests constrain nothing, so an operation that is always rejected was not tested.
 fn note_rejections(history: &History<'_>, report: &mut Report) {
     let mut support = Support::default();
     for operation in history.operations() {
@@ -71,7 +71,9 @@ fn note_rejections(history: &History<'_>, report: &mut Report) {
             support.count(Features::of(&recorded.request), response.is_served());
         }
     }
-    let failing: Vec<_> = support.failing().map(|(feature, _)| feature).collect();
+    // Races may make every request with some rare feature invalid, so only whole operations count.
+    let whole = support.failing().filter(|(features, _)| features.iter().count() == 1);
+    let failing: Vec<_> = whole.flat_map(|(features, _)| features.iter()).collect();
     if failing.iter().any(|feature| matches!(feature, Feature::UpdateItem | Feature::GetItem)) {
         report.valid = report.valid.max(Validity::Unknown);
         report.unknown.push("the server rejected every UpdateItem or every GetItem".to_owned());
@@ -187,12 +189,13 @@ impl Vocabulary for Items<'_> {
         let table = request.tables().next().cloned().unwrap_or_default();
         let schema =
             self.schemas.get(&table).ok_or_else(|| shape("a table that was created", table.to_string()))?;
-        let response =
-            match outcome(operation.completion).map_err(|error| shape("a response", error.to_string()))? {
-                Outcome::Response(response) if response.is_served() => Some(Arc::from(response)),
-                Outcome::Indeterminate if is_write => None,
-                _ => return Ok(None),
-            };
+        let response = match outcome(operation.completion)
+            .map_err(|error| shape("a response in DynamoDB's form", format!("this one ({error})")))?
+        {
+            Outcome::Response(response) if response.is_served() => Some(Arc::from(response)),
+            Outcome::Indeterminate if is_write => None,
+            _ => return Ok(None),
+        };
         let op = Step {
             index: operation.index,
             schema: Arc::clone(schema),

@@ -11,8 +11,8 @@ use serde_json::Value;
 use super::{outcome, request};
 use crate::anomaly::dynamodb as names;
 use crate::api::{
-    Aspect, Call, Causes, Database, Difference, Feature, Features, Item, Kind, Mismatch, Outcome, Recorded,
-    Request, Search, Signature, Support, Text, Trial, Verdict,
+    Aspect, Call, Causes, Database, Difference, Features, Item, Kind, Mismatch, Outcome, Recorded, Request,
+    Search, Signature, Support, Text, Trial, Verdict,
 };
 use crate::finding::Finding;
 use crate::finding::facts::api::{ApiFacts, Counterexample, compare, headline};
@@ -60,8 +60,12 @@ struct Replay {
     usage: Usage,
     trials: u64,
     support: Support,
-    /// For each feature, the first request with it that got a server error.
-    failures: BTreeMap<Feature, Case>,
+    /// The first valid request with these features that got a server error before any fault.
+    failures: BTreeMap<Features, Case>,
+    /// The number of all such requests, by operation and error.
+    errors: BTreeMap<String, u64>,
+    /// The index of the nemesis' first event.
+    first_fault: Option<u64>,
     /// The tables and indexes whose last read lagged. No index means the stream.
     lagging: BTreeSet<(Text, Option<Text>)>,
     undecided: Vec<String>,
@@ -75,7 +79,10 @@ impl Check for Api {
     judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _: &Budget) -> Report {
-        let (mut replay, mut clients) = (Replay::default(), BTreeMap::<_, Client>::new());
+        let first_fault =
+            history.events().iter().find(|event| event.process == Process::Nemesis).map(|event| event.index);
+        let (mut replay, mut clients) =
+            (Replay { first_fault, ..Replay::default() }, BTreeMap::<_, Client>::new());
         for operation in history.operations() {
             let client = clients.entry(operation.key()).or_default();
             if client.free_since.is_some_and(|end| operation.call < end) {
@@ -96,8 +103,8 @@ impl Check for Api {
             replay.undecided.push(format!("the final state of table {} is unchecked: no Scan of it succeeded after the model lost track", table.schema.name));
         }
         // A fault may have changed the item, unless the rejected request did so again in a trial.
-        let first_fault = history.events().iter().find(|event| event.process == Process::Nemesis);
-        for (_, case) in replay.cases.range_mut(first_fault.map_or(u64::MAX, |event| event.index)..) {
+
+        for (_, case) in replay.cases.range_mut(first_fault.unwrap_or(u64::MAX)..) {
             if case.shown.kind == Kind::RejectedRequestApplied && !case.is_reproduced {
                 case.shown.kind = Kind::WrongItem;
             }
@@ -194,24 +201,37 @@ impl Replay {
         }
         let error = operation.completion.and_then(|event| event.error_name());
         let Some(error) = error.filter(|name| Support::is_server_error(name)) else { return };
-        self.support.count(features, false);
-        let difference = Difference {
-            aspect: Aspect::Outcome,
-            member: None,
-            expected: vec!["success".into()],
-            actual: error.into(),
-        };
-        for feature in features.iter().filter(|_| client.database.invalidity(request).is_none()) {
-            self.failures.entry(feature).or_insert_with(|| {
-                let sequence = [client.database.restoration(request), vec![Arc::clone(request)]].concat();
-                let (kind, features) = (Kind::ValidRequestRejected, vec![feature].into());
-                Case::new(
-                    client,
-                    operation,
-                    &Mismatch { kind, difference: difference.clone(), origin: None, features, sequence },
-                )
-            });
+        // A fault may cause such an error, and so may an invalid request.
+        if self.first_fault.is_some_and(|fault| operation.completion.is_some_and(|event| event.index > fault))
+            || client.database.invalidity(request).is_some()
+        {
+            return;
         }
+        self.support.count(features, false);
+        *self.errors.entry(format!("{} with {error}", request.operation())).or_default() += 1;
+        self.failures.entry(features).or_insert_with(|| {
+            let expected = vec!["success".into()];
+            let difference =
+                Difference { aspect: Aspect::Outcome, member: None, expected, actual: error.into() };
+            let sequence = [client.database.restoration(request), vec![Arc::clone(request)]].concat();
+            Case::new(
+                client,
+                operation,
+                &Mismatch { kind: Kind::ValidRequestRejected, difference, origin: None, features, sequence },
+            )
+        });
+    }
+
+    /// For each feature that only ever got server errors, its simplest request. One request may have several such features.
+    fn failing(&mut self) -> Vec<(Case, u64)> {
+        let mut failing: Vec<_> = self.support.failing().collect();
+        failing.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+        let case = |(features, count): (Features, u64)| {
+            let explained = self.failures.extract_if(.., |all, _| all.includes(features));
+            let (_, case) = explained.min_by_key(|(all, _)| all.iter().count())?;
+            Some((Case { features, ..case }, count))
+        };
+        failing.into_iter().filter_map(case).collect()
     }
 
     fn add(&mut self, client: &Client, operation: &Operation<'_>, mismatch: &Mismatch) {
@@ -245,12 +265,15 @@ impl Replay {
 
     fn report(mut self, is_exact: bool) -> Report {
         let mut findings = Findings::new();
-        self.undecided.into_iter().for_each(|reason| findings.undecided(reason));
+        std::mem::take(&mut self.undecided).into_iter().for_each(|reason| findings.undecided(reason));
         let mut warnings = BTreeMap::<&str, Vec<String>>::new();
-        let failing = self
-            .support
-            .failing()
-            .filter_map(|(feature, count)| Some((self.failures.remove(&feature)?, count)));
+        let failing = self.failing();
+        for (what, count) in &self.errors {
+            warnings
+                .entry("valid requests that ended in a server error")
+                .or_default()
+                .push(format!("{what} ({count})"));
+        }
         for (case, count) in group(self.cases.into_values().collect()).into_iter().chain(failing) {
             if is_exact || case.shown.kind.is_violation() {
                 findings.list(case.into_finding(count));
@@ -270,7 +293,7 @@ impl Replay {
         }
         findings.stat(
             "features",
-            self.support.served().map(|(one, count)| (one.name(), count)).collect::<Value>(),
+            self.support.served().into_iter().map(|(one, count)| (one.name(), count)).collect::<Value>(),
         );
         findings.stat("shrinking_requests", self.trials);
         Report { usage: Some(self.usage), ..findings.report() }

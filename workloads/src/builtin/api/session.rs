@@ -251,7 +251,7 @@ impl Session {
         let database = &self.database;
         let request = round.request(&|table, key| database.table(table)?.item(key));
         let features = Features::of(&request);
-        let is_known = knowledge.support.failing().any(|(feature, _)| features.has(feature))
+        let is_known = knowledge.support.failing().any(|(failing, _)| features.includes(failing))
             || (!knowledge.causes.is_empty()
                 && knowledge.causes.expects(features, database.invalidity(&request)));
         if is_known && round.chance(98) {

@@ -157,8 +157,12 @@ impl Shrinker {
             |key: &Item| requests.iter().flat_map(|one| one.writes()).any(|one| one.canonical_key() == *key);
         let key =
             keys.filter(|key| key.len() == schema.key.attributes().count()).find(|key| !is_written(key))?;
-        let put = Arc::new(Call::Write(Write::new(&schema.name, key, Change::Put(Item::new()))).into());
-        Some([put].into_iter().chain(requests.iter().cloned()).collect())
+        let put: Arc<Request> =
+            Arc::new(Call::Write(Write::new(&schema.name, key, Change::Put(Item::new()))).into());
+        database
+            .invalidity(&put)
+            .is_none()
+            .then(|| [put].into_iter().chain(requests.iter().cloned()).collect())
     }
 }
 
