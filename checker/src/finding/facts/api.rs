@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::anomaly::Anomaly;
-use crate::api::{Aspect, Difference, ExpectedRecord, Features, Kind, Request, Schema};
+use crate::api::{Aspect, Difference, ExpectedRecord, Feature, Features, Kind, Request, Schema};
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, facts};
 
@@ -67,6 +67,9 @@ pub fn headline(kind: Kind, features: Features) -> String {
         Kind::WrongConditionResult => format!("A condition was decided wrongly in {features}"),
         Kind::WrongWriteResult | Kind::WrongReadResult => format!("The response to {features} is wrong"),
         Kind::WrongIndexEntry => "A global index does not match its table".to_owned(),
+        Kind::WrongStreamContent if features == vec![Feature::GetRecords].into() => {
+            "A stream has a record that no write explains".to_owned()
+        }
         Kind::WrongStreamContent => format!("A stream is wrong after {features}"),
         Kind::MissingTable => "A table is gone".to_owned(),
         Kind::InvalidRequestAccepted(reason) => format!("A request with {} was accepted", reason.describe()),

@@ -184,10 +184,8 @@ impl Round {
                 let kind = value.filter(|_| self.chance(60)).map_or(other, AttributeValue::kind);
                 Condition::Type(path, kind.name().into())
             }
-            Test::Prefix => {
-                let prefix = Operand::Value(self.fragment(value, true));
-                Condition::BeginsWith(path.clone(), self.or_path(item, &path, prefix))
-            }
+            // No path as the prefix: dynalite crashes if both are missing.
+            Test::Prefix => Condition::BeginsWith(path.clone(), Operand::Value(self.fragment(value, true))),
             Test::Contains => self.contains(item, &path),
             Test::Size => {
                 let (size, comparator) =
