@@ -283,10 +283,13 @@ impl Session {
 
     fn comparisons(table: &Table, is_thorough: bool) -> impl Iterator<Item = Request> {
         let indexes = table.schema.indexes.iter().filter(move |index| index.is_global && is_thorough);
-        let read = |index: &Index| {
+        // Each comes with an unpaged Scan, so the read itself has small pages.
+        let limit = Some(1 + table.items().count() as u32 / 4);
+        let read = move |index: &Index| {
             Call::Search(Search {
                 index: Some(index.name.clone()),
                 rounds: 1,
+                limit,
                 ..Search::scan(&table.schema.name)
             })
             .into()
