@@ -101,6 +101,8 @@ pub(super) struct Session {
     pub(super) resumes: Duration,
     /// The requests of the current round.
     log: Sequence,
+    /// Deletes of the keys that were written in another spelling. A server that tells spellings apart would keep those items.
+    respelled: Vec<Write>,
     shrinker: Option<Shrinker>,
     reads_back: bool,
     /// Whether the current round reads whole tables and indexes.
@@ -125,6 +127,7 @@ impl Session {
             is_busy: false,
             resumes: Duration::ZERO,
             log: Vec::new(),
+            respelled: Vec::new(),
             shrinker: None,
             reads_back: true,
             scans: true,
@@ -168,6 +171,12 @@ impl Session {
         let step = self.queue.front_mut()?;
         if step.since.is_none() {
             step.since = Some(now);
+            let is_respelled =
+                |write: &&Write| write.change != Change::Delete && write.key != write.canonical_key();
+            for write in step.request.writes().iter().filter(is_respelled) {
+                let delete = Write::new(&write.table, write.key.clone(), Change::Delete);
+                self.respelled.extend((!self.respelled.contains(&delete)).then_some(delete));
+            }
             let table = step.request.tables().next().and_then(|name| self.database.table(name));
             step.parked.extend(table.into_iter().flat_map(Table::lagging).cloned());
             self.log.extend(
@@ -315,7 +324,9 @@ impl Session {
     }
 
     fn empty(&mut self) {
-        let mut requests: Vec<Request> = Vec::new();
+        let mut requests: Vec<Request> =
+            self.respelled.drain(..).map(|delete| Call::Write(delete).into()).collect();
+        requests.retain(|delete| self.database.invalidity(delete).is_none());
         for table in self.used() {
             let delete =
                 |key: &Item| Call::Write(Write::new(&table.schema.name, key.clone(), Change::Delete)).into();
