@@ -80,7 +80,7 @@ fn the_bug_report_and_the_script_need_no_exchanges_and_touch_no_table_of_the_run
     assert_in_order(&repro.bug_report, &parts);
     let script = repro.script.unwrap();
     let parts =
-        ["repro-table-1", "\"PutItem\"", r#"{"N": "1.0"}"#, "\"UpdateItem\"", "\"GetItem\"", r#"{"S": "b"}"#];
+        ["repro-table-1", "\"PutItem\"", "\"UpdateItem\"", r#"{"N": "1.0"}"#, "\"GetItem\"", r#"{"S": "b"}"#];
     assert_in_order(script.split_once("\"tables\":").unwrap().1, &parts);
     assert!(!script.contains("theirs"), "{script}");
 }

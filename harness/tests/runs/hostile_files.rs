@@ -14,8 +14,8 @@ use std::process::{Command, Stdio};
 use crate::support::{code, stderr, stdout};
 use files::{Case, HISTORIES, RUNS, SUITES, write};
 
-/// Memory beside the input. The unoptimised program itself maps about 90 MB of it.
-const ROOM_MB: u64 = 336;
+/// Memory beside the input. The unoptimised program itself maps about 110 MB of it.
+const ROOM_MB: u64 = 356;
 
 /// Processor time, with a binary that is not optimised.
 const SECONDS: u64 = 60;
