@@ -161,7 +161,7 @@ fn is_comparable(condition: &Condition, item: &Item) -> bool {
         Condition::Not(_) | Condition::And(_) | Condition::Or(_) => {
             condition.parts().iter().all(|part| is_comparable(part, item))
         }
-        _ => kinds.iter().all(|kind| *kind == kinds[0] && kind.is_some_and(|kind| kind.is_ordered())),
+        _ => kinds.iter().all(|kind| *kind == kinds[0] && kind.is_some_and(Type::is_ordered)),
     }
 }
 

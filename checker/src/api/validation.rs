@@ -100,7 +100,7 @@ impl Validation {
             Call::BatchWrite(_) => all.members(request, BATCH_WRITES_MAX),
             Call::BatchGet(_) if request.syntax == Syntax::Partiql => all.members(request, BATCH_WRITES_MAX),
             Call::BatchGet(_) | Call::TransactWrite(_) | Call::TransactGet(_) => {
-                all.members(request, MEMBERS_MAX)
+                all.members(request, MEMBERS_MAX);
             }
             Call::CreateTable(_) | Call::Write(_) | Call::Get(_) | Call::Poll(_) => {}
         }

@@ -94,7 +94,7 @@ impl Request {
         match self.syntax {
             _ if paths.is_empty() => {}
             Syntax::Legacy => {
-                insert(body, "AttributesToGet", paths.iter().map(Path::attribute).collect::<Vec<_>>())
+                insert(body, "AttributesToGet", paths.iter().map(Path::attribute).collect::<Vec<_>>());
             }
             _ => insert(body, "ProjectionExpression", placeholders.projection(paths)),
         }

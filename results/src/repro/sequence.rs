@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use growler_checker::internal::api::{
-    Aspect, Call, Database, Index, Item, Outcome, Request, Schema, Search, Text,
+    Aspect, Call, Database, Index, Item, Outcome, Request, Schema, Search, Table, Text,
 };
 use growler_checker::internal::facts::api::Counterexample;
 use serde_json::{Value, json};
@@ -62,10 +62,10 @@ fn renamed(counterexample: &Counterexample) -> (Vec<Schema>, Vec<Arc<Request>>) 
             Call::Search(search) => rename(&mut search.table),
             Call::Poll(poll) => rename(&mut poll.table),
             Call::BatchWrite(all) | Call::TransactWrite(all) => {
-                all.iter_mut().for_each(|one| rename(&mut one.table))
+                all.iter_mut().for_each(|one| rename(&mut one.table));
             }
             Call::BatchGet(all) | Call::TransactGet(all) => {
-                all.iter_mut().for_each(|one| rename(&mut one.table))
+                all.iter_mut().for_each(|one| rename(&mut one.table));
             }
         }
         Arc::new(request)
@@ -92,7 +92,7 @@ impl Model {
                 // An iterator at LATEST makes the unread records optional.
                 self.database.observe(0, request, &Outcome::Failed);
                 let table = self.database.table(&poll.table);
-                let records: Vec<_> = table.into_iter().flat_map(|table| table.pending_records()).collect();
+                let records: Vec<_> = table.into_iter().flat_map(Table::pending_records).collect();
                 if self.is_uncertain || records.iter().any(|expected| expected.record.is_none()) {
                     return Err(UNSPECIFIED);
                 }

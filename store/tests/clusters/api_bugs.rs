@@ -13,22 +13,22 @@ use crate::clusters::cluster::leader::{LeaderCluster, defaults};
 use crate::clusters::cluster::things;
 
 /// A store with the table `sorted`, whose keys are the string `k` and the number `n`.
-struct Store(LeaderCluster);
+struct Store(LeaderCluster, Client);
 
 impl Store {
     async fn start(bugs: Bugs) -> Self {
         let cluster = LeaderCluster::with_bugs(Options { partitions: 1, ..defaults() }, bugs).await;
         let range = Some(KeyAttribute { name: String::from("n"), kind: KeyType::N });
         cluster.create_table(TableSchema { name: String::from("sorted"), range, ..things() }).await;
-        Self(cluster)
+        let client = Client::of(&cluster.simulation);
+        Self(cluster, client)
     }
 
     /// The response to a request, which is repeated until it succeeds or is rejected.
     async fn call(&self, operation: &str, mut body: Value) -> Value {
         body["TableName"] = json!("sorted");
-        let client = Client::of(&self.0.simulation);
         let attempt = async || {
-            let (status, response) = client.ask("n1", operation, body.clone()).await?;
+            let (status, response) = self.1.ask("n1", operation, body.clone()).await?;
             (!status.is_server_error()).then_some(response)
         };
         self.0.eventually(operation, attempt).await

@@ -4,6 +4,7 @@ use growler_checker::anomaly::descriptor::{CauseRule, Defect, Descriptor};
 use growler_checker::anomaly::{Anomaly, Facet, LOST_WRITE};
 use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{INDEX_READ, Operation};
+use growler_checker::internal::api::Feature;
 use growler_checker::internal::facts::api::ApiFacts;
 
 use super::cause::{CONDITIONAL, Cause};
@@ -71,11 +72,7 @@ impl Evidence {
     #[doc(hidden)]
     #[must_use]
     pub fn request_features(&self) -> Vec<&'static str> {
-        self.request
-            .iter()
-            .flat_map(|request| request.features.iter())
-            .map(|feature| feature.name())
-            .collect()
+        self.request.iter().flat_map(|request| request.features.iter()).map(Feature::name).collect()
     }
 
     pub(super) fn rule(&self) -> CauseRule {

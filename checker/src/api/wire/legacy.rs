@@ -32,7 +32,7 @@ pub(super) fn condition(body: &mut Map<String, Value>, name: &str, condition: &C
         match part {
             Condition::NotExists(_) => *only = json!({"Exists": false}),
             _ if only["ComparisonOperator"] == "EQ" => {
-                *only = json!({"Value": only["AttributeValueList"][0]})
+                *only = json!({"Value": only["AttributeValueList"][0]});
             }
             _ => {}
         }

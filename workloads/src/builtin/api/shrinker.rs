@@ -41,14 +41,14 @@ pub(super) struct Shrinker {
 }
 
 impl Shrinker {
-    pub(super) fn new(op: u64, mismatch: &Mismatch, round: Sequence, now: Duration) -> Self {
+    pub(super) fn new(op: u64, mismatch: &Mismatch, round: &[Arc<Request>], now: Duration) -> Self {
         let once = |request: &Arc<Request>| match &request.call {
             Call::Search(search) if search.rounds > 1 => {
                 Arc::new(Request { call: Call::Search(Search { rounds: 1, ..search.clone() }), ..**request })
             }
             _ => Arc::clone(request),
         };
-        let proposals = [&round, &mismatch.sequence].map(|requests| requests.iter().map(once).collect());
+        let proposals = [round, &mismatch.sequence[..]].map(|requests| requests.iter().map(once).collect());
         Self {
             op,
             original: Signature::of(mismatch),
@@ -127,7 +127,7 @@ impl Shrinker {
         for request in requests.iter_mut().filter(|_| self.original.kind == Kind::WrongStreamContent) {
             match &mut Arc::make_mut(request).call {
                 Call::Write(Write { table, key, .. }) | Call::Get(Get { table, key, .. }) => {
-                    _ = rekey(table, key)
+                    _ = rekey(table, key);
                 }
                 Call::BatchWrite(writes) | Call::TransactWrite(writes) => {
                     writes.iter_mut().for_each(|write| _ = rekey(&write.table, &mut write.key));

@@ -25,13 +25,13 @@ impl Round {
             Call::Write(write) => self.invalidate_write(write, has_expressions),
             Call::BatchWrite(writes) if self.chance(5) => self.overfill(writes),
             Call::BatchWrite(writes) => {
-                self.invalidate_member(writes, |round, write| round.invalidate_write(write, false))
+                self.invalidate_member(writes, |round, write| round.invalidate_write(write, false));
             }
             Call::TransactWrite(writes) => {
-                self.invalidate_member(writes, |round, write| round.invalidate_write(write, true))
+                self.invalidate_member(writes, |round, write| round.invalidate_write(write, true));
             }
             Call::Get(get) if has_expressions && !get.projection.is_empty() => {
-                get.projection.push(get.projection[0].clone())
+                get.projection.push(get.projection[0].clone());
             }
             Call::Get(get) => self.invalidate_key(&mut get.table, &mut get.key),
             Call::BatchGet(gets) | Call::TransactGet(gets) => {
@@ -51,7 +51,7 @@ impl Round {
         };
         match write {
             Some(Write { change: Change::Put(attributes), .. }) => {
-                _ = attributes.insert("z".into(), AttributeValue::Ss(Vec::new()))
+                _ = attributes.insert("z".into(), AttributeValue::Ss(Vec::new()));
             }
             Some(write) => write.table = format!("{}-missing", write.table).into(),
             None => {}

@@ -182,7 +182,7 @@ impl Session {
                 self.shrinker = Some(Shrinker::new(
                     completed.op,
                     &mismatch,
-                    std::mem::take(&mut self.log),
+                    &std::mem::take(&mut self.log),
                     completed.now,
                 ));
                 self.compare(false);
