@@ -100,9 +100,9 @@ fn a_defect_of_one_client_explains_only_the_runs_that_use_its_features() {
         (&[UpdateItem, Set, Minus, Number], bank, "requests -> api"),
         (&[UpdateItem, Set, Minus, Number, Fraction], bank, "atomicity requests -> api bank"),
         (&[UpdateItem, Remove, Condition], lock, "requests -> api"),
-        (&[UpdateItem, Remove, ListIndex], lock, "locks requests -> api mutex"),
+        (&[UpdateItem, Remove, ListIndex], lock, "conditions requests -> api cas-register mutex"),
         // The lock was released without it.
-        (&[UpdateItem, Remove], lock, "locks requests -> api mutex"),
+        (&[UpdateItem, Remove], lock, "conditions requests -> api cas-register mutex"),
         (&[PutItem], "register stale-read reads GetItem", "reads requests -> api register"),
     ];
     for (features, other, expected) in cases {
