@@ -33,7 +33,7 @@ fn evaluated(events: &[Event], model: &str, promise: &str) -> Evaluation {
 
 /// The names of the findings, or `valid` or `unknown`.
 fn verdict(evaluation: &Evaluation) -> String {
-    let mut names: Vec<_> = evaluation.findings().map(|finding| finding.name()).collect();
+    let mut names: Vec<_> = evaluation.findings().map(growler_checker::finding::Finding::name).collect();
     names.sort_unstable();
     match evaluation.validity() {
         Validity::Valid => "valid".to_owned(),
