@@ -99,7 +99,15 @@ impl Database {
             Some((_, _, Some(written))) => (written, Kind::WrongItem),
             _ => return self.mismatch(&read, (Kind::WrongItem, difference)),
         };
-        self.mismatch_after(origin, vec![read], (kind, difference))
+        // An update that wrongly creates an item says nothing about its actions on one that exists, and must not hide them.
+        let was_created = kind == Kind::WrongItem
+            && matches!(origin.request.writes(), [Write { change: Change::Update(_), .. }])
+            && difference.expected == [serde_json::Value::Null];
+        let mut mismatch = self.mismatch_after(origin, vec![read], (kind, difference));
+        if was_created {
+            mismatch.features = mismatch.features.operations();
+        }
+        mismatch
     }
 
     pub(super) fn search(&mut self, request: &Arc<Request>, search: &Search, response: &Response) -> Verdict {

@@ -184,7 +184,7 @@ impl Round {
                 let kind = value.filter(|_| self.chance(60)).map_or(other, AttributeValue::kind);
                 Condition::Type(path, kind.name().into())
             }
-            // No path as the prefix: dynalite crashes if both are missing.
+            // These two get no path as their second argument: dynalite crashes if it is missing.
             Test::Prefix => Condition::BeginsWith(path.clone(), Operand::Value(self.fragment(value, true))),
             Test::Contains => self.contains(item, &path),
             Test::Size => {
@@ -229,7 +229,7 @@ impl Round {
             Some(_) => self.near(element),
             None => self.fragment(value, false),
         };
-        let contains = Condition::Contains(path.clone(), self.or_path(item, path, Operand::Value(part)));
+        let contains = Condition::Contains(path.clone(), Operand::Value(part));
         if self.is_legacy() && self.chance(40) { Condition::Not(Box::new(contains)) } else { contains }
     }
 
