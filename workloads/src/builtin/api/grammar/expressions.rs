@@ -172,10 +172,7 @@ impl Round {
                 let last = self.near_ordered(value);
                 let mut list: Vec<_> = (0..self.below(3)).map(|_| self.key_value(last.kind())).collect();
                 list.insert(self.below(list.len() + 1), last);
-                Condition::In(
-                    subject,
-                    list.into_iter().map(|one| self.or_path(item, &path, Operand::Value(one))).collect(),
-                )
+                Condition::In(subject, list.into_iter().map(Operand::Value).collect())
             }
             Test::Existence if self.chance(50) => Condition::Exists(path),
             Test::Existence => Condition::NotExists(path),
@@ -184,7 +181,7 @@ impl Round {
                 let kind = value.filter(|_| self.chance(60)).map_or(other, AttributeValue::kind);
                 Condition::Type(path, kind.name().into())
             }
-            // These two get no path as their second argument: dynalite crashes if it is missing.
+            // Like IN, it gets only literals: dynalite crashes on a path that is missing.
             Test::Prefix => Condition::BeginsWith(path.clone(), Operand::Value(self.fragment(value, true))),
             Test::Contains => self.contains(item, &path),
             Test::Size => {
@@ -229,7 +226,7 @@ impl Round {
             Some(_) => self.near(element),
             None => self.fragment(value, false),
         };
-        let contains = Condition::Contains(path.clone(), Operand::Value(part));
+        let contains = Condition::Contains(path.clone(), self.or_path(item, path, Operand::Value(part)));
         if self.is_legacy() && self.chance(40) { Condition::Not(Box::new(contains)) } else { contains }
     }
 
