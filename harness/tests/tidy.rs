@@ -73,10 +73,13 @@ fn crates_import_only_what_the_house_plan_allows() {
         };
         seen.insert(package.name.to_string());
         for dependency in package.dependencies.iter().filter(|d| d.name.starts_with("growler")) {
-            let is_test_proxy =
-                dependency.name == "growler-zoo" && dependency.kind == DependencyKind::Development;
+            let is_test_tool = dependency.kind == DependencyKind::Development
+                && matches!(
+                    (package.name.as_str(), dependency.name.as_str()),
+                    (_, "growler-zoo") | ("growler-store", "growler-checker")
+                );
             assert!(
-                is_test_proxy || allowed.contains(&dependency.name.as_str()),
+                is_test_tool || allowed.contains(&dependency.name.as_str()),
                 "{} must not import {}",
                 package.name,
                 dependency.name
