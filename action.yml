@@ -1,4 +1,5 @@
-# Inputs reach the scripts in action/ only through the environment, so that no shell reads them as code. See docs/ci.md.
+# Inputs reach the scripts in action/ only through the environment, so that no shell reads them as code. See
+# docs/guides/suites-and-ci.md#continuous-integration.
 name: growler
 description: Test a DynamoDB-compatible store's consistency guarantees, and keep the evidence of a failure.
 

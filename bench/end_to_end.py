@@ -5,7 +5,7 @@
 
 Builds growler and the program `histories`, writes a simulated run's history.jsonl (of items, and of transactions), and
 checks each some times over, on all cores and on one. The medians of wall-clock time and processor time, and the
-greatest peak of memory, are printed, and with --write put into docs/benchmarks.md. With --baseline, another
+greatest peak of memory, are printed, and with --write put into docs/reference/benchmarks.md. With --baseline, another
 growler checks the same files in turns, and the table has the ratios to it: below 1 is better.
 """
 
@@ -58,7 +58,7 @@ def arguments():
     parser.add_argument("--baseline", type=Path, help="another growler to compare with")
     parser.add_argument("--only", default="", help="only the histories with this text in their names")
     parser.add_argument("--histories", type=Path, help="the program; it is built if not given")
-    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/benchmarks.md")
+    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/reference/benchmarks.md")
     return parser.parse_args()
 
 

@@ -27,7 +27,7 @@ class Row(NamedTuple):
     promise: str
     subject: type[simulator.Object]
     note: str = ""
-    # Whether docs/checks.md names it as a hard case.
+    # Whether docs/checks/core-checks.md names it as a hard case.
     is_hard: bool = False
 
 
@@ -59,7 +59,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the histories here, and reuse them")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--passes", type=int, default=3, help="checks of each history (default 3)")
-    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/benchmarks.md")
+    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/reference/benchmarks.md")
     return parser.parse_args()
 
 

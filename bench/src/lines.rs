@@ -1,4 +1,4 @@
-//! A simulated history as the recorder would have kept it: the JSON lines of `docs/contract.md#histories`.
+//! A simulated history as the recorder would have kept it: the JSON lines of `docs/reference/interface.md#histories`.
 //!
 //! Written by hand, since a file of two million lines takes seconds so, and a test holds every line against
 //! the recorder's own types.

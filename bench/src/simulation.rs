@@ -3,7 +3,7 @@
 //! Every client sends one operation at a time: it thinks for a while, calls, and waits for the answer. The
 //! operation takes effect at one moment between the two, so the history is linearizable by construction. A
 //! given share of the operations is never answered; of those, half take effect, some of them long after the
-//! client has given up and gone on (under a new process number, as `docs/contract.md#histories` wants it).
+//! client has given up and gone on (under a new process number, as `docs/reference/interface.md#histories` wants it).
 //! Delays are exponential, so that a client now and then waits ten times as long as the others.
 //!
 //! The position of an event is its place among all invocations and completions: no two are equal. Values are

@@ -1,4 +1,4 @@
-//! A reference model of DynamoDB's data plane (`docs/api.md`).
+//! A reference model of DynamoDB's data plane (`docs/checks/generated-requests.md`).
 //!
 //! A history records each [`Request`] in structured form, so the model needs no parser; [`wire`] gives the JSON that is
 //! sent. A [`Database`] follows one client's requests, and compares each response with what [`validation`] and

@@ -1,7 +1,7 @@
 //! Independent verifiers for the evidence behind a verdict.
 //!
 //! A valid linearizability result comes with an [`order`] of the operations, an invalid one with a [`certificate`] (a
-//! minimal counterexample). These modules verify both directly from `docs/contract.md` (`#functions-and-values` and
+//! minimal counterexample). These modules verify both directly from `docs/reference/interface.md` (`#functions-and-values` and
 //! `#certificates`). They interpret histories themselves and share no search code with the engines, so a bug would have to
 //! be made twice, in two different ways, to go unnoticed.
 //!

@@ -74,7 +74,10 @@ fn every_anomaly_has_a_scenario_and_is_in_the_manual() {
     assert!(anomalies.len() > WARNINGS.len());
     for name in anomalies.iter().map(|kind| kind.name) {
         assert!(SCENARIOS.iter().any(|file| file.contains(&format!("\n{name}: "))), "{name}");
-        assert!(include_str!("../../docs/api.md").contains(&format!("| `{name}` |")), "{name}");
+        assert!(
+            include_str!("../../docs/checks/generated-requests.md").contains(&format!("| `{name}` |")),
+            "{name}"
+        );
     }
 }
 

@@ -1,4 +1,7 @@
-"""A growler client for DynamoDB, for every workload (docs/clients.md). Replace `perform` with your own data-access code."""
+"""A growler client for DynamoDB, for every workload (docs/guides/custom-clients.md).
+
+Replace `perform` with your own data-access code.
+"""
 import json
 import sys
 from typing import Any

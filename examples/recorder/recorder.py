@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Records what clients do with any system, for `growler check`: docs/history.md has the format.
+"""Records what clients do with any system, for `growler check`: docs/guides/checking-a-history.md has the format.
 
     examples/recorder/recorder.py history.jsonl && growler check history.jsonl
 """

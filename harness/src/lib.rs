@@ -28,7 +28,8 @@
 //! # Ok::<(), growler::Error>(())
 //! ```
 //!
-//! Start at [`Test`]. A [`Model`] describes objects other than the built-in ones. The manual's page is `docs/library.md`.
+//! Start at [`Test`]. A [`Model`] describes objects other than the built-in ones. The manual's page is
+//! `docs/guides/custom-clients.md#tests-in-rust`.
 
 mod campaign;
 mod clean;

@@ -326,7 +326,7 @@ fn comments_point_to_pages_and_sections_that_are_there() {
                 assert_eq!(is_broken(&root(), link), None, "{}", path.display());
             }
         }
-        // What users may rely on is said in docs/contract.md, by sections that have names.
+        // What users may rely on is said in docs/reference/interface.md, by sections that have names.
         let words = text.to_lowercase().replace("//!", "").replace("///", "");
         let words: Vec<_> = words.split_whitespace().collect();
         let numbered = words.windows(6).find(|near| {
@@ -336,6 +336,6 @@ fn comments_point_to_pages_and_sections_that_are_there() {
                     .iter()
                     .any(|word| word.trim_matches(|c: char| !c.is_alphanumeric()).parse::<u8>().is_ok())
         });
-        assert_eq!(numbered, None, "{}: say docs/contract.md#the-heading", path.display());
+        assert_eq!(numbered, None, "{}: say docs/reference/interface.md#the-heading", path.display());
     }
 }

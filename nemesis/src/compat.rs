@@ -1,4 +1,4 @@
-//! Released names that growler no longer uses, re-exported at their old paths. See docs/upgrading.md.
+//! Released names that growler no longer uses, re-exported at their old paths. See docs/reference/upgrading.md.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The differences between two runs, suites or audits (`docs/compare.md`).
+//! The differences between two runs, suites or audits (`docs/checks/performance.md#comparing-results`).
 //!
 //! `input` reads each side as rows of runs; a single run is a suite of one. `anomalies`, `figures` and `settings` compare
 //! them, `interval` holds the statistics, and this module decides the verdict.

@@ -1,4 +1,4 @@
-//! Released names that growler itself no longer uses, re-exported at their old paths. See docs/upgrading.md.
+//! Released names that growler itself no longer uses, re-exported at their old paths. See docs/reference/upgrading.md.
 //!
 //! [`old_runs`] recovers what earlier releases did not store in a run directory.
 #![allow(deprecated, reason = "these items refer to each other")]

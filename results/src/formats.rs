@@ -1,9 +1,9 @@
 //! Reads and writes histories in other tools' formats.
 //!
-//! Every format is read into the same [`ReadHistory`] that growler records itself (`docs/contract.md#histories`). [`read`]
-//! detects the format from the first bytes, unless it is given. Readers stream: besides the events, they hold one form or
-//! one line. Malformed input is rejected with the file, the line and the reason, and never panics. Only a truncated last
-//! line is tolerated, with a warning.
+//! Every format is read into the same [`ReadHistory`] that growler records itself
+//! (`docs/reference/interface.md#histories`). [`read`] detects the format from the first bytes, unless it is given.
+//! Readers stream: besides the events, they hold one form or one line. Malformed input is rejected with the file, the
+//! line and the reason, and never panics. Only a truncated last line is tolerated, with a warning.
 //!
 //! [`edn`] parses EDN, and [`values`] converts its values. [`jepsen_edn`], [`porcupine`] and [`json_array`] read the
 //! formats, [`independent`] extracts keys from Jepsen's values, and [`collect`] assembles the history. [`mod@export`] and

@@ -1,8 +1,8 @@
 //! Histories on disk: written while the test runs, and read back afterwards.
 //!
-//! A history is UTF-8 JSON Lines, one event per line, in real-time order (`docs/contract.md#histories`). The [`Recorder`]
-//! appends, and [`read_history`] reads plain or compressed files. Even if the harness crashes, the file is a prefix of the
-//! full history, and all its complete lines are valid.
+//! A history is UTF-8 JSON Lines, one event per line, in real-time order (`docs/reference/interface.md#histories`). The
+//! [`Recorder`] appends, and [`read_history`] reads plain or compressed files. Even if the harness crashes, the file is
+//! a prefix of the full history, and all its complete lines are valid.
 
 mod order;
 mod reader;

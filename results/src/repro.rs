@@ -1,4 +1,4 @@
-//! A bug report and a standalone boto3 script for one finding (`docs/repro.md`).
+//! A bug report and a standalone boto3 script for one finding (`docs/guides/debugging.md#bug-reports`).
 //!
 //! [`case`] turns the finding's exchanges into a table, its items and a sequence of requests. [`script`] prints them as
 //! Python, followed by the modules of `repro/python/` that replay and check them. The script computes what to expect

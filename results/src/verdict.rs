@@ -1,7 +1,8 @@
 //! The verdict of a run: one name and one exit code, from its checks, its coverage and how it ended.
 //!
-//! [`Verdict`] is the table in `docs/contract.md#exit-codes`, and [`Results`] is the file that stores it. The verdict is a
-//! pure function of its input, whether a run has just ended or is checked again from its files ([`RunEnd`]).
+//! [`Verdict`] is the table in `docs/reference/interface.md#exit-codes`, and [`Results`] is the file that stores it.
+//! The verdict is a pure function of its input, whether a run has just ended or is checked again from its files
+//! ([`RunEnd`]).
 
 mod contention;
 mod coverage;

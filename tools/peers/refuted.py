@@ -41,7 +41,7 @@ def arguments():
     parser.add_argument("--seconds", type=int, default=60, help="processor seconds a run (default 60)")
     parser.add_argument("--core", type=int, default=0, help="which core (default 0)")
     parser.add_argument("--files", type=Path, nargs="*", default=[], help="judge these histories, and no others")
-    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/benchmarks.md")
+    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/reference/benchmarks.md")
     return parser.parse_args()
 
 

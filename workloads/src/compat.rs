@@ -1,5 +1,5 @@
 //! Released names, re-exported at their old paths, and conversions to released types.
-//! See docs/upgrading.md.
+//! See docs/reference/upgrading.md.
 
 use crate::dynamodb::Client;
 use crate::dynamodb::request::RequestKind;

@@ -1,4 +1,5 @@
-//! The workloads that an external client serves (`docs/clients.md`): generators and checks, without DynamoDB's requests.
+//! The workloads that an external client serves (`docs/guides/custom-clients.md#external-clients`): generators and
+//! checks, without DynamoDB's requests.
 //!
 //! Nothing here does I/O. An [`ExternalWorkload`] turns an operation into a [`Call`] of the [`protocol`], and the
 //! client's [`Reply`] into a completion.

@@ -1,4 +1,5 @@
-//! The role of each operation in each check. The names of the rules appear in `stats` and in `docs/checks.md#accounting`.
+//! The role of each operation in each check. The names of the rules appear in `stats` and in
+//! `docs/checks/core-checks.md#accounting`.
 
 use crate::dynamodb::pagination::is_paged;
 use crate::dynamodb::restore::{RESTORE, RESTORE_STEP};

@@ -18,7 +18,7 @@ pub struct Anomaly {
     /// The key concerned, for per-key promises.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<Key>,
-    /// The certificate (`docs/contract.md#certificates`): indexes of invocations.
+    /// The certificate (`docs/reference/interface.md#certificates`): indexes of invocations.
     pub ops: Vec<u64>,
     /// Further operations that help a person to see it.
     #[serde(default)]
@@ -155,7 +155,7 @@ pub enum Facet {
 /// | `acknowledgements` | a write, also one that failed | the same as if it had never been answered |
 ///
 /// In models other than registers, what is left is always what weakening leaves
-/// (`docs/contract.md#certificates`), but where an answer says something of several things: then only what it
+/// (`docs/reference/interface.md#certificates`), but where an answer says something of several things: then only what it
 /// says of those that it is wrong `about` goes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

@@ -1,4 +1,4 @@
-//! The check `global-table`: an eventually consistent global table (`docs/global-table-checks.md`).
+//! The check `global-table`: an eventually consistent global table (`docs/checks/regions-and-restores.md#global-tables`).
 //!
 //! The last writer wins, by timestamps that clients cannot see and whose error AWS does not bound. So real time orders
 //! operations only within a region: [`order`] looks for an order of a key's writes in which no region goes back.

@@ -1,4 +1,4 @@
-//! The check `responses`: each response against its request, by the rules in `docs/responses.md`.
+//! The check `responses`: each response against its request, by the rules in `docs/checks/responses.md`.
 
 mod attributes;
 mod batch;

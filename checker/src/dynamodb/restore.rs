@@ -1,4 +1,4 @@
-//! The check `restore`: restored tables against the writes to their source (`docs/restore-checks.md`).
+//! The check `restore`: restored tables against the writes to their source (`docs/checks/regions-and-restores.md#restores`).
 //!
 //! AWS promises no consistent cut, so each item is checked by itself: it must have been current at some instant of the
 //! restore's window. Unlike other checks, this one compares the times of events, since a restore names a time.

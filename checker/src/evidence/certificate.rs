@@ -1,6 +1,6 @@
 //! Verifies a certificate (a minimal counterexample) directly from its definition.
 //!
-//! `docs/contract.md#certificates`: the history (of that key) stays non-linearizable when every operation
+//! `docs/reference/interface.md#certificates`: the history (of that key) stays non-linearizable when every operation
 //! outside the certificate is weakened, and becomes linearizable when any member is weakened too. So for a
 //! certificate of k members, [`verify`] decides k + 1 times whether a weakened history is linearizable.
 //!

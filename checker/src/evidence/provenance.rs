@@ -1,7 +1,7 @@
 //! Verifies provenance anomalies from the history alone, one at a time.
 //!
 //! The provenance check indexes a history in one pass. This verifier instead scans all operations of the key for the one
-//! response in question, with its own interpretation of `docs/contract.md#functions-and-values`.
+//! response in question, with its own interpretation of `docs/reference/interface.md#functions-and-values`.
 
 use std::collections::HashSet;
 

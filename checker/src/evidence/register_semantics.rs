@@ -1,5 +1,5 @@
-//! The semantics of registers (`docs/contract.md#functions-and-values`), and the weak form of each operation
-//! (`docs/contract.md#certificates`).
+//! The semantics of registers (`docs/reference/interface.md#functions-and-values`), and the weak form of each operation
+//! (`docs/reference/interface.md#certificates`).
 //!
 //! | operation and outcome | needs | sets |
 //! |---|---|---|

@@ -1,4 +1,4 @@
-//! An invocation or completion, as `docs/contract.md#histories` defines it. `json_line` has its JSON form.
+//! An invocation or completion, as `docs/reference/interface.md#histories` defines it. `json_line` has its JSON form.
 
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};

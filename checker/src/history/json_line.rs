@@ -1,4 +1,4 @@
-//! An event as JSON: one line of a history file, as `docs/contract.md#histories` defines it.
+//! An event as JSON: one line of a history file, as `docs/reference/interface.md#histories` defines it.
 //!
 //! Hand-written for speed: repeated text is interned in [`Names`], unknown fields are skipped without being built, and
 //! absent rare fields cost nothing. The order of the written fields is part of the format, because recorded histories are

@@ -6,7 +6,7 @@
 //!
 //! # What a certificate means
 //!
-//! The definition of `docs/contract.md#certificates`, for any model: the history of the object stays
+//! The definition of `docs/reference/interface.md#certificates`, for any model: the history of the object stays
 //! non-linearizable when every operation outside the certificate is *weakened*, and becomes linearizable when
 //! any member is weakened too. What weakening leaves of an operation, the vocabulary says ([`Weak`]):
 //!

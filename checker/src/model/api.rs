@@ -70,7 +70,7 @@ fn request(operation: &Operation<'_>, model: &'static str) -> Result<Recorded, V
         index: operation.index,
         f: operation.f().to_owned(),
         model,
-        expected: "a request (docs/api.md)",
+        expected: "a request (docs/checks/generated-requests.md)",
         found: format!("this value ({error})"),
     })
 }

@@ -17,7 +17,7 @@ pub(crate) struct Descriptor {
     pub(crate) name: &'static str,
     /// The object and its functions, in one line.
     pub(crate) about: &'static str,
-    /// The functions in its histories (`docs/contract.md#functions-and-values`).
+    /// The functions in its histories (`docs/reference/interface.md#functions-and-values`).
     pub(crate) functions: &'static [Function],
     /// If a history has only one object, what an operation on another key is told to use.
     pub(crate) single_key: Option<&'static str>,

@@ -1,6 +1,6 @@
 //! Every model but registers a second time, with JSON values as states, and a search that tries every order.
 //!
-//! It shares no code with the engine, the models or the verifier: this is `docs/contract.md#functions-and-values` and
+//! It shares no code with the engine, the models or the verifier: this is `docs/reference/interface.md#functions-and-values` and
 //! `#certificates`, written down as plainly as possible.
 
 use std::collections::HashSet;

@@ -1,4 +1,4 @@
-//! What is left of a history when observations are set aside: `docs/contract.md#certificates`, read once
+//! What is left of a history when observations are set aside: `docs/reference/interface.md#certificates`, read once
 //! more.
 //!
 //! With it the oracle follows a check that goes on after a finding: each finding must refute what the ones before it

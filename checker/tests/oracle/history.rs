@@ -1,6 +1,6 @@
 //! Small histories of one register: operations as small numbers, and as the events that the checker reads.
 //!
-//! `docs/contract.md#histories` says what an event is. Here it is read a second time, without the checker's
+//! `docs/reference/interface.md#histories` says what an event is. Here it is read a second time, without the checker's
 //! pairing and without its table.
 
 use growler_checker::history::{Consistency, Event, EventType, Process};

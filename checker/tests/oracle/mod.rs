@@ -1,6 +1,6 @@
 //! An oracle for small histories of a register, and everything that is compared with it.
 //!
-//! [`orders`] is the oracle: it says by brute force, straight from the text of `docs/contract.md`, whether a
+//! [`orders`] is the oracle: it says by brute force, straight from the text of `docs/reference/interface.md`, whether a
 //! history is linearizable and whether a certificate is one. It shares no code with the checker. [`history`]
 //! holds the histories that it judges, as small numbers, and turns them into events and back. They come from
 //! [`every`], which numbers all histories of so many operations, and from [`random`], which makes them after

@@ -1,6 +1,6 @@
 //! The oracle: it tries every order.
 //!
-//! `docs/contract.md#functions-and-values` says what an answer means, `docs/contract.md#certificates` what
+//! `docs/reference/interface.md#functions-and-values` says what an answer means, `docs/reference/interface.md#certificates` what
 //! weakening is; both are written down here a second time, as plainly as possible, and nothing is clever:
 //! operations are placed one after another in every order that real time allows, and only pairs of what is
 //! placed and what is in force that were tried before are skipped. Sets are bits of a word. Histories have at
@@ -147,7 +147,7 @@ impl Trial<'_> {
     }
 }
 
-/// What is wrong with a certificate, by `docs/contract.md#certificates`; nothing if it is right.
+/// What is wrong with a certificate, by `docs/reference/interface.md#certificates`; nothing if it is right.
 pub(crate) fn fault_of_certificate(ops: &[Op], certificate: &[u64]) -> Option<String> {
     let mut strong = 0_u32;
     for index in certificate {

@@ -15,7 +15,7 @@ use crate::terminal;
 /// Options of `growler suite`.
 #[derive(Debug, Args)]
 pub(crate) struct SuiteCommand {
-    /// The suite file: see docs/suites.md
+    /// The suite file: see docs/guides/suites-and-ci.md#suites
     #[arg(value_name = "FILE.toml")]
     file: PathBuf,
 

@@ -49,13 +49,13 @@ pub(crate) struct TestOptions {
 
     /// Start and test the cluster that this file describes
     ///
-    /// See docs/clusters.md.
+    /// See docs/guides/testing-a-cluster.md.
     #[arg(long, value_name = "FILE.toml", conflicts_with = "endpoint", group = "theirs")]
     #[arg(help_heading = TARGET)]
     #[serde(serialize_with = "as_optional_path")]
     pub(crate) cluster: Option<PathBuf>,
 
-    /// Send operations through this external client: see docs/clients.md
+    /// Send operations through this external client: see docs/guides/custom-clients.md#external-clients
     ///
     /// `sh -c` runs the command once for each concurrent client, which exchanges JSON lines with growler. An
     /// endpoint may then have any scheme. Overrides `client` in a cluster file.
@@ -205,7 +205,7 @@ pub(crate) struct TestOptions {
     /// Comma-separated fault kinds, or `none`: see `growler list faults`
     ///
     /// [default: those of partition,kill,pause,clock that the cluster supports; none for endpoints and
-    /// externally managed nodes. The global-table and restore workloads have their own: see docs/tests.md]
+    /// externally managed nodes. The global-table and restore workloads have their own: see docs/guides/running-tests.md]
     #[arg(long, value_name = "KINDS", value_delimiter = ',')]
     #[arg(help_heading = FAULTS)]
     pub(crate) faults: Vec<String>,

@@ -184,7 +184,7 @@ fn every_list_is_an_array_of_objects_with_name_and_about() {
 
 #[test]
 fn the_pages_have_the_table_of_exit_codes() {
-    for page in ["README.md", "docs/contract.md"] {
+    for page in ["README.md", "docs/reference/interface.md"] {
         let text =
             std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page)).unwrap();
         for verdict in growler_results::verdict::Verdict::ALL {

@@ -115,17 +115,23 @@ fn hold(schema: &Schema, value: &Value, required: &[&str], whose: &str) {
 #[test]
 fn schemas_are_those_of_the_types_that_are_written() {
     let files = [
-        ("test", derived::<TestFile>("test.json", "docs/contract.md#the-folder-of-a-run")),
-        ("plan", derived::<Plan>("plan.json", "docs/contract.md#plans")),
-        ("results", derived::<Results>("results.json", "docs/contract.md#verdicts")),
+        ("test", derived::<TestFile>("test.json", "docs/reference/interface.md#run-directory")),
+        ("plan", derived::<Plan>("plan.json", "docs/reference/interface.md#plans")),
+        ("results", derived::<Results>("results.json", "docs/reference/interface.md#verdicts")),
         (
             "exchanges",
-            derived::<growler_results::exchanges::ExchangesFile>("exchanges.json", "docs/repro.md#exchanges"),
+            derived::<growler_results::exchanges::ExchangesFile>(
+                "exchanges.json",
+                "docs/guides/debugging.md#exchanges",
+            ),
         ),
-        ("suite", derived::<SuiteFile>("suite.json", "docs/contract.md#suites")),
-        ("audit", derived::<Audit>("audit.json", "docs/contract.md#audits")),
-        ("runs", derived::<Listing>("growler runs --json", "docs/contract.md#commands")),
-        ("comparison", derived::<Comparison>("growler compare --json", "docs/compare.md")),
+        ("suite", derived::<SuiteFile>("suite.json", "docs/reference/interface.md#suites")),
+        ("audit", derived::<Audit>("audit.json", "docs/reference/interface.md#audits")),
+        ("runs", derived::<Listing>("growler runs --json", "docs/reference/interface.md#commands")),
+        (
+            "comparison",
+            derived::<Comparison>("growler compare --json", "docs/checks/performance.md#comparing-results"),
+        ),
     ];
     for (name, schema) in files {
         if std::env::var_os("WRITE_SCHEMAS").is_some() {
@@ -135,7 +141,7 @@ fn schemas_are_those_of_the_types_that_are_written() {
         assert!(
             written == schema,
             "docs/schemas/{name}.schema.json is not what is written: run WRITE_SCHEMAS=1 cargo test -p growler --test \
-             harness runs::schemas::, look at the diff, and see docs/contract.md#versions"
+             harness runs::schemas::, look at the diff, and see docs/reference/interface.md#versions"
         );
     }
 }

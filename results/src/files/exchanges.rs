@@ -1,4 +1,4 @@
-//! The requests and responses behind each finding (`docs/repro.md`).
+//! The requests and responses behind each finding (`docs/guides/debugging.md#bug-reports`).
 //!
 //! During a run every exchange goes to the [`ExchangeLog`]. After the checks, [`collect()`] copies those of the findings
 //! to `exchanges.json`, and the log is discarded.

@@ -26,7 +26,7 @@ use crate::verdict::Verdict;
 
 const LATEST: &str = "latest";
 
-/// A run directory (`docs/contract.md#the-folder-of-a-run`).
+/// A run directory (`docs/reference/interface.md#run-directory`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunFolder {
     path: PathBuf,

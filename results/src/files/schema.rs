@@ -1,4 +1,4 @@
-//! The schema version of a run's JSON files (`docs/contract.md#versions`).
+//! The schema version of a run's JSON files (`docs/reference/interface.md#versions`).
 //!
 //! All files share one version, because they are read together. It is raised only when an older growler would misread a
 //! file. Adding a field does not raise it: readers ignore unknown fields, and every added field has a default.

@@ -253,7 +253,7 @@ pub(super) fn error_of(form: Form, words: &mut Converter) -> Result<Value, Parse
     })
 }
 
-/// Normalises an argument (`docs/contract.md#functions-and-values`). A transfer's accounts become strings, like the keys of
+/// Normalises an argument (`docs/reference/interface.md#functions-and-values`). A transfer's accounts become strings, like the keys of
 /// the balances that a read returns. Knossos' transaction steps `:read` and `:write` become `r` and `w`.
 fn argument(f: &str, mut value: Value) -> Value {
     if f == "transfer" {

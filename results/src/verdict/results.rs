@@ -1,4 +1,4 @@
-//! `results.json`: the verdict as a file (`docs/contract.md#verdicts`).
+//! `results.json`: the verdict as a file (`docs/reference/interface.md#verdicts`).
 //!
 //! The same input gives the same bytes: maps are ordered, and nothing here reads a clock.
 

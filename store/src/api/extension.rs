@@ -4,7 +4,7 @@
 //! response reports the versions read or written. These are headers so that any DynamoDB client can add them with a hook.
 //!
 //! The backend interprets them, and one without versions ignores them. This module rejects a header that is malformed or
-//! does not belong to the operation, since ignoring a misspelt quorum would be worse. See `docs/quorum.md`.
+//! does not belong to the operation, since ignoring a misspelt quorum would be worse. See `docs/store/quorum-mode.md`.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 

@@ -23,12 +23,12 @@ mod tests {
 
     #[test]
     fn the_docs_list_every_guarantee_and_cause() {
-        let page = include_str!("../../../docs/guarantees.md").to_lowercase();
+        let page = include_str!("../../../docs/guides/audits.md").to_lowercase();
         for Guarantee { workload, statement, source, .. } in GUARANTEES {
             assert!(page.contains(&format!("| `{workload}` | {}.", statement.to_lowercase())), "{statement}");
             assert!(page.contains(&source.to_lowercase()), "{source}");
         }
-        let page = include_str!("../../../docs/audit.md");
+        let page = include_str!("../../../docs/guides/audits.md");
         for cause in Cause::ALL {
             assert!(page.contains(&format!("`{}`", cause.name())), "{cause:?}");
         }

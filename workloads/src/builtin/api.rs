@@ -1,4 +1,5 @@
-//! The workloads `api` and `api-concurrent`: generated requests, checked against a model of DynamoDB (`docs/api.md`).
+//! The workloads `api` and `api-concurrent`: generated requests, checked against a model of DynamoDB
+//! (`docs/checks/generated-requests.md`).
 
 mod concurrent;
 mod execution;

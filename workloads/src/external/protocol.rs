@@ -1,5 +1,5 @@
-//! The lines that growler and an external client exchange (`docs/clients.md`). Whatever a client sends is validated
-//! here, so that a malformed result never reaches the history.
+//! The lines that growler and an external client exchange (`docs/guides/custom-clients.md#external-clients`). Whatever
+//! a client sends is validated here, so that a malformed result never reaches the history.
 
 use serde_json::{Map, Value, json};
 

@@ -1,5 +1,5 @@
-//! The shared semantics of all models but registers (`docs/contract.md#functions-and-values`), and the weak form of each
-//! operation (`docs/contract.md#certificates`).
+//! The shared semantics of all models but registers (`docs/reference/interface.md#functions-and-values`), and the weak
+//! form of each operation (`docs/reference/interface.md#certificates`).
 //!
 //! | model | what is left | when |
 //! |---|---|---|

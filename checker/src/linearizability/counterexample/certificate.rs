@@ -1,7 +1,8 @@
 //! Finds a certificate: a minimal set of operations that proves a violation.
 //!
 //! The history stays non-linearizable when every operation outside the certificate is weakened, and becomes linearizable
-//! when any member is weakened too (`docs/contract.md#certificates`). [`super::minimise`] reduces a sufficient set to one.
+//! when any member is weakened too (`docs/reference/interface.md#certificates`). [`super::minimise`] reduces a
+//! sufficient set to one.
 //!
 //! The search starts from the suspects that the [item](crate::linearizability::item) algorithm names, if they suffice.
 //! Otherwise it takes operations that ended near the moment where the engine got stuck, alternating with operations on the

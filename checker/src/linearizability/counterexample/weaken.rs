@@ -1,8 +1,9 @@
 //! Builds the search problem in which only some operations (the members) count in full and the rest are weakened.
 //!
-//! Weakening (`docs/contract.md#certificates`) drops reads, failed conditions and every `observed`. A write keeps its effect
-//! and its condition, but may happen at any moment or never. Deletes, and writes of a value with several possible writers,
-//! are *timed*: they are optional but keep their intervals. Indeterminate operations lose at most their invocation time.
+//! Weakening (`docs/reference/interface.md#certificates`) drops reads, failed conditions and every `observed`. A write
+//! keeps its effect and its condition, but may happen at any moment or never. Deletes, and writes of a value with
+//! several possible writers, are *timed*: they are optional but keep their intervals. Indeterminate operations lose at
+//! most their invocation time.
 //!
 //! Minimising solves many such problems on one history, so each is built outwards from its members:
 //!

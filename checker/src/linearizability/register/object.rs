@@ -1,6 +1,6 @@
 //! Normalises one object's history into register actions.
 //!
-//! This is the only place that applies the rules of `docs/contract.md#functions-and-values` for `register` and
+//! This is the only place that applies the rules of `docs/reference/interface.md#functions-and-values` for `register` and
 //! `cas-register`. Operations that constrain nothing (a failed write, a read that never returned, an eventual read) are
 //! left out. Failed writes are kept in a separate list, because observing one is a distinct anomaly. Values are interned,
 //! so that the engines compare integers.

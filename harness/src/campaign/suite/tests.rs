@@ -230,7 +230,7 @@ fn seeds_are_given_in_three_ways() {
 
 #[test]
 fn the_suite_in_the_docs_is_one() {
-    let page = include_str!("../../../../docs/suites.md");
+    let page = include_str!("../../../../docs/guides/suites-and-ci.md");
     let (_, block) = page.split_once("```toml\n").unwrap();
     let ready = read(block.split_once("```").unwrap().0).unwrap();
     assert_eq!((ready.suite.rows.len(), ready.suite.seeds.len()), (4 + 1 + 4, 5));

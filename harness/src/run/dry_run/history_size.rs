@@ -3,7 +3,7 @@
 use super::estimate::{LATENCY, operations};
 use crate::spec::TestSpec;
 
-/// The peak memory of checking, per operation (`docs/benchmarks.md#file-to-verdict`).
+/// The peak memory of checking, per operation (`docs/reference/benchmarks.md#file-to-verdict`).
 const BYTES_PER_OPERATION: f64 = 700.0;
 
 /// The warning, if this run needs one on this machine.

@@ -1,4 +1,4 @@
-//! Whether goodput returned after each surge (`docs/surges.md`).
+//! Whether goodput returned after each surge (`docs/checks/performance.md#overload`).
 //!
 //! Goodput is the workers' served requests per second, counted when they end. The wait for a free client plays no part, so
 //! growler's own backlog cannot fail the check.
