@@ -19,6 +19,13 @@ pub(crate) struct Settings {
     pub(crate) restored: Option<Restored>,
 }
 
+impl Settings {
+    /// Whether clients may use the table's items.
+    pub(crate) fn serves_items(&self) -> bool {
+        self.restoring.is_none()
+    }
+}
+
 /// A table as requests and background work change it. It converts to and from the [`TableSchema`] that is stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TableDefinition {

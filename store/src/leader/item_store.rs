@@ -157,7 +157,7 @@ impl LeaderItems {
             }
         }
         let entry = self.tables.looked_up(name).await?;
-        if !entry.serves() {
+        if !entry.serves_items() {
             return Err(BackendError::TableNotFound(name.to_owned()));
         }
         match self.router.route(group, operation(entry.id)).await? {
@@ -181,7 +181,7 @@ impl LeaderItems {
             let outcome = match consistency {
                 Consistency::Strong => self.on_table(name, group, &operation).await?,
                 Consistency::Eventual => {
-                    self.router.read_any(group, &operation(self.tables.entry(name).await?.id)).await?
+                    self.router.read_any(group, &operation(self.tables.number(name, false).await?)).await?
                 }
             };
             if !outcome.is_sealed() {

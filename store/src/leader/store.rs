@@ -24,6 +24,7 @@ use crate::api::{Ask, Backend, BackendError, Consistency};
 use crate::bugs::Bug;
 use crate::compat::backend_error;
 use crate::item::definition::TableDefinition;
+use crate::item::global::GlobalTable;
 use crate::item::replicas::revise;
 use crate::item::{PrimaryKey, TableSchema};
 use crate::mutation::Mutation;
@@ -84,7 +85,7 @@ impl Backend for LeaderStore {
 
     async fn describe_for_items(&self, table: &str) -> Result<TableDescription, BackendError> {
         let entry = self.tables.entry(table).await?;
-        if entry.is_restoring() {
+        if !entry.serves_items() {
             return Err(BackendError::TableNotFound(table.to_owned()));
         }
         let counted =
@@ -123,7 +124,10 @@ impl Backend for LeaderStore {
         change: &Alteration<'_>,
     ) -> Result<TableDescription, BackendError> {
         let revised = |table: &mut TableDefinition| {
-            if table.settings.restoring.is_some() {
+            if table.settings.global.as_ref().is_some_and(GlobalTable::is_leaving) {
+                return Err(BackendError::TableNotFound(table.schema.name.clone()));
+            }
+            if !table.settings.serves_items() {
                 return Err(BackendError::TableBeingCreated(table.schema.name.clone()));
             }
             let changed = TableDefinition::of(&change(&table.clone().into_stored())?)?;

@@ -61,7 +61,7 @@ impl Expiry {
             if member.state().position().phase.is_sealed() {
                 continue;
             }
-            for entry in tables.values() {
+            for entry in tables.values().filter(|entry| entry.serves_items()) {
                 if let Some(attribute) = &entry.schema.extras.expiry
                     && let Err(error) = self.expire_items(member, entry, attribute).await
                 {

@@ -69,6 +69,11 @@ impl Table {
         self.settings.restoring.is_some()
     }
 
+    /// Whether clients may read, write and back up its items. Background work needs only [`TableEntry::serves`].
+    pub(crate) fn serves_items(&self) -> bool {
+        self.serves() && self.settings.serves_items()
+    }
+
     /// Whether it is neither being restored, nor gaining or losing a replica.
     pub(crate) fn is_settled(&self) -> bool {
         !self.is_restoring() && self.global().is_none_or(GlobalTable::is_settled)
