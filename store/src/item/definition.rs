@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::archiving::{Archiving, Restored, Restoring};
 use super::extras::Extras;
-use super::global::GlobalTable;
+use super::global::{GlobalTable, ReplicaState};
 use super::index::Index;
 use super::schema::TableSchema;
 use super::throughput::OnDemandLimits;
@@ -20,9 +20,10 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// Whether clients may use the table's items.
+    /// Whether clients may use the table's items. A replica lacks some until it is active, and gets no more once it leaves.
     pub(crate) fn serves_items(&self) -> bool {
         self.restoring.is_none()
+            && self.global.as_ref().is_none_or(|global| global.state() == ReplicaState::Active)
     }
 }
 
