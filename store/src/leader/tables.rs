@@ -77,7 +77,7 @@ impl Tables {
     /// The id of a table that serves. If `is_looked_up`, this node's copy is not used.
     pub(crate) async fn number(&self, name: &str, is_looked_up: bool) -> Result<TableId, BackendError> {
         let entry = if is_looked_up { self.looked_up(name).await? } else { self.entry(name).await? };
-        if entry.serves() { Ok(entry.id) } else { Err(BackendError::TableNotFound(name.to_owned())) }
+        if entry.serves_items() { Ok(entry.id) } else { Err(BackendError::TableNotFound(name.to_owned())) }
     }
 
     pub(crate) async fn create(&self, mut table: TableDefinition) -> Result<Table, BackendError> {

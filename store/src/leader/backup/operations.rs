@@ -39,7 +39,7 @@ impl Archiver {
     async fn source(&self, table: &str) -> Result<Table, StoreError> {
         match self.tables.find(table).await? {
             None => Err(not_found(table)),
-            Some(entry) if entry.serves() && !entry.is_restoring() => Ok(entry),
+            Some(entry) if entry.serves_items() => Ok(entry),
             Some(_) => Err(Exception::TableInUse.error(format!("Table {table} is being created or deleted"))),
         }
     }
