@@ -31,6 +31,7 @@ mod namespaces;
 mod node_logs;
 mod objectives;
 mod observations;
+mod pairs;
 mod quorum_store;
 mod recheck;
 mod recipes;
