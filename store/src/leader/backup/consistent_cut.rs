@@ -160,9 +160,10 @@ impl Cutter<'_> {
             };
             let last = page.records.last().map(|(at, _)| *at);
             let reached = if after.is_none() { page.end } else { last.or(through).unwrap_or(page.noted) };
-            for (at, (record, trailer)) in
-                page.records.into_iter().filter(|(_, (record, _))| record.old != record.new)
-            {
+            for (at, (record, trailer)) in page.records {
+                if record.old == record.new && trailer.attempt.is_none() {
+                    continue;
+                }
                 let change = Change {
                     key: trailer.key,
                     at_ms: record.at_ms,

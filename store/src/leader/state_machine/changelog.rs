@@ -41,7 +41,7 @@ pub(crate) fn remember(
     age_ms: u64,
     (record, trailer): (&Record, Option<&Trailer>),
 ) -> io::Result<()> {
-    // Other regions need even a write that changes nothing; a stream does not show it.
+    // Other regions and the archive need even some writes that change nothing; a stream does not show them.
     let stream =
         entry.schema.extras.stream().filter(|_| record.old != record.new).map_or(0, |stream| stream.id);
     let until = if stream == 0 { 0 } else { age_ms + RETENTION.as_millis() as u64 };

@@ -139,6 +139,10 @@ impl Items {
     ) -> io::Result<()> {
         let recovered;
         let new = match change {
+            Change::Keep if is_archived_part(entry, cause) => {
+                let trailer = Trailer { key: key.to_vec(), attempt: cause.attempt, update: None };
+                return self.follow(rows, entry, cause, (old, old), Some(&trailer));
+            }
             Change::Keep => return Ok(()),
             Change::Put(item) if cause.entry < self.replayed => {
                 recovered = sets_as_lists(item);
@@ -177,7 +181,7 @@ impl Items {
         tally.change(old, new);
         (entry.items, entry.bytes) = (tally.items, tally.bytes);
         let is_followed = !entry.schema.extras.local.is_empty() || entry.logs_changes();
-        if is_followed && (old != new || update.is_some()) {
+        if is_followed && (old != new || update.is_some() || is_archived_part(entry, cause)) {
             let trailer = entry.exports_changes().then(|| Trailer {
                 key: key.to_vec(),
                 attempt: cause.attempt,
@@ -246,6 +250,12 @@ impl Items {
         }
         Ok(())
     }
+}
+
+/// Whether a change is part of a transaction on an archived table. Such a part is logged even if it changes nothing: a restore
+/// that leaves out an earlier write of its item must leave out the transaction too.
+fn is_archived_part(entry: &Table, cause: &Cause) -> bool {
+    cause.attempt.is_some() && entry.settings().archiving.series().next().is_some()
 }
 
 /// Planted bug `sets-replayed-as-lists`: the item after a round trip through a format without sets.

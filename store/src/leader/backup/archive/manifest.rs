@@ -71,7 +71,7 @@ pub(crate) struct Header {
     pub(crate) is_gap: bool,
 }
 
-/// A change of one item.
+/// A change of one item, or a part of a transaction that left its item as it was.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Change {
     pub(crate) key: Vec<u8>,
