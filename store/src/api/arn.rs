@@ -44,9 +44,14 @@ pub(crate) fn of_stream(table: &str, stream: &Stream) -> String {
     format!("{}/stream/{}", of_table(table), label(stream))
 }
 
-/// A stream's label: its creation time, as in `2026-12-19T23:54:39.123`.
+/// A stream's label, which is its creation time.
 pub(crate) fn label(stream: &Stream) -> String {
-    let (days, ms) = (stream.created_ms / DAY_MS, stream.created_ms % DAY_MS);
+    timestamp(stream.created_ms)
+}
+
+/// Milliseconds since 1970, as in `2026-12-19T23:54:39.123`.
+pub(crate) fn timestamp(at_ms: u64) -> String {
+    let (days, ms) = (at_ms / DAY_MS, at_ms % DAY_MS);
     // Civil days from a number of days, by H. Hinnant: years begin in March, so that the odd day is the last one.
     let days = days + 719_468;
     let (era, of_era) = (days / 146_097, days % 146_097);

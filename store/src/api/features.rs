@@ -77,12 +77,23 @@ pub(crate) trait Backups: Send + Sync {
 pub(crate) struct Backup {
     pub(crate) id: String,
     pub(crate) name: String,
+    pub(crate) kind: BackupType,
     pub(crate) schema: TableSchema,
     pub(crate) table_id: u64,
     pub(crate) table_created_ms: u64,
     pub(crate) created_ms: u64,
     /// Its items and bytes, approximately; none until it is complete.
     pub(crate) size: Option<(u64, u64)>,
+}
+
+/// Who made a backup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BackupType {
+    /// CreateBackup.
+    User,
+    /// The store, when a table with point-in-time recovery was deleted. Clients cannot delete it.
+    #[allow(dead_code)]
+    System { expires_ms: u64 },
 }
 
 /// The times to which a table can be restored.

@@ -7,7 +7,7 @@ use crate::api::api_error::ApiError;
 use crate::api::arn;
 use crate::api::backend::Backend;
 use crate::api::exception::Exception;
-use crate::api::features::{Backup, Backups, Features, Recovery, Source};
+use crate::api::features::{Backup, BackupType, Backups, Features, Recovery, Source};
 use crate::api::request::constraint::Constraints;
 use crate::api::request::definition::{
     IndexDefinition, KeySchemaElement, ProjectionDefinition, Throughput, billing,
@@ -93,7 +93,16 @@ impl Operation {
             }
             Self::DescribeBackup => description(&backups.describe(request.backup()?).await?),
             Self::DeleteBackup => {
-                let mut response = description(&backups.delete(request.backup()?).await?);
+                let backup = backups.describe(request.backup()?).await?;
+                if let BackupType::System { expires_ms } = backup.kind {
+                    return Err(ApiError::validation(format!(
+                        "Invalid Request: User is not allowed to delete the system backup with arn {}. It will \
+                         automatically expire on {}Z",
+                        arn::of_backup(&backup.schema.name, &backup.id),
+                        arn::timestamp(expires_ms)
+                    )));
+                }
+                let mut response = description(&backups.delete(&backup.id).await?);
                 response["BackupDescription"]["BackupDetails"]["BackupStatus"] = json!("DELETED");
                 response
             }
@@ -150,7 +159,7 @@ impl Request {
             table.is_none_or(|table| table == backup.schema.name)
                 && start.is_none_or(|start| start < backup.id.as_str())
                 && times.contains(&seconds(backup.created_ms))
-                && matches!(self.backup_type.as_deref(), None | Some("USER" | "ALL"))
+                && ["ALL", type_name(backup.kind)].contains(&self.backup_type.as_deref().unwrap_or("USER"))
         });
         let page = &all[..all.len().min(self.limit.unwrap_or(MAX_LISTED) as usize)];
         let summary = |backup: &Backup| {
@@ -270,15 +279,26 @@ impl Request {
     }
 }
 
+fn type_name(kind: BackupType) -> &'static str {
+    match kind {
+        BackupType::User => "USER",
+        BackupType::System { .. } => "SYSTEM",
+    }
+}
+
 fn details(backup: &Backup) -> Value {
-    json!({
+    let mut details = json!({
         "BackupArn": arn::of_backup(&backup.schema.name, &backup.id),
         "BackupName": backup.name,
         "BackupSizeBytes": backup.size.unwrap_or_default().1,
         "BackupStatus": if backup.size.is_some() { "AVAILABLE" } else { "CREATING" },
-        "BackupType": "USER",
+        "BackupType": type_name(backup.kind),
         "BackupCreationDateTime": seconds(backup.created_ms),
-    })
+    });
+    if let BackupType::System { expires_ms } = backup.kind {
+        details["BackupExpiryDateTime"] = json!(seconds(expires_ms));
+    }
+    details
 }
 
 fn source_table(backup: &Backup) -> Value {

@@ -6,7 +6,7 @@ use super::archiver::Archiver;
 use crate::api::BackendError;
 use crate::api::backend::StoreError;
 use crate::api::exception::Exception;
-use crate::api::features::{Backup, Backups, Recovery, Source, Target};
+use crate::api::features::{Backup, BackupType, Backups, Recovery, Source, Target};
 use crate::item::archiving::{Archiving, Restored, Restoring};
 use crate::item::definition::TableDefinition;
 use crate::leader::backup::archive::manifest::{Kind, Manifest, is_series};
@@ -23,6 +23,7 @@ fn backup_of(manifest: &Manifest) -> Option<Backup> {
     Some(Backup {
         id: manifest.series.clone(),
         name: name.clone(),
+        kind: BackupType::User,
         schema: manifest.schema.clone(),
         table_id: manifest.table_id,
         table_created_ms: manifest.table_created_ms,
