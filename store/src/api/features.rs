@@ -92,7 +92,6 @@ pub(crate) enum BackupType {
     /// CreateBackup.
     User,
     /// The store, when a table with point-in-time recovery was deleted. Clients cannot delete it.
-    #[allow(dead_code)]
     System { expires_ms: u64 },
 }
 

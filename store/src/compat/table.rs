@@ -12,6 +12,7 @@ use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::api::BackendError;
+use crate::item::archiving::Archiving;
 use crate::item::definition::{Settings, TableDefinition};
 use crate::item::throughput::{OnDemand, OnDemandLimits};
 use crate::item::{Extras, KeyAttribute, KeyType, TableSchema};
@@ -101,11 +102,7 @@ impl TableDefinition {
         }
         write(&mut schema, LIMITS, Some(limits).filter(|limits| !limits.is_empty()));
         write(&mut schema, GLOBAL, global);
-        write(
-            &mut schema,
-            ARCHIVING,
-            Some(archiving).filter(|archiving| archiving.series().next().is_some()),
-        );
+        write(&mut schema, ARCHIVING, Some(archiving).filter(|archiving| *archiving != Archiving::default()));
         write(&mut schema, RESTORING, restoring);
         write(&mut schema, RESTORED, restored);
         schema
@@ -192,13 +189,15 @@ mod tests {
     fn settings_keep_their_stored_form_and_are_no_tags() {
         let schema = stored(&[
             ("", r#"{"":{"read":5,"write":null},"by-day":{"read":null,"write":7}}"#),
-            ("\0archiving", r#"{"continuous":["s",35],"backups":[]}"#),
+            ("\0archiving", r#"{"continuous":["s",35],"backups":[],"is_closing":false}"#),
             ("owner", "me"),
         ]);
         let table = TableDefinition::of(&schema).unwrap();
         assert_eq!(table.schema, stored(&[("owner", "me")]));
         assert_eq!(table.settings.on_demand.get(None).read, Some(5));
         assert_eq!(table.settings.on_demand.get(Some("by-day")).write, Some(7));
+        let released = stored(&[("\0archiving", r#"{"continuous":["s",35],"backups":[]}"#)]);
+        assert_eq!(Settings::of(&released).unwrap().archiving, table.settings.archiving);
         assert_eq!(table.into_stored(), schema);
     }
 

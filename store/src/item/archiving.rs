@@ -11,6 +11,9 @@ pub(crate) struct Archiving {
     pub(crate) continuous: Option<(String, u32)>,
     /// The backups that are being created.
     pub(crate) backups: BTreeSet<String>,
+    /// The table is deleted. It takes no more writes, and is dropped once these series are complete.
+    #[serde(default)]
+    pub(crate) is_closing: bool,
 }
 
 impl Archiving {

@@ -23,6 +23,7 @@ impl Settings {
     /// Whether clients may use the table's items. A replica lacks some until it is active, and gets no more once it leaves.
     pub(crate) fn serves_items(&self) -> bool {
         self.restoring.is_none()
+            && !self.archiving.is_closing
             && self.global.as_ref().is_none_or(|global| global.state() == ReplicaState::Active)
     }
 }

@@ -3,5 +3,7 @@
 pub(crate) mod archive;
 pub(crate) mod archiver;
 pub(crate) mod consistent_cut;
+mod deletion;
 pub(crate) mod operations;
+mod recovery;
 pub(crate) mod restorer;

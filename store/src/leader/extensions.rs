@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures_util::future::{OptionFuture, join3};
+use futures_util::future::{OptionFuture, join4};
 
 use super::backup::archiver::Archiver;
 use super::backup::restorer::Restorer;
@@ -13,7 +13,7 @@ use super::global::replicator::Replicator;
 use super::global::strong::StrongTables;
 use super::protocol::command::TableState;
 use super::protocol::table::Table;
-use super::route::Router;
+use super::route::{Router, unavailable};
 use super::tables::Tables;
 use super::topology::splitter::Splitter;
 use crate::api::backend::TableStatus;
@@ -73,17 +73,28 @@ impl Extensions {
     pub(crate) async fn run(&self) {
         let global_tables = OptionFuture::from(self.global_tables.as_deref().map(GlobalTables::run));
         let archiver = OptionFuture::from(self.archiver.as_deref().map(Archiver::run));
-        join3(global_tables, archiver, OptionFuture::from(self.restorer.as_ref().map(Restorer::run))).await;
+        let deletions = OptionFuture::from(self.archiver.as_deref().map(Archiver::delete_closed));
+        let restorer = OptionFuture::from(self.restorer.as_ref().map(Restorer::run));
+        join4(global_tables, archiver, deletions, restorer).await;
     }
 
     /// Prepares the deletion of a table. Returns it if it is a replica, which deletes itself once its writes have been sent.
-    pub(crate) async fn before_deletion(&self, entry: Table) -> Result<Option<Table>, BackendError> {
-        if let Some(archiver) = &self.archiver {
-            archiver.flush(&entry).await;
+    pub(crate) async fn before_deletion(&self, entry: &Table) -> Result<Option<Table>, BackendError> {
+        if entry.serves_items() && entry.settings().archiving.series().next().is_some() {
+            let none =
+                || unavailable("the table is being archived, and this node has no archive (--archive)");
+            self.archiver.as_ref().ok_or_else(none)?.flush(entry).await?;
         }
         match self.global_tables.as_ref().filter(|_| entry.serves() && entry.global().is_some()) {
-            Some(global_tables) => global_tables.leave(entry).await.map(Some),
+            Some(global_tables) => global_tables.leave(entry.clone()).await.map(Some),
             None => Ok(None),
+        }
+    }
+
+    /// Waits briefly until a closing table is gone, so that its name is usually free when `DeleteTable` responds.
+    pub(crate) async fn await_deletion(&self, entry: &Table) {
+        if let Some(archiver) = &self.archiver {
+            archiver.await_deletion(entry).await;
         }
     }
 }
@@ -93,6 +104,7 @@ pub(crate) fn status_of(entry: &Table) -> TableStatus {
     match (entry.state, entry.global()) {
         (TableState::Creating, _) => TableStatus::Creating,
         (TableState::Deleting, _) => TableStatus::Deleting,
+        _ if entry.is_closing() => TableStatus::Deleting,
         _ if entry.is_restoring() => TableStatus::Creating,
         (_, Some(global)) if global.is_leaving() => TableStatus::Deleting,
         (_, Some(global)) if global.state() == ReplicaState::Creating => TableStatus::Creating,

@@ -15,7 +15,7 @@ use super::protocol::wire::GroupId;
 pub use super::protocol::wire::{CATALOGUE, partition_name};
 use super::raft::raft_group::RaftGroup;
 use super::route::{Router, odd};
-use super::tables::Tables;
+use super::tables::{Tables, unfinished};
 use crate::api::backend::{
     Alteration, Got, IndexRange, ItemStore, ItemStoreRef, Page, QueryRange, ScanRange, TableDescription,
     Together, Transacted, Transaction, Written,
@@ -64,7 +64,7 @@ impl LeaderStore {
         TableDescription {
             schema: entry.schema.clone(),
             status: status_of(entry),
-            created_ms: u64::try_from(entry.created_ns / 1_000_000).unwrap_or(0),
+            created_ms: entry.created_ms(),
             id: u128::from(entry.id),
             item_count: items,
             size_bytes: bytes,
@@ -108,13 +108,26 @@ impl Backend for LeaderStore {
     }
 
     async fn delete_table(&self, table: &str) -> Result<TableDescription, BackendError> {
-        let current = self.tables.looked_up(table).await?;
-        if let Some(replica) = self.items.extensions.before_deletion(current).await? {
-            return Ok(self.describe(&replica).await);
-        }
-        let entry = self.tables.delete(table).await?;
+        let extensions = &self.items.extensions;
+        let entry = loop {
+            let current = self.tables.looked_up(table).await?;
+            // The API has checked only this node's copy, which may be stale.
+            if current.schema.extras.is_protected {
+                return Err(BackendError::protected());
+            }
+            if let Some(replica) = extensions.before_deletion(&current).await? {
+                return Ok(self.describe(&replica).await);
+            }
+            if let Some(entry) = self.tables.delete(&current).await? {
+                break entry;
+            }
+        };
         let description = self.describe(&entry).await;
-        self.tables.drop_everywhere(&entry).await?;
+        if entry.is_closing() {
+            extensions.await_deletion(&entry).await;
+        } else {
+            self.tables.drop_everywhere(&entry).await.map_err(unfinished)?;
+        }
         Ok(description)
     }
 
@@ -124,7 +137,9 @@ impl Backend for LeaderStore {
         change: &Alteration<'_>,
     ) -> Result<TableDescription, BackendError> {
         let revised = |table: &mut TableDefinition| {
-            if table.settings.global.as_ref().is_some_and(GlobalTable::is_leaving) {
+            if table.settings.archiving.is_closing
+                || table.settings.global.as_ref().is_some_and(GlobalTable::is_leaving)
+            {
                 return Err(BackendError::TableNotFound(table.schema.name.clone()));
             }
             if !table.settings.serves_items() {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::protocol::command::{Command, Reply, TableId, TableState};
+use super::protocol::control::Control;
 use super::protocol::operation::{Operation, Outcome};
 use super::protocol::table::{Entries, Table};
 use super::protocol::wire::CATALOGUE;
@@ -65,6 +66,11 @@ impl Tables {
         Ok(by_name(&*self.all().await?, name).cloned())
     }
 
+    /// The latest version of this very table, unless it is gone.
+    pub(crate) async fn current(&self, entry: &Table) -> Result<Option<Table>, BackendError> {
+        Ok(self.all().await?.get(&entry.id).cloned())
+    }
+
     /// A table from this node's copy if it is [`known`](Self::known) there, else from the catalogue's leader.
     pub(crate) async fn entry(&self, name: &str) -> Result<Table, BackendError> {
         match self.known(name) {
@@ -89,19 +95,42 @@ impl Tables {
         match self.open_everywhere(&entry).await {
             // Another node completed the creation, and the table was deleted since. The creation still succeeded.
             Err(BackendError::TableNotFound(_)) => Ok(entry),
-            opened => opened,
+            opened => opened.map_err(unfinished),
         }
     }
 
-    /// Marks a table as being deleted. [`Tables::drop_everywhere`] must follow.
-    pub(crate) async fn delete(&self, name: &str) -> Result<Table, BackendError> {
-        let command = Command::DeleteTable { name: name.to_owned() };
-        table_of(self.router.propose(CATALOGUE, command).await?, name)
+    /// Begins to delete this version of a table. None if it has changed since.
+    ///
+    /// A table with series in the archive is only closed, and the archiver deletes it. For another,
+    /// [`Tables::drop_everywhere`] must follow.
+    pub(crate) async fn delete(&self, entry: &Table) -> Result<Option<Table>, BackendError> {
+        if entry.state == TableState::Deleting || entry.is_closing() {
+            return Ok(Some(entry.clone()));
+        }
+        let mut table = entry.definition();
+        if table.settings.archiving.series().next().is_none() {
+            return self.discard(entry).await;
+        }
+        table.settings.archiving.is_closing = true;
+        self.swap(entry, table).await
     }
 
-    /// Deletes a table, with all steps.
-    pub(crate) async fn remove(&self, name: &str) -> Result<(), BackendError> {
-        self.drop_everywhere(&self.delete(name).await?).await
+    /// Marks this version of a table as being deleted, whatever the archive lacks. None if it has changed since.
+    pub(crate) async fn discard(&self, entry: &Table) -> Result<Option<Table>, BackendError> {
+        let control = Control::DeleteTable { table: entry.id, version: entry.version };
+        unless_altered(self.router.route(CATALOGUE, Operation::Control(Box::new(control))).await?, entry)
+    }
+
+    /// Deletes this very table, in whatever version.
+    pub(crate) async fn remove(&self, entry: &Table) -> Result<(), BackendError> {
+        while let Some(current) = self.current(entry).await? {
+            match self.delete(&current).await? {
+                Some(deleted) if deleted.is_closing() => break,
+                Some(deleted) => return self.drop_everywhere(&deleted).await,
+                None => {}
+            }
+        }
+        Ok(())
     }
 
     /// Makes sure that every partition has this version of a table.
@@ -144,28 +173,35 @@ impl Tables {
         number: Option<TableId>,
         change: &Change<'_, E>,
     ) -> Result<Table, E> {
-        let altered = loop {
+        loop {
             let known = self.looked_up(name).await?;
             if number.is_some_and(|number| number != known.id) {
                 return Err(BackendError::TableNotFound(name.to_owned()).into());
             }
             let mut table = known.definition();
             change(&mut table)?;
-            table.schema.extras.date(self.router.wall_ms());
-            let command =
-                Command::AlterTable { table: known.id, version: known.version, schema: table.into_stored() };
-            match self.router.propose(CATALOGUE, command).await? {
-                // Another change came first, so this one is made again on top of it.
-                Outcome::Applied(Reply::Altered) => {}
-                outcome => break table_of(outcome, name)?,
+            // If another change came first, this one is made again on top of it.
+            if let Some(altered) = self.swap(&known, table).await? {
+                return Ok(altered);
             }
+        }
+    }
+
+    /// Replaces this version of a table. None if it has changed since.
+    async fn swap(&self, known: &Table, mut table: TableDefinition) -> Result<Option<Table>, BackendError> {
+        table.schema.extras.date(self.router.wall_ms());
+        let command =
+            Command::AlterTable { table: known.id, version: known.version, schema: table.into_stored() };
+        let Some(altered) = unless_altered(self.router.propose(CATALOGUE, command).await?, known)? else {
+            return Ok(None);
         };
         // The change is committed. A partition that misses this gets it from the repair.
         if let Err(error) = self.open_everywhere(&altered).await {
-            tracing::debug!(table = name, %error, "not every partition knows yet what the table has become");
+            let table = &known.schema.name;
+            tracing::debug!(table, %error, "not every partition knows yet what the table has become");
         }
         self.await_local_copy(&altered).await;
-        Ok(altered)
+        Ok(Some(altered))
     }
 
     /// Waits briefly until this node's copy has this version of a table, so that a client reads its own change here.
@@ -218,6 +254,22 @@ impl Tables {
             }
             seen = still;
         }
+    }
+}
+
+/// The error of a later step. The first is committed and the repair follows, so it must not look like a rejection.
+pub(crate) fn unfinished(error: BackendError) -> BackendError {
+    match error {
+        BackendError::Unavailable(why) => BackendError::Unknown(why),
+        other => other,
+    }
+}
+
+/// The table in the catalogue's reply to a compare-and-set, or none if that failed.
+fn unless_altered(outcome: Outcome, known: &Table) -> Result<Option<Table>, BackendError> {
+    match outcome {
+        Outcome::Applied(Reply::Altered) => Ok(None),
+        outcome => table_of(outcome, &known.schema.name).map(Some),
     }
 }
 

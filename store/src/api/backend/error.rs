@@ -40,6 +40,15 @@ pub enum BackendError {
     TableBeingCreated(String),
 }
 
+impl BackendError {
+    /// The rejection of `DeleteTable` under deletion protection.
+    pub(crate) fn protected() -> Self {
+        Self::Validation(String::from(
+            "Resource cannot be deleted as it is currently protected against deletion. Disable deletion protection first.",
+        ))
+    }
+}
+
 /// The error of an operation on items, backups or replicas.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StoreError {

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::tags::{Tag, tag_map};
 use crate::api::api_error::{ApiError, invalid};
 use crate::api::arn;
-use crate::api::backend::Backend;
+use crate::api::backend::{Backend, BackendError};
 use crate::api::request::constraint::Constraints;
 use crate::api::request::definition::{
     AttributeDefinition, Definitions, IndexDefinition, KeySchemaElement, Keys, StreamSpecification,
@@ -85,9 +85,7 @@ pub(crate) async fn describe_table(backend: &dyn Backend, request: TableRequest)
 pub(crate) async fn delete_table(backend: &dyn Backend, request: TableRequest) -> Result<Reply, ApiError> {
     let name = request.name()?;
     if backend.describe_table(&name).await?.schema.extras.is_protected {
-        return Err(ApiError::validation(
-            "Resource cannot be deleted as it is currently protected against deletion. Disable deletion protection first.",
-        ));
+        return Err(BackendError::protected().into());
     }
     let description = backend.delete_table(&name).await?;
     tracing::debug!(table = description.schema.name, "deleted table");

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! SERIES.manifest                    one backup, or one table's continuous backup
+//! SERIES.origin                      its first manifest, which names the table if the current one is damaged
 //! data/SERIES.NUMBER.log             a segment: the changes between two cuts
 //! data/SERIES.NUMBER.NONCE.PART      a part of a snapshot that precedes the segment NUMBER
 //! ```
@@ -20,14 +21,18 @@ use std::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use self::manifest::{Manifest, Segment, segment_name};
+use self::manifest::{FORMAT_1_TAIL, Manifest, Segment, is_series, segment_name};
 use crate::world::{Disk, OpenMode, World};
 
 /// The beginning of every file, with the format's version. The checksum follows, then postcard.
-const MAGIC: &[u8] = b"growler-archive 1\n";
+const MAGIC: &[u8] = b"growler-archive 2\n";
+
+/// The same in format 1, which differs only in that its manifests end earlier.
+const FORMAT_1: &[u8] = b"growler-archive 1\n";
 
 const DATA: &str = "data";
 const MANIFEST: &str = ".manifest";
+const ORIGIN: &str = "origin";
 
 /// No file that the store writes is larger.
 const MAX_FILE: u64 = 1 << 30;
@@ -44,6 +49,14 @@ pub(crate) enum ArchiveError {
     Damaged(String, &'static str),
     #[error("cannot use {0} in the archive: {1}")]
     Io(String, io::Error),
+}
+
+/// A series whose manifest cannot be read.
+pub(crate) struct Unreadable {
+    pub(crate) series: String,
+    /// Its first manifest, if that can be.
+    pub(crate) origin: Option<Manifest>,
+    pub(crate) error: ArchiveError,
 }
 
 /// One node's access to the archive.
@@ -81,6 +94,15 @@ impl Archive {
         self.read::<()>(name).await
     }
 
+    /// Whether a segment or a part of a snapshot exists.
+    pub(crate) async fn has(&self, name: String) -> Result<bool, ArchiveError> {
+        let path = data(&name);
+        self.blocking(move |disk| {
+            Ok(if_present(disk.open(&path, OpenMode::Existing).map_err(failed(&path)))?.is_some())
+        })
+        .await
+    }
+
     /// Writes a part of a snapshot.
     pub(crate) async fn write<T: Serialize + Send + 'static>(
         &self,
@@ -96,18 +118,26 @@ impl Archive {
         self.blocking(move |disk| read_manifest(disk, &path)).await
     }
 
-    /// All series, oldest first, and what is wrong with the manifests that cannot be read.
-    pub(crate) async fn manifests(&self) -> Result<(Vec<Manifest>, Vec<ArchiveError>), ArchiveError> {
+    /// The names of all series, oldest first.
+    pub(crate) async fn series(&self) -> Result<Vec<String>, ArchiveError> {
+        self.blocking(series).await
+    }
+
+    /// The manifests of all series, oldest first, and the series whose manifests cannot be read.
+    pub(crate) async fn manifests(&self) -> Result<(Vec<Manifest>, Vec<Unreadable>), ArchiveError> {
         self.blocking(|disk| {
-            let (mut found, mut errors) = (Vec::new(), Vec::new());
-            let names = disk.list(Path::new("")).map_err(failed(Path::new(".")))?;
-            for name in names.iter().filter(|name| name.ends_with(MANIFEST)) {
-                match read_manifest(disk, Path::new(name)) {
+            let (mut found, mut unreadable) = (Vec::new(), Vec::new());
+            for series in series(disk)? {
+                let path = manifest_path(&series);
+                match read_manifest(disk, &path) {
                     Ok(manifest) => found.extend(manifest),
-                    Err(error) => errors.push(error),
+                    Err(error) => {
+                        let origin = read(disk, &path.with_extension(ORIGIN)).ok();
+                        unreadable.push(Unreadable { series, origin, error });
+                    }
                 }
             }
-            Ok((found, errors))
+            Ok((found, unreadable))
         })
         .await
     }
@@ -139,13 +169,17 @@ impl Archive {
         segment: Option<Segment>,
     ) -> Result<Option<Manifest>, ArchiveError> {
         let series = manifest.series.clone();
+        // A series begins, or begins again, in a directory that may have been removed.
+        if manifest.revision == 0 || segment.as_ref().is_some_and(|segment| segment.header.is_gap) {
+            self.blocking(|disk| disk.create_dir(Path::new(DATA)).map_err(failed(Path::new(DATA)))).await?;
+        }
         self.locked(&series, move |disk| {
             let path = manifest_path(&manifest.series);
             if read_manifest(disk, &path)?.map_or(0, |stored| stored.revision) != manifest.revision {
                 return Ok(None);
             }
             if manifest.revision == 0 {
-                disk.create_dir(Path::new(DATA)).map_err(failed(Path::new(DATA)))?;
+                write(disk, &path.with_extension(ORIGIN), &manifest)?;
             }
             if let Some(segment) = segment {
                 write(disk, &data(&segment_name(&manifest.series, manifest.next - 1)), &segment)?;
@@ -164,7 +198,7 @@ impl Archive {
     ) -> Result<(), ArchiveError> {
         let prefix = format!("{series}.");
         self.blocking(move |disk| {
-            let names = disk.list(Path::new(DATA)).map_err(failed(Path::new(DATA)))?;
+            let names = list(disk, Path::new(DATA))?;
             let mut names = names.iter().filter(|name| name.strip_prefix(&prefix).is_some_and(&matches));
             names.try_for_each(|name| remove(disk, &data(name)))
         })
@@ -174,12 +208,13 @@ impl Archive {
     /// Deletes a series.
     pub(crate) async fn remove(&self, series: &str) -> Result<(), ArchiveError> {
         let path = manifest_path(series);
-        self.locked(series, move |disk| {
+        let removed = self.locked(series, move |disk| {
             remove(disk, &path)?;
+            remove(disk, &path.with_extension(ORIGIN))?;
             remove(disk, &path.with_extension("lock"))?;
             disk.sync_dir(Path::new("")).map_err(failed(&path))
-        })
-        .await?;
+        });
+        if_present(removed.await)?;
         self.remove_data(series, |_| true).await
     }
 }
@@ -190,6 +225,24 @@ fn data(name: &str) -> PathBuf {
 
 fn manifest_path(series: &str) -> PathBuf {
     PathBuf::from(format!("{series}{MANIFEST}"))
+}
+
+/// The files in a directory, which may have been removed.
+fn list(disk: &dyn Disk, path: &Path) -> Result<Vec<String>, ArchiveError> {
+    Ok(if_present(disk.list(path).map_err(failed(&Path::new(".").join(path))))?.unwrap_or_default())
+}
+
+fn series(disk: &dyn Disk) -> Result<Vec<String>, ArchiveError> {
+    let names = list(disk, Path::new(""))?;
+    let series = names.iter().filter_map(|name| name.strip_suffix(MANIFEST));
+    Ok(series.filter(|series| is_series(series)).map(str::to_owned).collect())
+}
+
+fn if_present<T>(result: Result<T, ArchiveError>) -> Result<Option<T>, ArchiveError> {
+    match result {
+        Err(ArchiveError::Missing(_)) => Ok(None),
+        other => other.map(Some),
+    }
 }
 
 fn failed(path: &Path) -> impl Fn(io::Error) -> ArchiveError {
@@ -212,17 +265,19 @@ fn read<T: DeserializeOwned>(disk: &dyn Disk, path: &Path) -> Result<T, ArchiveE
     let length = Some(file.len().map_err(failed(path))?).filter(|length| *length <= MAX_FILE);
     let mut bytes = vec![0; length.ok_or_else(|| damaged("is too large"))? as usize];
     file.read_at(0, &mut bytes).map_err(failed(path))?;
-    let rest = bytes.strip_prefix(MAGIC).ok_or_else(|| damaged("is not a file of this archive format"))?;
+    let rest = bytes.strip_prefix(MAGIC).or_else(|| bytes.strip_prefix(FORMAT_1));
+    let rest = rest.ok_or_else(|| damaged("is not a file of this archive format"))?;
     let intact = rest.split_first_chunk().filter(|(sum, body)| **sum == checksum(path, body));
-    postcard::from_bytes(intact.ok_or_else(|| damaged("has a wrong checksum"))?.1)
-        .map_err(|_| damaged("cannot be decoded"))
+    let start = bytes.len() - intact.ok_or_else(|| damaged("has a wrong checksum"))?.1.len();
+    // Other files are unaffected, since decoding ignores what follows a value.
+    if bytes.starts_with(FORMAT_1) {
+        bytes.extend(FORMAT_1_TAIL);
+    }
+    postcard::from_bytes(&bytes[start..]).map_err(|_| damaged("cannot be decoded"))
 }
 
 fn read_manifest(disk: &dyn Disk, path: &Path) -> Result<Option<Manifest>, ArchiveError> {
-    match read(disk, path) {
-        Err(ArchiveError::Missing(_)) => Ok(None),
-        other => other.map(Some),
-    }
+    if_present(read(disk, path))
 }
 
 /// Replaces a file atomically and durably.
@@ -245,8 +300,5 @@ fn write<T: Serialize>(disk: &dyn Disk, path: &Path, value: &T) -> Result<(), Ar
 }
 
 fn remove(disk: &dyn Disk, path: &Path) -> Result<(), ArchiveError> {
-    match disk.remove(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed(path)(error)),
-        _ => Ok(()),
-    }
+    if_present(disk.remove(path).map_err(failed(path))).map(drop)
 }

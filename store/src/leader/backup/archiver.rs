@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use rand::Rng as _;
 use rand::rngs::ChaCha8Rng;
 
-use super::consistent_cut::{Cutter, size_of};
+use super::consistent_cut::{Cutter, Gap, size_of};
 use crate::api::BackendError;
 use crate::api::backend::StoreError;
 use crate::item::archiving::{Archiving, Snapshot};
@@ -21,7 +21,9 @@ use crate::item::definition::TableDefinition;
 use crate::item::size::item_size;
 use crate::item::{TableSchema, cursor};
 use crate::leader::background::jobs::{POLL, supervise};
-use crate::leader::backup::archive::manifest::{DAY_MS, Header, Items, Kind, Manifest, Segment, part_name};
+use crate::leader::backup::archive::manifest::{
+    DAY_MS, Header, Items, Kind, Manifest, Segment, beginning_of, part_name, segment_name,
+};
 use crate::leader::backup::archive::{Archive, ArchiveError};
 use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::row_format::{Row, decode};
@@ -40,6 +42,9 @@ const PART_BYTES: u64 = 4 << 20;
 
 /// How often a table without writes gets a segment, which shows that its series is alive.
 const HEARTBEAT_MS: u64 = 3600 * 1000;
+
+/// How soon a job that failed runs again. It may read a long backlog each time.
+const RETRY: Duration = Duration::from_millis(400);
 
 /// How often series that belong to no table are checked for expiry.
 const SWEEP: Duration = Duration::from_secs(60);
@@ -85,21 +90,24 @@ impl Archiver {
         self.rng.lock().next_u64() ^ self.router.clock.wall().cast_unsigned()
     }
 
-    /// Stores the manifest of a new series. Its table must name it next.
+    /// Begins a series, and has `add` name it in the table. Returns both.
     pub(crate) async fn begin(
         &self,
         entry: &Table,
-        kind: Kind,
-        series: Option<String>,
-    ) -> Result<Manifest, BackendError> {
+        (kind, lost_since_ms): (Kind, Option<u64>),
+        add: impl Fn(&mut Archiving, String) -> Result<(), StoreError> + Send + Sync,
+    ) -> Result<(Table, String), StoreError> {
         let now = self.router.wall_ms();
+        // The order of names decides which table of a name is the newest, so it must not depend on clocks.
+        let last = self.archive.series().await?.last().and_then(|last| beginning_of(last));
+        let series = format!("{:014}-{:08x}", now.max(last.map_or(0, |last| last + 1)), self.random() as u32);
         let manifest = Manifest {
-            series: series.unwrap_or_else(|| format!("{now:014}-{:08x}", self.random() as u32)),
+            series: series.clone(),
             revision: 0,
             kind,
             schema: archived(entry),
             table_id: entry.id,
-            table_created_ms: u64::try_from(entry.created_ns / 1_000_000).unwrap_or(0),
+            table_created_ms: entry.created_ms(),
             created_ms: now,
             next: 0,
             latest_ms: 0,
@@ -108,11 +116,18 @@ impl Archiver {
             cut: <_>::default(),
             snapshots: Vec::new(),
             log_bytes: 0,
+            marks: <_>::default(),
+            lost_since_ms,
+            is_final: false,
         };
-        self.archive
-            .commit(manifest, None)
-            .await?
-            .ok_or_else(|| unavailable("the archive has this series already"))
+        if self.archive.commit(manifest, None).await?.is_none() {
+            return Err(unavailable("the archive has this series already").into());
+        }
+        match self.change(entry, |archiving| add(archiving, series.clone())).await {
+            Ok(entry) => Ok((entry, series)),
+            Err(error @ StoreError::Backend(BackendError::Unknown(_))) => Err(error),
+            Err(error) => self.archive.remove(&series).await.map_err(StoreError::from).and(Err(error)),
+        }
     }
 
     pub(crate) async fn change<E: From<BackendError>>(
@@ -123,65 +138,84 @@ impl Archiver {
         self.tables.amend(entry, &|table: &mut TableDefinition| change(&mut table.settings.archiving)).await
     }
 
-    async fn manifest(&self, series: &str) -> Result<Manifest, BackendError> {
-        self.archive
-            .manifest(series)
-            .await?
-            .ok_or_else(|| ArchiveError::Missing(format!("{series}.manifest")).into())
+    /// The manifest of one of a table's series.
+    pub(crate) async fn manifest(&self, entry: &Table, series: &str) -> Result<Manifest, ArchiveError> {
+        // A table outlives its deletion if the data directories are put back from a copy. The series is then no longer its own.
+        let is_own = |manifest: &Manifest| !manifest.is_final || entry.is_closing();
+        let manifest = self.archive.manifest(series).await?.filter(is_own);
+        manifest.ok_or_else(|| ArchiveError::Missing(format!("{series}.manifest")))
     }
 
-    /// Archives the changes up to now, unless the series `is_enough` as it is. Returns its manifest.
+    pub(crate) fn cutter(&self, entry: &Table, series: &str) -> Cutter<'_> {
+        Cutter { router: &self.router, table: entry.id, cursor: cursor::of_series(series) }
+    }
+
+    /// Archives the changes up to now, and returns the manifest. Without changes it writes a segment only if it `is_forced`.
     pub(crate) async fn cut(
         &self,
         entry: &Table,
         series: &str,
-        is_enough: impl Fn(&Manifest) -> bool + Send,
+        is_forced: bool,
     ) -> Result<Manifest, BackendError> {
         loop {
-            let manifest = self.manifest(series).await?;
-            if is_enough(&manifest) {
-                return Ok(manifest);
-            }
-            if let Some(manifest) = self.append(entry, manifest, true).await? {
+            if let Some(manifest) = self.append(entry, self.manifest(entry, series).await?, is_forced).await?
+            {
                 return Ok(manifest);
             }
         }
     }
 
-    /// Adds a segment, an empty one only if it `is_forced`. None if another node changed the manifest first.
+    /// One attempt at a [`cut`](Self::cut). None if another node changed the manifest first.
     async fn append(
         &self,
         entry: &Table,
         mut manifest: Manifest,
         is_forced: bool,
     ) -> Result<Option<Manifest>, BackendError> {
-        self.tables.spread(entry).await?;
-        let cursor = cursor::of_series(&manifest.series);
-        let cutter = Cutter { router: &self.router, table: entry.id, cursor };
-        let covers_ms = self.router.wall_ms();
-        let increment = cutter.advance((manifest.next > 0).then_some(&manifest.cut)).await?;
-        let header = Header { covers_ms, ends_ms: self.router.wall_ms(), is_gap: increment.is_gap };
-        let mut schema = manifest.schema.clone();
-        if let Some((_, days)) =
-            entry.settings().archiving.continuous.clone().filter(|(series, _)| *series == manifest.series)
-        {
-            (manifest.kind, schema) = (Kind::Continuous { days }, archived(entry));
+        if manifest.is_final {
+            return Ok(Some(manifest));
         }
-        let is_due =
-            is_forced || covers_ms.abs_diff(manifest.latest_ms) >= HEARTBEAT_MS || schema != manifest.schema;
-        if is_due || header.is_gap || increment.cut != manifest.cut {
+        self.tables.spread(entry).await?;
+        let (cutter, covers_ms) = (self.cutter(entry, &manifest.series), self.router.wall_ms());
+        let increment = match manifest.next.checked_sub(1) {
+            None => cutter.skip(Gap::Beginning).await?,
+            Some(last) if self.archive.has(segment_name(&manifest.series, last)).await? => {
+                cutter.advance(&manifest).await?
+            }
+            Some(_) => cutter.skip(Gap::MissingFiles).await?,
+        };
+        let header = Header { covers_ms, ends_ms: self.router.wall_ms(), is_gap: increment.gap.is_some() };
+        let (kind, schema) = match &entry.settings().archiving.continuous {
+            Some((series, days)) if *series == manifest.series => {
+                (Kind::Continuous { days: *days }, archived(entry))
+            }
+            _ => (manifest.kind.clone(), manifest.schema.clone()),
+        };
+        let has_changed = (&kind, &schema, &increment.cut, &increment.marks)
+            != (&manifest.kind, &manifest.schema, &manifest.cut, &manifest.marks);
+        let archived_ms = manifest.latest_ms;
+        if is_forced || has_changed || header.is_gap || covers_ms.abs_diff(archived_ms) >= HEARTBEAT_MS {
             if header.is_gap {
                 manifest.gap = (manifest.next, header.ends_ms);
             }
             manifest.log_bytes += increment.changes.iter().map(size_of).sum::<u64>();
             (manifest.latest_ms, manifest.ends_ms, manifest.next) =
                 (covers_ms, header.ends_ms, manifest.next + 1);
-            (manifest.cut, manifest.schema) = (increment.cut, schema);
+            (manifest.kind, manifest.schema, manifest.cut, manifest.marks) =
+                (kind, schema, increment.cut, increment.marks);
             let segment = Segment { header, changes: increment.changes };
             let Some(committed) = self.archive.commit(manifest, Some(segment)).await? else {
                 return Ok(None);
             };
             manifest = committed;
+        }
+        if let Some(why) = increment.gap.filter(|gap| *gap != Gap::Beginning) {
+            tracing::warn!(
+                "the series {} of table {} has a gap from {archived_ms} to {}, and gets a new snapshot: {why}",
+                manifest.series,
+                entry.schema.name,
+                header.ends_ms
+            );
         }
         cutter.release(increment.notes).await;
         Ok(Some(manifest))
@@ -205,27 +239,30 @@ impl Archiver {
                 }
             }
         };
-        join(supervise(&self.router, find, |(table, series)| self.step(table, series)), sweep).await;
+        let step = |(table, series)| async move {
+            let outcome = self.step(table, series).await;
+            if outcome.is_err() {
+                self.router.clock.sleep(RETRY).await;
+            }
+            outcome
+        };
+        join(supervise(&self.router, find, step), sweep).await;
     }
 
     async fn step(&self, table: TableId, series: String) -> Result<(), BackendError> {
         let Some(entry) = self.tables.copy().get(&table).cloned() else { return Ok(()) };
         let continuous = entry.settings().archiving.continuous.clone().filter(|(known, _)| *known == series);
-        let manifest = match (self.archive.manifest(&series).await?, continuous) {
-            (Some(manifest), _) if manifest.snapshots.is_empty() => manifest,
-            (Some(manifest), Some(_)) => manifest,
-            (None, Some((_, days))) => {
-                // This node's catalogue may be behind a request that has just disabled it.
-                if self.tables.looked_up(&entry.schema.name).await?.version == entry.version {
-                    tracing::warn!(
-                        "the archive has lost the series {series}; point-in-time recovery begins anew"
-                    );
-                    self.begin(&entry, Kind::Continuous { days }, Some(series)).await?;
+        let manifest = match (self.manifest(&entry, &series).await, continuous) {
+            (Err(error @ ArchiveError::Io(..)), _) => return Err(error.into()),
+            (Ok(manifest), _) if manifest.is_final => return Ok(()),
+            (Ok(manifest), _) if manifest.snapshots.is_empty() => manifest,
+            (Ok(manifest), Some(_)) => manifest,
+            (Err(lost), Some((_, days))) => return self.replace(&entry, (&series, days), &lost).await,
+            // The backup is complete, or can never be.
+            (outcome, None) => {
+                if let Err(lost) = outcome {
+                    tracing::warn!("a backup of table {} is abandoned: {lost}", entry.schema.name);
                 }
-                return Ok(());
-            }
-            // The backup is complete, or has been deleted.
-            (_, None) => {
                 let finish = |archiving: &mut Archiving| {
                     archiving.backups.remove(&series);
                     Ok(())
@@ -246,32 +283,63 @@ impl Archiver {
         Ok(())
     }
 
+    /// Gives a table a new continuous series. It has a new name, since the lost one may come back.
+    async fn replace(
+        &self,
+        entry: &Table,
+        (lost, days): (&str, u32),
+        why: &ArchiveError,
+    ) -> Result<(), BackendError> {
+        // This node's catalogue may be behind a request that has just disabled or closed the series.
+        if self.tables.current(entry).await?.is_none_or(|current| current.version != entry.version) {
+            return Ok(());
+        }
+        let swap = |archiving: &mut Archiving, series| match &mut archiving.continuous {
+            Some((known, _)) if known == lost => {
+                *known = series;
+                Ok(())
+            }
+            _ => Err(unavailable("the setting has changed").into()),
+        };
+        let begun = self.begin(entry, (Kind::Continuous { days }, beginning_of(lost)), swap).await;
+        begun.map_err(|error| unavailable(&error.to_string()))?;
+        tracing::warn!(
+            "point-in-time recovery of table {} has a gap until now, and gets a new snapshot: {why}",
+            entry.schema.name
+        );
+        Ok(())
+    }
+
     async fn snapshot(&self, entry: &Table, manifest: &Manifest) -> Result<(), BackendError> {
         let (before, since_ms) =
             if manifest.lacks_snapshot() { manifest.gap } else { (manifest.next - 1, manifest.ends_ms) };
         let (series, nonce) = (&manifest.series, self.random());
         let mut snapshot =
             Snapshot { first: before + 1, ready: 0, since_ms, nonce, files: 0, items: 0, bytes: 0 };
-        if let Err(error) = self.scan(entry, series, &mut snapshot).await {
-            self.archive.remove_data(series, move |name| name.contains(&format!("{nonce:016x}"))).await?;
-            return Err(error);
+        let scanned = self.scan(entry, series, &mut snapshot).await;
+        // If the commit fails, the manifest may refer to the files all the same.
+        if scanned.is_ok() && self.add_snapshot(series, &snapshot).await? {
+            let (table, items) = (&entry.schema.name, snapshot.items);
+            tracing::info!("archived a snapshot of table {table} with {items} items");
+            return Ok(());
         }
-        snapshot.ready = self.cut(entry, series, |_| false).await?.next - 1;
+        self.archive.remove_data(series, move |name| name.contains(&format!("{nonce:016x}"))).await?;
+        scanned
+    }
+
+    /// False if the series no longer needs it.
+    async fn add_snapshot(&self, series: &str, new: &Snapshot) -> Result<bool, ArchiveError> {
         loop {
-            let mut manifest = self.manifest(series).await?;
-            if manifest.gap.0 >= snapshot.first
-                || manifest.snapshots.last().is_some_and(|last| last.first >= snapshot.first)
+            let Some(mut manifest) = self.archive.manifest(series).await? else { return Ok(false) };
+            if manifest.is_final
+                || manifest.gap.0 >= new.first
+                || manifest.snapshots.last().is_some_and(|last| last.first >= new.first)
             {
-                return Ok(());
+                return Ok(false);
             }
-            manifest.snapshots.push(snapshot.clone());
+            manifest.snapshots.push(new.clone());
             if self.archive.commit(Manifest { log_bytes: 0, ..manifest }, None).await?.is_some() {
-                tracing::info!(
-                    "archived a snapshot of table {} with {} items",
-                    entry.schema.name,
-                    snapshot.items
-                );
-                return Ok(());
+                return Ok(true);
             }
         }
     }
@@ -297,10 +365,11 @@ impl Archiver {
             }
             // A long scan must not hold up the log.
             if self.router.clock.now() - last_cut >= self.interval {
-                self.cut(entry, series, |_| false).await?;
+                self.cut(entry, series, false).await?;
                 last_cut = self.router.clock.now();
             }
         }
+        snapshot.ready = self.cut(entry, series, true).await?.next - 1;
         Ok(())
     }
 

@@ -3,6 +3,8 @@
 //! A first pass reads every partition's change log. A transaction that it saw had been decided, so its other parts were
 //! applied or held. Once everything held then has ended, a second pass finds those parts. They join the cut, with the earlier
 //! changes of their items, whose transactions are complete for the same reason.
+//!
+//! The logs must continue the archive. They do not if either was put back from a copy, and then the cut is a gap.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,15 +14,17 @@ use futures_util::future::try_join_all;
 
 use crate::api::BackendError;
 use crate::item::size::item_size;
-use crate::leader::backup::archive::manifest::{Change, Cut};
+use crate::leader::backup::archive::manifest::{Change, Cut, Manifest, Mark};
 use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::derived::{FINISHED, Feed};
+use crate::leader::protocol::global_items::update::Trailer;
 use crate::leader::protocol::map::PartitionState;
 use crate::leader::protocol::operation::{Operation, Outcome, Query};
 use crate::leader::protocol::transaction::AttemptId;
 use crate::leader::protocol::wire::GroupId;
 use crate::leader::route::partitions::{in_all, note, unexpected};
 use crate::leader::route::{Router, unavailable};
+use crate::record::Record;
 
 /// The most bytes of items that are held in memory for one cut.
 const MAX_BYTES: u64 = 256 << 20;
@@ -43,19 +47,49 @@ pub(crate) struct Cutter<'a> {
 pub(crate) struct Increment {
     pub(crate) cut: Cut,
     pub(crate) changes: Vec<Change>,
-    /// Earlier changes were skipped.
-    pub(crate) is_gap: bool,
+    pub(crate) marks: BTreeMap<GroupId, Mark>,
+    /// Why earlier changes were skipped, if they were.
+    pub(crate) gap: Option<Gap>,
     /// What partitions should note once this is archived.
     pub(crate) notes: BTreeMap<GroupId, u64>,
+}
+
+/// Why a cut skips changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Gap {
+    #[error("the series begins")]
+    Beginning,
+    #[error("more changes awaited the archive than fit in memory")]
+    Backlog,
+    #[error("the archive and the data directories have different histories")]
+    Divergence,
+    #[error("its latest files are missing")]
+    MissingFiles,
 }
 
 /// What one pass read.
 #[derive(Default)]
 struct Pass {
-    through: BTreeMap<GroupId, u64>,
-    notes: BTreeMap<GroupId, u64>,
+    logs: BTreeMap<GroupId, Log>,
     /// Parents come before their children.
     records: Vec<((GroupId, u64), Change)>,
+}
+
+/// What a pass saw of one partition's change log.
+struct Log {
+    through: u64,
+    /// How far the partition has been told that it is archived.
+    noted: u64,
+    /// No record has a later place.
+    end: u64,
+    /// Without a record if the pass read none.
+    mark: Mark,
+}
+
+impl Pass {
+    fn through(&self) -> BTreeMap<GroupId, u64> {
+        self.logs.iter().map(|(group, log)| (*group, log.through)).collect()
+    }
 }
 
 /// Why a pass stopped.
@@ -75,31 +109,75 @@ pub(crate) fn size_of(change: &Change) -> u64 {
     change.old.iter().chain(&change.new).map(item_size).sum::<usize>() as u64 + 64
 }
 
+fn checksum((record, trailer): &(Record, Trailer)) -> u32 {
+    crc32fast::hash(&[&record.at_ms.to_be_bytes(), trailer.key.as_slice()].concat())
+}
+
 impl Cutter<'_> {
-    /// The changes since a cut. Without one, or if they are too many, the increment is a gap.
-    pub(crate) async fn advance(&self, from: Option<&Cut>) -> Result<Increment, BackendError> {
-        if let Some(from) = from {
-            if let Some(increment) = self.read(from).await? {
-                return Ok(increment);
-            }
-            tracing::warn!(
-                "more changes await the archive than fit in memory; they cannot be restored, and a new snapshot follows"
-            );
+    /// The changes since a series' last cut, or a gap.
+    pub(crate) async fn advance(&self, manifest: &Manifest) -> Result<Increment, BackendError> {
+        let Some(first) = self.pass(Some(&manifest.cut.through)).await? else {
+            return self.skip(Gap::Backlog).await;
+        };
+        if !self.continues(manifest, &first).await? {
+            return self.skip(Gap::Divergence).await;
         }
-        let too_fast = || unavailable("the table changes too fast to be archived");
-        let through = self.pass(None).await?.ok_or_else(too_fast)?.through;
-        // So that a transaction with a skipped part has all others in the first pass.
-        self.await_held().await?;
-        let increment = self.read(&Cut { through, ahead: BTreeSet::new() }).await?.ok_or_else(too_fast)?;
-        Ok(Increment { changes: Vec::new(), is_gap: true, ..increment })
+        let Some(mut increment) = self.complete(first, &manifest.cut.ahead).await? else {
+            return self.skip(Gap::Backlog).await;
+        };
+        for (group, mark) in &mut increment.marks {
+            mark.record = mark.record.or_else(|| manifest.marks.get(group)?.record);
+        }
+        Ok(increment)
     }
 
-    /// None if the changes are too many.
-    async fn read(&self, from: &Cut) -> Result<Option<Increment>, BackendError> {
-        let Some(Pass { through, notes, records }) = self.pass(Some(&from.through)).await? else {
-            return Ok(None);
-        };
-        let new = records.into_iter().filter(|(at, _)| !from.ahead.contains(at));
+    /// A cut at the present, without the changes before it.
+    pub(crate) async fn skip(&self, gap: Gap) -> Result<Increment, BackendError> {
+        let too_fast = || unavailable("the table changes too fast to be archived");
+        let through = self.pass(None).await?.ok_or_else(too_fast)?.through();
+        // So that a transaction with a skipped part has all others in the first pass.
+        self.await_held().await?;
+        let first = self.pass(Some(&through)).await?.ok_or_else(too_fast)?;
+        let increment = self.complete(first, &BTreeSet::new()).await?.ok_or_else(too_fast)?;
+        Ok(Increment { changes: Vec::new(), gap: Some(gap), ..increment })
+    }
+
+    /// Whether the logs are those that a series has archived, and have dropped nothing else. They also seem not to be if
+    /// another node has added a cut meanwhile, but then this manifest can no longer be committed.
+    async fn continues(&self, manifest: &Manifest, pass: &Pass) -> Result<bool, BackendError> {
+        for (group, through) in &manifest.cut.through {
+            let mark = manifest.marks.get(group);
+            let is_finished = mark.is_none_or(|mark| mark.is_sealed);
+            let agrees = match (pass.logs.get(group), mark.and_then(|mark| mark.record)) {
+                (None | Some(Log { noted: FINISHED, .. }), _) => is_finished,
+                (Some(log), _) if log.noted >= *through => log.noted == *through,
+                // Until the partition gets its note, it keeps the record.
+                (Some(_), Some(archived)) => match self.read(*group, Some(*through - 1)).await? {
+                    Outcome::Log(page) if page.noted == *through => true,
+                    Outcome::Log(page) if page.noted == FINISHED => is_finished,
+                    Outcome::Log(page) => {
+                        page.records.first().map(|(at, record)| (*at, checksum(record)))
+                            == Some((*through, archived))
+                    }
+                    other => return Err(unexpected(&other)),
+                },
+                (Some(log), None) => log.end >= *through,
+            };
+            if !agrees {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Completes the transactions of a first pass, of whose records some were `archived` ahead. None if they are too many.
+    async fn complete(
+        &self,
+        first: Pass,
+        archived: &BTreeSet<(GroupId, u64)>,
+    ) -> Result<Option<Increment>, BackendError> {
+        let (through, Pass { logs, records }) = (first.through(), first);
+        let new = records.into_iter().filter(|(at, _)| !archived.contains(at));
         let (mut changes, mut ahead): (Vec<_>, _) =
             (new.map(|(_, change)| change).collect(), BTreeSet::new());
         let transactions: HashSet<_> = changes.iter().filter_map(|change| change.transaction).collect();
@@ -111,7 +189,18 @@ impl Cutter<'_> {
                 later.records.into_iter().filter(|(at, _)| ahead.contains(at)).map(|(_, change)| change),
             );
         }
-        Ok(Some(Increment { cut: Cut { through, ahead }, changes, is_gap: false, notes }))
+        let note = |(group, log): (&GroupId, &Log)| {
+            let note = if log.mark.is_sealed { FINISHED } else { log.through };
+            (note > log.noted).then_some((*group, note))
+        };
+        let marks = logs.iter().map(|(group, log)| (*group, log.mark)).collect();
+        let notes = logs.iter().filter_map(note).collect();
+        Ok(Some(Increment { cut: Cut { through, ahead }, changes, marks, gap: None, notes }))
+    }
+
+    async fn read(&self, group: GroupId, after: Option<u64>) -> Result<Outcome, BackendError> {
+        let query = Query::Log { table: self.table, cursor: self.cursor, after };
+        self.router.route(group, Operation::Query(query)).await
     }
 
     /// Reads all logs after these places; without any, only finds their ends. None if there is too much.
@@ -126,9 +215,8 @@ impl Cutter<'_> {
             match try_join_all(reads).await {
                 Ok(parts) => {
                     let mut all = Pass::default();
-                    for Pass { through, notes, records } in parts {
-                        all.through.extend(through);
-                        all.notes.extend(notes);
+                    for Pass { logs, records } in parts {
+                        all.logs.extend(logs);
                         all.records.extend(records);
                     }
                     return Ok(Some(all));
@@ -147,11 +235,11 @@ impl Cutter<'_> {
         after: Option<&BTreeMap<GroupId, u64>>,
         bytes: &AtomicU64,
     ) -> Result<Pass, Stop> {
-        let (mut pass, mut end) = (Pass::default(), None);
+        let (mut pass, mut end, mut mark) =
+            (Pass::default(), None, Mark { is_sealed: is_closed, record: None });
         let mut through = after.map_or(Some(FINISHED), |after| after.get(&group).copied());
         loop {
-            let query = Query::Log { table: self.table, cursor: self.cursor, after: through };
-            let page = match self.router.route(group, Operation::Query(query)).await? {
+            let page = match self.read(group, through).await? {
                 // It was sealed before the cursor began.
                 Outcome::NoSuchTable if is_closed => return Ok(pass),
                 Outcome::Log(page) if page.is_sealed == is_closed => page,
@@ -159,6 +247,7 @@ impl Cutter<'_> {
                 other => return Err(unexpected(&other).into()),
             };
             let last = page.records.last().map(|(at, _)| *at);
+            mark.record = page.records.last().map(|(_, record)| checksum(record)).or(mark.record);
             let reached = if after.is_none() { page.end } else { last.or(through).unwrap_or(page.noted) };
             for (at, (record, trailer)) in page.records {
                 if record.old == record.new && trailer.attempt.is_none() {
@@ -179,9 +268,7 @@ impl Cutter<'_> {
             through = Some(reached);
             // Writes that came after the first page are left for the next cut.
             if last.is_none_or(|last| last >= *end.get_or_insert(page.end)) {
-                pass.through.insert(group, reached);
-                let note = if is_closed { FINISHED } else { reached };
-                pass.notes.extend((note > page.noted).then_some((group, note)));
+                pass.logs.insert(group, Log { through: reached, noted: page.noted, end: page.end, mark });
                 return Ok(pass);
             }
         }
@@ -198,7 +285,7 @@ impl Cutter<'_> {
     }
 
     /// Waits until the transactions that hold items now have ended in all partitions.
-    async fn await_held(&self) -> Result<(), BackendError> {
+    pub(crate) async fn await_held(&self) -> Result<(), BackendError> {
         let (mut waiting, deadline) = (self.held().await?, self.router.clock.now() + STALLED);
         while !waiting.is_empty() {
             if self.router.clock.now() >= deadline {

@@ -3,37 +3,44 @@
 use async_trait::async_trait;
 
 use super::archiver::Archiver;
+use super::recovery::{in_gap, not_found};
 use crate::api::BackendError;
 use crate::api::backend::StoreError;
 use crate::api::exception::Exception;
 use crate::api::features::{Backup, BackupType, Backups, Recovery, Source, Target};
 use crate::item::archiving::{Archiving, Restored, Restoring};
 use crate::item::definition::TableDefinition;
-use crate::leader::backup::archive::manifest::{Kind, Manifest, is_series};
-use crate::leader::backup::archive::selection::{Point, select};
+use crate::leader::backup::archive::manifest::{DAY_MS, Kind, Manifest, is_series};
+use crate::leader::backup::archive::selection::{Point, gap_around, select};
 use crate::leader::protocol::table::Table;
 use crate::leader::route::unavailable;
 
 /// How many backups of one table may be created at once. Each keeps the change log until it is complete.
 const MAX_PENDING: usize = 4;
 
-/// None for a continuous series.
+/// None for a continuous series, until its table is deleted.
 fn backup_of(manifest: &Manifest) -> Option<Backup> {
-    let Kind::Backup { name } = &manifest.kind else { return None };
+    let (name, kind, created_ms, snapshot) = match &manifest.kind {
+        Kind::Backup { name } => {
+            (name.clone(), BackupType::User, manifest.earliest_ms(0), manifest.snapshots.first())
+        }
+        Kind::Continuous { days } if manifest.is_final => {
+            let name = format!("{}$DeletedTableBackup", manifest.schema.name);
+            let expires_ms = manifest.latest_ms + u64::from(*days) * DAY_MS;
+            (name, BackupType::System { expires_ms }, manifest.latest_ms, manifest.snapshots.last())
+        }
+        Kind::Continuous { .. } => return None,
+    };
     Some(Backup {
         id: manifest.series.clone(),
-        name: name.clone(),
-        kind: BackupType::User,
+        name,
+        kind,
         schema: manifest.schema.clone(),
         table_id: manifest.table_id,
         table_created_ms: manifest.table_created_ms,
-        created_ms: manifest.earliest_ms(0),
-        size: manifest.snapshots.first().map(|snapshot| (snapshot.items, snapshot.bytes)),
+        created_ms,
+        size: snapshot.map(|snapshot| (snapshot.items, snapshot.bytes)),
     })
-}
-
-fn not_found(table: &str) -> StoreError {
-    Exception::TableNotFound.error(format!("Table not found: {table}"))
 }
 
 impl Archiver {
@@ -58,55 +65,35 @@ impl Archiver {
         kind: Kind,
         add: impl Fn(&mut Archiving, String) -> Result<(), StoreError> + Send + Sync,
     ) -> Result<Manifest, StoreError> {
-        let series = self.begin(entry, kind, None).await?.series;
-        let entry = match self.change(entry, |archiving| add(archiving, series.clone())).await {
-            Ok(entry) => entry,
-            Err(error @ StoreError::Backend(BackendError::Unknown(_))) => return Err(error),
-            Err(error) => {
-                return self.archive.remove(&series).await.map_err(StoreError::from).and(Err(error));
-            }
+        let add = |archiving: &mut Archiving, series| match archiving.is_closing {
+            true => Err(Exception::TableInUse.error(format!("Table {} is being deleted", entry.schema.name))),
+            false => add(archiving, series),
         };
-        let first = self.cut(&entry, &series, |manifest| manifest.next > 0).await;
+        let (entry, series) = self.begin(entry, (kind, None), add).await?;
+        let first = match self.cut(&entry, &series, false).await {
+            // The catalogue's leader may have taken the cut, and even have completed the backup.
+            Err(error) => {
+                self.manifest(&entry, &series).await.ok().filter(|known| known.next > 0).ok_or(error)
+            }
+            first => first,
+        };
         first.map_err(|error| BackendError::Unknown(format!("the backup begins later: {error}")).into())
     }
 
-    /// The continuous series of a table, archived up to a time or to now; or that of a table that this cluster does not have.
-    async fn continuous(&self, table: &str, at_ms: Option<u64>) -> Result<Manifest, StoreError> {
-        let Some(entry) = self.tables.find(table).await? else {
-            let (all, mut errors) = self.archive.manifests().await?;
-            let is_it = |manifest: &Manifest| {
-                manifest.schema.name == table
-                    && matches!(manifest.kind, Kind::Continuous { .. })
-                    && !manifest.snapshots.is_empty()
-            };
-            // A manifest that cannot be read may be of a newer table of this name.
-            return match (errors.pop(), all.into_iter().rfind(is_it)) {
-                (Some(error), _) => Err(error.into()),
-                (None, Some(manifest)) => Ok(manifest),
-                (None, None) => Err(not_found(table)),
-            };
-        };
-        let Some((series, _)) = entry.settings().archiving.continuous.clone() else {
-            let why = format!("Point in time recovery is not enabled for table '{table}'");
-            return Err(Exception::PointInTimeRecoveryUnavailable.error(why));
-        };
-        let is_future = at_ms > Some(self.router.wall_ms());
-        let manifest = self
-            .cut(&entry, &series, |known| is_future || at_ms.is_some_and(|at| at <= known.latest_ms))
-            .await?;
-        if manifest.lacks_snapshot() && !is_future && at_ms.is_none_or(|at_ms| at_ms >= manifest.gap.1) {
-            return Err(unavailable("the table's snapshot is not complete yet").into());
+    /// Deletes a table's continuous series, and those that it replaced.
+    async fn remove_recovery(&self, entry: &Table, series: &str) -> Result<(), BackendError> {
+        self.archive.remove(series).await?;
+        for earlier in self.archive.manifests().await?.0 {
+            if (earlier.table_id, earlier.table_created_ms) == (entry.id, entry.created_ms())
+                && earlier.is_recovery_of(&entry.schema.name)
+                && !earlier.is_final
+                && earlier.series.as_str() < series
+                && self.users_of(&earlier.series).await? == (false, false)
+            {
+                self.archive.remove(&earlier.series).await?;
+            }
         }
-        Ok(manifest)
-    }
-
-    /// Archives a table's last changes before it is deleted, as far as it can.
-    pub(crate) async fn flush(&self, entry: &Table) {
-        if let Some((series, _)) = entry.settings().archiving.continuous.clone()
-            && let Err(error) = self.cut(entry, &series, |_| false).await
-        {
-            tracing::warn!("the last changes of table {} are not archived: {error}", entry.schema.name);
-        }
+        Ok(())
     }
 }
 
@@ -140,8 +127,8 @@ impl Backups for Archiver {
     }
 
     async fn list(&self) -> Result<Vec<Backup>, StoreError> {
-        let (manifests, errors) = self.archive.manifests().await?;
-        errors.iter().for_each(|error| tracing::warn!("{error}"));
+        let (manifests, unreadable) = self.archive.manifests().await?;
+        unreadable.iter().for_each(|series| tracing::warn!("{}", series.error));
         Ok(manifests.iter().filter_map(backup_of).collect())
     }
 
@@ -149,7 +136,9 @@ impl Backups for Archiver {
         let entry = self.source(table).await?;
         let known = entry.settings().archiving.continuous.clone().map(|(series, _)| series);
         let set = |archiving: &mut Archiving, series: String| {
-            if archiving.continuous.as_ref().map(|(series, _)| series) != known.as_ref() {
+            if archiving.is_closing
+                || archiving.continuous.as_ref().map(|(series, _)| series) != known.as_ref()
+            {
                 return Err(Exception::ContinuousBackupsUnavailable
                     .error("Another request has just changed the setting"));
             }
@@ -166,8 +155,8 @@ impl Backups for Archiver {
                 }
                 let entry = self.change(&entry, |archiving| set(archiving, series.clone())).await?;
                 let stored = match days {
-                    Some(_) => self.cut(&entry, series, |_| false).await.map(drop),
-                    None => self.archive.remove(series).await.map_err(BackendError::from),
+                    Some(_) => self.cut(&entry, series, false).await.map(drop),
+                    None => self.remove_recovery(&entry, series).await,
                 };
                 stored.map_err(|error| {
                     BackendError::Unknown(format!("the setting has changed, the archive not yet: {error}"))
@@ -179,12 +168,7 @@ impl Backups for Archiver {
 
     async fn recovery(&self, table: &str) -> Result<Option<Recovery>, StoreError> {
         let entry = self.tables.find(table).await?.ok_or_else(|| not_found(table))?;
-        let Some((series, days)) = entry.settings().archiving.continuous.clone() else { return Ok(None) };
-        let now = self.router.wall_ms();
-        let earliest_ms =
-            self.archive.manifest(&series).await?.map_or(now, |manifest| manifest.earliest_ms(now));
-        // A restore archives what it still needs.
-        Ok(Some(Recovery { days, earliest_ms, latest_ms: now.max(earliest_ms) }))
+        Ok(self.restorable_times(&entry).await?)
     }
 
     async fn restore(&self, source: Source<'_>, target: &Target<'_>) -> Result<(), StoreError> {
@@ -193,33 +177,27 @@ impl Backups for Archiver {
                 (_, Backup { size: None, .. }) => {
                     return Err(Exception::BackupInUse.error(format!("Backup {id} is being created")));
                 }
+                (manifest, backup) if manifest.is_final => (manifest, Point::Latest, backup.created_ms),
                 (manifest, backup) => (manifest, Point::First, backup.created_ms),
             },
             Source::Table(table, at_ms) => {
-                let manifest = self.continuous(table, at_ms).await?;
+                let manifest = self.series_at(table, at_ms).await?;
                 let latest = manifest.latest_ms;
                 (manifest, at_ms.map_or(Point::Latest, Point::At), at_ms.unwrap_or(latest))
             }
         };
         let mut table = TableDefinition::of(&manifest.schema)?;
         target(&mut table)?;
-        let (earliest, latest) = (manifest.earliest_ms(self.router.wall_ms()), manifest.latest_ms);
-        let is_within = matches!(point, Point::First) || (earliest..=latest).contains(&at_ms);
-        let selection = if is_within { select(&self.archive, &manifest, point).await? } else { None };
-        let selection = selection.ok_or_else(|| {
-            Exception::InvalidRestoreTime.error(format!(
-                "The archive has no state for {at_ms}; it spans {earliest} to {latest} (milliseconds since 1970)"
-            ))
-        })?;
-        let backup = matches!(point, Point::First).then_some(manifest.series);
+        let Some(selection) = select(&self.archive, &manifest, point).await? else {
+            return Err(in_gap(at_ms, gap_around(&self.archive, &manifest, at_ms).await));
+        };
+        let backup = matches!(source, Source::Backup(_)).then_some(manifest.series);
         table.settings.restored = Some(Restored { table: manifest.schema.name, backup, at_ms });
         table.settings.restoring = Some(Restoring { selection, attempt: 0 });
         match self.tables.create(table).await {
             Err(BackendError::TableInUse(name)) => {
                 Err(Exception::TableAlreadyExists.error(format!("Table already exists: {name}")))
             }
-            // The table may be in the catalogue, and then the restore goes on.
-            Err(BackendError::Unavailable(why)) => Err(BackendError::Unknown(why).into()),
             other => Ok(other.map(drop)?),
         }
     }

@@ -13,9 +13,9 @@ use crate::item::Item;
 use crate::item::archiving::{Restoring, Selection};
 use crate::item::definition::TableDefinition;
 use crate::leader::background::jobs::{POLL, supervise};
-use crate::leader::backup::archive::Archive;
 use crate::leader::backup::archive::manifest::{Items, Segment, part_name, segment_name};
 use crate::leader::backup::archive::selection::Window;
+use crate::leader::backup::archive::{Archive, ArchiveError};
 use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::control::Import;
 use crate::leader::protocol::table::Table;
@@ -57,7 +57,7 @@ impl Restorer {
                 Ok(()) | Err(BackendError::TableNotFound(_)) => return Ok(()),
                 Err(BackendError::Validation(why)) => {
                     tracing::error!("table {} cannot be restored, and is deleted: {why}", entry.schema.name);
-                    return self.tables.remove(&entry.schema.name).await;
+                    return self.tables.remove(&entry).await;
                 }
                 Err(error) => tracing::debug!(table, %error, "a restore begins another attempt"),
             }
@@ -106,13 +106,13 @@ impl Restorer {
             *loaded += 1;
         }
         for number in snapshot.first + (*loaded as u64 - u64::from(snapshot.files))..window {
-            let segment: Segment = self.archive.read(segment_name(&series, number)).await?;
+            let segment = self.segment(&series, number).await?;
             load(segment.changes.into_iter().map(|change| (change.key, change.new)).collect()).await?;
             *loaded += 1;
         }
         let mut rest = Window::new(at_ms, self.router.bugs);
         for number in window..end {
-            let segment: Segment = self.archive.read(segment_name(&series, number)).await?;
+            let segment = self.segment(&series, number).await?;
             load(rest.writes(segment.changes)).await?;
         }
         let indexes: Vec<_> = entry.schema.extras.global.iter().map(|index| index.id).collect();
@@ -122,6 +122,16 @@ impl Restorer {
         self.change(&entry, |restoring| (restoring.attempt == attempt).then_some(None)).await?;
         tracing::info!("restored table {} from {series}", entry.schema.name);
         Ok(())
+    }
+
+    async fn segment(&self, series: &str, number: u64) -> Result<Segment, BackendError> {
+        let name = segment_name(series, number);
+        let segment: Segment = self.archive.read(name.clone()).await?;
+        // No selection has a gap, so the archive has been replaced since.
+        if segment.header.is_gap {
+            return Err(ArchiveError::Damaged(name, "is a gap now").into());
+        }
+        Ok(segment)
     }
 
     async fn load_part(&self, table: TableId, attempt: u64, name: String) -> Result<(), BackendError> {

@@ -197,7 +197,7 @@ impl GlobalTables {
             return Ok(());
         }
         let next = match global.state() {
-            ReplicaState::Deleted => return self.tables.remove(&name).await,
+            ReplicaState::Deleted => return self.tables.remove(&entry).await,
             ReplicaState::Creating if is_backfilled => ReplicaState::Active,
             ReplicaState::Active if others.is_empty() => return self.dissolve(entry).await,
             ReplicaState::Deleting => {
@@ -249,8 +249,10 @@ impl features::GlobalTables for GlobalTables {
     async fn update_replicas(&self, table: &str, change: &ReplicaChange) -> Result<(), StoreError> {
         let (entry, id) = (self.tables.looked_up(table).await?, self.router.clock.wall().cast_unsigned());
         let changed = |definition: &mut TableDefinition| {
-            let Settings { restoring, global, .. } = &definition.settings;
-            if restoring.is_some() || global.as_ref().is_some_and(|global| !global.is_settled()) {
+            let Settings { global, .. } = &definition.settings;
+            if !definition.settings.serves_items()
+                || global.as_ref().is_some_and(|global| !global.is_settled())
+            {
                 return Err(Exception::ResourceInUse
                     .error(format!("Table {table} or one of its replicas is not ACTIVE")));
             }

@@ -37,6 +37,8 @@ pub(crate) enum Control {
     Split(SplitStep),
     /// Partitions: changes of items that no client of this region asked for. The time is as in [`Command::Write`].
     Import { table: TableId, at_ms: u64, import: Import },
+    /// Catalogue: marks a table as being deleted, if it still has this version. Its name may be another table's by now.
+    DeleteTable { table: TableId, version: u64 },
 }
 
 /// Changes of up to [`MAX_IMPORTED`] items, by storage key.

@@ -74,9 +74,18 @@ impl Table {
         self.serves() && self.settings.serves_items()
     }
 
-    /// Whether it is neither being restored, nor gaining or losing a replica.
+    /// Whether it is deleted, but stays until the archive has all that it needs.
+    pub(crate) fn is_closing(&self) -> bool {
+        self.settings.archiving.is_closing
+    }
+
+    pub(crate) fn created_ms(&self) -> u64 {
+        u64::try_from(self.created_ns / 1_000_000).unwrap_or(0)
+    }
+
+    /// Whether it is neither being restored or deleted, nor gaining or losing a replica.
     pub(crate) fn is_settled(&self) -> bool {
-        !self.is_restoring() && self.global().is_none_or(GlobalTable::is_settled)
+        !self.is_restoring() && !self.is_closing() && self.global().is_none_or(GlobalTable::is_settled)
     }
 
     /// Whether its changes go to other regions or to the archive.

@@ -78,6 +78,15 @@ pub(crate) fn swap_map(rows: &mut GroupWrite<'_>, map: &PartitionMap) -> io::Res
     Ok(follows)
 }
 
+/// Marks a table as being deleted, if it still has this version.
+pub(crate) fn delete(tables: &mut Entries, table: TableId, version: u64) -> Reply {
+    match tables.get(&table) {
+        Some(entry) if entry.state == TableState::Creating => Reply::BeingCreated,
+        Some(entry) if entry.version != version => Reply::Altered,
+        _ => change(tables, table, TableState::Deleting),
+    }
+}
+
 /// Replaces a table's schema, if it still has this version.
 fn alter(
     tables: &mut Entries,
@@ -145,6 +154,19 @@ mod tests {
         assert_eq!(tables[&1].state, TableState::Updating);
         apply(&mut tables, 7, Command::ActivateTable { table: 1, version: 4 });
         assert_eq!(tables[&1].state, TableState::Active);
+    }
+
+    #[test]
+    fn a_late_deletion_spares_a_changed_table_and_another_of_its_name() {
+        let mut tables = Entries::new();
+        apply(&mut tables, 5, Command::CreateTable { schema: schema(), created_ns: 0 });
+        apply(&mut tables, 6, Command::ActivateTable { table: 5, version: 5 });
+        apply(&mut tables, 7, Command::AlterTable { table: 5, version: 5, schema: schema() });
+        assert_eq!(delete(&mut tables, 1, 1), Reply::NoSuchTable);
+        assert_eq!(delete(&mut tables, 5, 5), Reply::Altered);
+        assert!(tables[&5].serves());
+        delete(&mut tables, 5, 7);
+        assert_eq!(tables[&5].state, TableState::Deleting);
     }
 
     #[test]

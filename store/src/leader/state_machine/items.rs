@@ -279,7 +279,7 @@ pub(crate) fn rejection(entry: &Table) -> Option<Outcome> {
     match entry.global() {
         Some(global) if global.is_leaving() => Some(Outcome::Applied(Reply::NoSuchTable)),
         Some(global) if global.mode == Mode::Strong => Some(Outcome::NeedsConsensus),
-        _ => entry.is_restoring().then_some(Outcome::Applied(Reply::NoSuchTable)),
+        _ => (entry.is_restoring() || entry.is_closing()).then_some(Outcome::Applied(Reply::NoSuchTable)),
     }
 }
 

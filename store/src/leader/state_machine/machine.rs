@@ -195,6 +195,9 @@ fn apply_control(
             items.has_news = true;
             catalogue::swap_map(rows, &map).map(Outcome::TookEffect)
         }
+        Control::DeleteTable { table, version } => {
+            Ok(Outcome::Applied(catalogue::delete(Arc::make_mut(&mut position.tables), table, version)))
+        }
         Control::Split(step) => {
             items.has_news = true;
             seal::step(rows, position, step).map(Outcome::TookEffect)

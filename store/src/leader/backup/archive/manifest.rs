@@ -12,7 +12,7 @@ pub(crate) const DAY_MS: u64 = 24 * 3600 * 1000;
 /// A series: a chain of segments, and snapshots from which they are applied.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Manifest {
-    /// When it began, in 14 digits of milliseconds, then a dash and 8 hexadecimal digits.
+    /// When it began, in 14 digits of milliseconds, then a dash and 8 hexadecimal digits. A later series sorts later.
     pub(crate) series: String,
     /// How often it has been stored.
     pub(crate) revision: u64,
@@ -35,6 +35,24 @@ pub(crate) struct Manifest {
     pub(crate) snapshots: Vec<Snapshot>,
     /// The bytes of items in the segments since the last snapshot.
     pub(crate) log_bytes: u64,
+    /// What the last cut saw of each partition.
+    pub(crate) marks: BTreeMap<u32, Mark>,
+    /// When the series began that this one replaces, because the archive had lost it.
+    pub(crate) lost_since_ms: Option<u64>,
+    /// Its table was deleted, and it has every write.
+    pub(crate) is_final: bool,
+}
+
+/// The fields that a manifest of format 1 lacks, encoded: no marks, nothing lost, and not final.
+pub(super) const FORMAT_1_TAIL: [u8; 3] = [0; 3];
+
+/// What tells a partition's log from another with the same places, such as one that went on from a copy of the data.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Mark {
+    /// The partition had split, so the archive has all its changes.
+    pub(crate) is_sealed: bool,
+    /// A checksum of the record at the cut, if the cut is at one.
+    pub(crate) record: Option<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +85,7 @@ pub(crate) struct Header {
     pub(crate) covers_ms: u64,
     /// None of its writes was requested after this time.
     pub(crate) ends_ms: u64,
-    /// Its changes were not archived: it is the first, or there were too many.
+    /// Its changes were not archived: it is the first, there were too many, or the log did not continue the archive.
     pub(crate) is_gap: bool,
 }
 
@@ -90,6 +108,11 @@ pub(crate) fn is_series(text: &str) -> bool {
     text.len() == 23 && text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
 }
 
+/// The time in a series' name.
+pub(crate) fn beginning_of(series: &str) -> Option<u64> {
+    series.get(..14)?.parse().ok()
+}
+
 pub(crate) fn segment_name(series: &str, number: u64) -> String {
     format!("{series}.{number:010}.log")
 }
@@ -102,6 +125,11 @@ impl Manifest {
     /// Whether the segments since the last gap have no snapshot yet.
     pub(crate) fn lacks_snapshot(&self) -> bool {
         self.snapshots.last().is_none_or(|snapshot| snapshot.first <= self.gap.0)
+    }
+
+    /// Whether it is a continuous series of a table with this name.
+    pub(crate) fn is_recovery_of(&self, table: &str) -> bool {
+        self.schema.name == table && matches!(self.kind, Kind::Continuous { .. })
     }
 
     /// The first time that can be restored, now or once the first snapshot is complete.

@@ -41,6 +41,19 @@ pub(crate) async fn select(
     Ok(Some(Selection { series, snapshot, window, end, at_ms }))
 }
 
+/// The times around `at_ms` that the series lacks: the last that it has before them, and the first after them if there is one.
+pub(crate) async fn gap_around(archive: &Archive, manifest: &Manifest, at_ms: u64) -> (u64, Option<u64>) {
+    let before = manifest.snapshots.iter().rfind(|snapshot| snapshot.since_ms <= at_ms);
+    let mut from = before.map_or(manifest.created_ms, |snapshot| snapshot.since_ms);
+    for number in before.map_or(manifest.next, |snapshot| snapshot.first)..manifest.next {
+        match archive.read::<Header>(segment_name(&manifest.series, number)).await {
+            Ok(header) if !header.is_gap => from = header.covers_ms,
+            _ => break,
+        }
+    }
+    (from, manifest.snapshots.iter().map(|snapshot| snapshot.since_ms).find(|since| *since > at_ms))
+}
+
 /// The first segment that is not applied whole, and the first that is not needed.
 async fn bounds(
     archive: &Archive,
