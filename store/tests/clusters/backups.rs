@@ -1,5 +1,8 @@
 //! Backups and point-in-time recovery.
 
+mod deletion;
+mod gaps;
+
 use std::path::Path;
 use std::time::Duration;
 
@@ -9,7 +12,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::clusters::cluster::regions::{Regions, Values, add, put, values};
+use crate::clusters::cluster::regions::{Regions, Values, add, keyed, put, values};
 
 const DAY_NS: i64 = 24 * 3600 * 1_000_000_000;
 
@@ -33,6 +36,16 @@ async fn with_recovery(nodes: usize, days: u32) -> Regions {
     store.ok("a1", "UpdateContinuousBackups", recovery(Some(days))).await;
     store.sleep(500).await;
     store
+}
+
+/// The earliest and the latest restorable time.
+async fn restorable(store: &Regions) -> (f64, f64) {
+    let described = store.ok("a1", "DescribeContinuousBackups", json!({"TableName": "things"})).await;
+    let times = &described["ContinuousBackupsDescription"]["PointInTimeRecoveryDescription"];
+    (
+        times["EarliestRestorableDateTime"].as_f64().unwrap(),
+        times["LatestRestorableDateTime"].as_f64().unwrap(),
+    )
 }
 
 async fn available(store: &Regions, arn: &Value) {
@@ -174,6 +187,28 @@ async fn a_replica_restores_what_other_regions_wrote_as_an_ordinary_table() {
     assert_eq!(restored(&store, "copy").await, values(&[("x", 1)]));
     store.ok("a1", "UpdateContinuousBackups", recovery(None)).await;
     assert_eq!(store.archives["a"].list(Path::new("data")).unwrap(), [""; 0]);
+}
+
+#[tokio::test]
+async fn a_transaction_is_left_out_with_the_write_before_a_part_that_changes_nothing() {
+    let old = json!({"k": {"S": "old"}});
+    let absent = json!({"TableName": "things", "Key": old, "ConditionExpression": "attribute_not_exists(k)"});
+    for (operation, write, part) in [
+        ("DeleteItem", keyed("old"), json!({"Delete": {"TableName": "things", "Key": old}})),
+        ("DeleteItem", keyed("old"), json!({"ConditionCheck": absent})),
+        ("PutItem", put("old", 1), json!({"Put": put("old", 1)})),
+    ] {
+        let store = with_recovery(3, 1).await;
+        // The write comes first, and has a time after the restore's.
+        store.clocks["a2"].jump(1_000_000_000);
+        store.ok("a2", operation, write).await;
+        store.clocks["a2"].jump(-1_000_000_000);
+        store.ok("a1", "TransactWriteItems", json!({"TransactItems": [{"Put": put("new", 1)}, part]})).await;
+        store.sleep(5).await;
+        let time = store.now();
+        store.sleep(5).await;
+        assert_eq!(restore(&store, to_time("copy", time)).await, values(&[("old", 0)]), "{part}");
+    }
 }
 
 /// Transfers keep the accounts' total at 0, and each `own` key is written once, at a known time.

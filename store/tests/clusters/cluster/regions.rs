@@ -27,7 +27,7 @@ pub(crate) struct Regions {
     pub(crate) archives: BTreeMap<String, SimDisk>,
     pub(crate) clocks: BTreeMap<String, ManualClock>,
     secret: Secret,
-    disks: BTreeMap<String, SimDisk>,
+    pub(crate) disks: BTreeMap<String, SimDisk>,
     running: BTreeMap<String, JoinHandle<Result<(), MemberError>>>,
 }
 
@@ -103,12 +103,17 @@ impl Regions {
         }
     }
 
+    /// Sends a request as the cluster's owner, and says whether it succeeded.
+    pub(crate) async fn administer(&self, via: &str, request: &AdminRequest) -> bool {
+        let world = self.simulation.world("owner", self.simulation.time.clone(), SimDisk::new());
+        admin::call(&world, &self.secret, via, request).await.is_ok()
+    }
+
     /// Kills, isolates and splits at random, and then heals.
     pub(crate) async fn shake(&mut self, rng: &mut ChaCha8Rng, faults: usize) {
         for _ in 0..faults {
             let node = self.names().swap_remove(rng.random_range(0..self.disks.len()));
-            let world = self.simulation.world("owner", self.simulation.time.clone(), SimDisk::new());
-            drop(admin::call(&world, &self.secret, &node, &AdminRequest::Split { partition: None }).await);
+            self.administer(&node, &AdminRequest::Split { partition: None }).await;
             self.sleep(rng.random_range(0..400)).await;
             let prefix = &node[..rng.random_range(1..=2)];
             if rng.random() {
