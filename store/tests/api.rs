@@ -25,5 +25,6 @@ mod signature;
 mod statements;
 mod streams;
 mod tables;
+mod tokens;
 mod updates;
 mod values;

@@ -22,7 +22,7 @@ use crate::api::backend::{
 use crate::api::exception::Exception;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::parameters::description;
-use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage, UsageByTable};
+use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage, UsageByTable, shown_of_transaction};
 use crate::api::response::reply::{Reply, reply};
 use crate::item::json::Wire;
 use crate::item::size::item_size;
@@ -151,32 +151,31 @@ async fn tables<'a>(
     Ok(tables)
 }
 
-/// Commits the changes, and returns the capacity that they consumed.
-async fn write<'a>(
+/// Commits the changes, and returns the capacity that they consumed if `ReturnConsumedCapacity` (`asked`) requests it. A
+/// transaction that is repeated with its token consumes read capacity.
+async fn write(
     backend: &dyn Backend,
-    changes: &'a [Change],
+    changes: &[Change],
     token: Option<String>,
-    with_images: bool,
-) -> Result<UsageByTable<'a>, ApiError> {
+    asked: Option<&str>,
+) -> Result<Option<Vec<ConsumedCapacity>>, ApiError> {
     check_distinct(changes.iter().map(|change| (change.mutation.table.as_str(), &change.mutation.key)))?;
     check_size(changes.iter().filter_map(Change::put).map(item_size).sum())?;
     let mutations = changes.iter().map(|change| change.mutation.clone()).collect();
-    let mut used = UsageByTable::new();
+    let (mut used, with_images) = (UsageByTable::new(), matches!(asked, Some("TOTAL" | "INDEXES")));
     match call_items!(backend.transact(Transaction { mutations, token, with_images }))? {
         Transacted::Done(images) => {
             for (change, image) in changes.iter().zip(&images) {
                 let more = Usage::by_write(&change.table.schema, image, change.put());
                 *used.entry(&change.given).or_default() += more;
             }
-            Ok(used)
+            Ok(shown_of_transaction(asked, &used, false).filter(|all| !all.is_empty()))
         }
         Transacted::Repeated => {
             for change in changes {
-                let bytes = change.put().map_or(0, item_size);
-                let more = Usage::by_read(bytes, Consistency::Strong);
-                *used.entry(&change.given).or_default() += more;
+                *used.entry(&change.given).or_default() += used_by_read(change.put());
             }
-            Ok(used)
+            Ok(shown_of_transaction(asked, &used, true))
         }
         Transacted::Cancelled(reasons) => {
             let reason =

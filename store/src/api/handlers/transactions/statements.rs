@@ -86,9 +86,7 @@ impl TransactionRequest {
         };
         let changes = all_valid_changes(writes.into_iter().map(change).collect())?;
         let asked = self.return_consumed_capacity.as_deref();
-        let with_images = matches!(asked, Some("TOTAL" | "INDEXES"));
-        let used = write(backend, &changes, self.client_request_token.clone(), with_images).await?;
-        let consumed_capacity = shown_of_transaction(asked, &used, false).filter(|all| !all.is_empty());
+        let consumed_capacity = write(backend, &changes, self.client_request_token.clone(), asked).await?;
         let nothing = vec![None; changes.len()];
         respond(&nothing, consumed_capacity)
     }

@@ -11,7 +11,7 @@ use crate::api::request::constraint::Constraints;
 use crate::api::request::item_write::Draft;
 use crate::api::request::parameters::{ParameterSet, key_map, whole_item};
 use crate::api::response::collection_metrics::{Collection, ItemCollectionMetrics};
-use crate::api::response::consumed_capacity::{ConsumedCapacity, shown_of_transaction};
+use crate::api::response::consumed_capacity::ConsumedCapacity;
 use crate::api::response::reply::{Reply, reply};
 use crate::expression::{Placeholders, parse_condition, parse_update};
 use crate::item::json::RawItem;
@@ -85,8 +85,7 @@ pub(crate) async fn transact_write_items(
     };
     let changes = all_valid_changes(drafts.into_iter().map(change).collect())?;
     let asked = request.return_consumed_capacity.as_deref();
-    let with_images = matches!(asked, Some("TOTAL" | "INDEXES"));
-    let used = write(backend, &changes, request.client_request_token.take(), with_images).await?;
+    let consumed_capacity = write(backend, &changes, request.client_request_token.take(), asked).await?;
     let asked_metrics = request.return_item_collection_metrics.as_deref();
     let collection = |change: &Change| {
         let hash = &change.mutation.key.hash;
@@ -97,7 +96,6 @@ pub(crate) async fn transact_write_items(
     for (table, collection) in &collections {
         item_collection_metrics.entry(table).or_default().push(collection.metrics());
     }
-    let consumed_capacity = shown_of_transaction(asked, &used, false).filter(|all| !all.is_empty());
     reply(&TransactWriteResponse { consumed_capacity, item_collection_metrics }, None)
 }
 
