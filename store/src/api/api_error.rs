@@ -205,7 +205,7 @@ impl From<StoreError> for ApiError {
 impl From<ArnError> for ApiError {
     fn from(error: ArnError) -> Self {
         let exception = match error {
-            ArnError::NoTable(_) => Exception::Validation,
+            ArnError::NoTable(_) | ArnError::OtherRegion(_) => Exception::Validation,
             ArnError::OtherAccount { .. } => Exception::AccessDenied,
         };
         Self::new(exception, error.to_string())

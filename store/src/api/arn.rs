@@ -2,17 +2,49 @@
 
 use std::sync::Arc;
 
+use http::HeaderValue;
+
 use crate::item::Stream;
 
+/// The region in the ARNs of a store without regions.
+const DEFAULT_REGION: &str = "us-east-1";
+
+/// What decides the region of a request.
+pub(crate) struct Scope {
+    /// The region of the node that serves it, if the store has regions.
+    pub(crate) region: Option<Arc<str>>,
+    /// Its `Authorization` header.
+    pub(crate) authorization: Option<HeaderValue>,
+}
+
 tokio::task_local! {
-    /// The region of the node that serves the current request. Errors name ARNs too, and serde gives them no context.
-    pub(crate) static REGION: Option<Arc<str>>;
+    /// The scope of the current request. Errors name ARNs too, and serde gives them no context.
+    pub(crate) static SCOPE: Scope;
 }
 
 /// The region in ARNs and stream records.
 pub(crate) fn region() -> Arc<str> {
-    REGION.try_with(Clone::clone).ok().flatten().unwrap_or_else(|| Arc::from("us-east-1"))
+    SCOPE.try_with(|scope| scope.region.clone()).ok().flatten().unwrap_or_else(|| Arc::from(DEFAULT_REGION))
 }
+
+/// Whether an ARN with this region is of this node. A store without regions is also in whichever region its client signs for.
+fn is_local(region: &str) -> bool {
+    let is_in = |scope: &Scope| match &scope.region {
+        Some(own) => **own == *region,
+        None => {
+            region == DEFAULT_REGION || scope.authorization.as_ref().and_then(signed_region) == Some(region)
+        }
+    };
+    SCOPE.try_with(is_in).unwrap_or(region == DEFAULT_REGION)
+}
+
+/// The region in an `Authorization` header: `Credential=KEY/DATE/REGION/SERVICE/aws4_request`.
+fn signed_region(header: &HeaderValue) -> Option<&str> {
+    let credential =
+        header.to_str().ok()?.split([',', ' ']).find_map(|part| part.strip_prefix("Credential="))?;
+    credential.rsplit('/').nth(2)
+}
+
 /// The account that owns all resources.
 const ACCOUNT: &str = "123456789012";
 
@@ -29,6 +61,8 @@ pub(crate) enum ArnError {
         "User: arn:aws:iam::{ACCOUNT}:user/growler is not authorized to perform: dynamodb:{operation} on resource: {arn}"
     )]
     OtherAccount { arn: String, operation: String },
+    #[error("1 validation error detected: Invalid AWS region in '{0}'")]
+    OtherRegion(String),
 }
 
 pub(crate) fn of_table(table: &str) -> String {
@@ -64,11 +98,12 @@ pub(crate) fn timestamp(at_ms: u64) -> String {
     format!("{year:04}-{month:02}-{day:02}T{hours:02}:{minutes:02}:{seconds:02}.{:03}", ms % 1000)
 }
 
-/// The table in an ARN, and the rest of its path.
+/// The table in an ARN of this account and region, and the rest of its path.
 pub(crate) fn read<'a>(arn: &'a str, operation: &str) -> Result<(&'a str, Option<&'a str>), ArnError> {
     let wrong = || ArnError::NoTable(arn.to_owned());
-    let mut parts = arn.strip_prefix("arn:aws:dynamodb:").ok_or_else(wrong)?.splitn(3, ':').skip(1);
-    let (account, resource) = parts.next().zip(parts.next()).ok_or_else(wrong)?;
+    let (region, rest) =
+        arn.strip_prefix("arn:aws:dynamodb:").and_then(|rest| rest.split_once(':')).ok_or_else(wrong)?;
+    let (account, resource) = rest.split_once(':').ok_or_else(wrong)?;
     let path = resource.strip_prefix("table/").ok_or_else(wrong)?;
     let (name, rest) = path.split_once('/').map_or((path, None), |(name, rest)| (name, Some(rest)));
     if name.len() < SHORTEST_TABLE_NAME {
@@ -77,21 +112,23 @@ pub(crate) fn read<'a>(arn: &'a str, operation: &str) -> Result<(&'a str, Option
     if account != ACCOUNT {
         return Err(ArnError::OtherAccount { arn: arn.to_owned(), operation: operation.to_owned() });
     }
+    if !is_local(region) {
+        return Err(ArnError::OtherRegion(arn.to_owned()));
+    }
     Ok((name, rest))
 }
 
-/// The table that a `TableName` parameter means, which is a name or a table's ARN.
-///
-/// # Errors
-/// The ARN of an index or a stream names no table.
-pub(crate) fn table_name(given: &str) -> Result<&str, ArnError> {
-    if !given.starts_with("arn:") {
-        return Ok(given);
-    }
-    match read(given, "*")? {
+/// The table that an ARN names. That of an index, a stream or a backup names none.
+pub(crate) fn read_table<'a>(arn: &'a str, operation: &str) -> Result<&'a str, ArnError> {
+    match read(arn, operation)? {
         (name, None) => Ok(name),
-        (_, Some(_)) => Err(ArnError::NoTable(given.to_owned())),
+        (_, Some(_)) => Err(ArnError::NoTable(arn.to_owned())),
     }
+}
+
+/// The table that a `TableName` parameter means, which is a name or a table's ARN.
+pub(crate) fn table_name(given: &str) -> Result<&str, ArnError> {
+    if given.starts_with("arn:") { read_table(given, "*") } else { Ok(given) }
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ use super::handlers::{
     transactions, update_table,
 };
 use super::request::serialization::read;
+use super::request::unsupported::read_supported;
 use super::response::reply::Reply;
 
 /// What every `X-Amz-Target` starts with: the API's version.
@@ -95,7 +96,7 @@ impl Operation {
             asked()?.of_several()?;
         }
         match self {
-            Self::CreateTable => tables::create_table(backend, read(body)?).await,
+            Self::CreateTable => tables::create_table(backend, read_supported(body)?).await,
             Self::DescribeTable => tables::describe_table(backend, read(body)?).await,
             Self::ListTables => tables::list_tables(backend, read(body)?).await,
             Self::DeleteTable => tables::delete_table(backend, read(body)?).await,
@@ -114,7 +115,7 @@ impl Operation {
             Self::ExecuteTransaction => transactions::execute_transaction(backend, read(body)?).await,
             Self::DescribeLimits => account::describe_limits(),
             Self::DescribeEndpoints => account::describe_endpoints(headers),
-            Self::UpdateTable => update_table::update_table(backend, features, read(body)?).await,
+            Self::UpdateTable => update_table::update_table(backend, features, read_supported(body)?).await,
             Self::Backups(operation) => Box::pin(operation.run(backend, features, body)).await,
             Self::TagResource => tags::tag_resource(backend, read(body)?).await,
             Self::UntagResource => tags::untag_resource(backend, read(body)?).await,

@@ -9,3 +9,4 @@ pub(crate) mod parameters;
 pub(crate) mod serialization;
 pub(crate) mod start_key;
 mod type_name;
+pub(crate) mod unsupported;

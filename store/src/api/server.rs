@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use http::header::{CONTENT_TYPE, HOST, HeaderValue};
+use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue};
 use http::request::Parts;
 use http::{Method, Request, Response, StatusCode};
 use http_body_util::Full;
@@ -142,7 +142,9 @@ impl Service {
                 }
             }
             (&Method::POST, _) => {
-                arn::REGION.scope(self.features.region.clone(), self.operate(request)).await
+                let authorization = request.headers().get(AUTHORIZATION).cloned();
+                let scope = arn::Scope { region: self.features.region.clone(), authorization };
+                arn::SCOPE.scope(scope, self.operate(request)).await
             }
             _ => self.not_found(),
         };

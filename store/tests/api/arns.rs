@@ -3,7 +3,7 @@
 use growler_store::api::MemoryBackend;
 use serde_json::{Value, json};
 
-use crate::api::server::{create, item, key, start, with_table};
+use crate::api::server::{create, item, key, request, send, start, with_table};
 
 const ARN: &str = "arn:aws:dynamodb:us-east-1:123456789012:table/tab";
 
@@ -83,6 +83,7 @@ async fn other_arns_are_rejected() {
     let server = with_table().await;
     for (arn, expected) in [
         (ARN.replace("123456789012", "111111111111"), "AccessDeniedException"),
+        (ARN.replace("us-east-1", "eu-west-1"), "ValidationException"),
         (format!("{ARN}/index/far"), "ValidationException"),
         (String::from("arn:aws:s3:::tab"), "ValidationException"),
     ] {
@@ -95,4 +96,29 @@ async fn other_arns_are_rejected() {
     assert_eq!(server.refused("CreateTable", create(&format!("{ARN}:1"))).await.0, "ValidationException");
     let listing = json!({"ExclusiveStartTableName": ARN});
     assert_eq!(server.refused("ListTables", listing).await.0, "ValidationException");
+}
+
+#[tokio::test]
+async fn only_the_arn_of_a_table_takes_tags() {
+    let server = with_table().await;
+    let elsewhere = ARN.replace("us-east-1", "eu-west-1");
+    for arn in [elsewhere, format!("{ARN}/index/far"), format!("{ARN}/stream/2026-01-01T00:00:00.000")] {
+        let request = json!({"ResourceArn": arn, "Tags": [{"Key": "a", "Value": "1"}], "TagKeys": ["a"]});
+        for operation in ["TagResource", "UntagResource", "ListTagsOfResource"] {
+            let (kind, _) = server.refused(operation, request.clone()).await;
+            assert_eq!(kind, "ValidationException", "{operation} {arn}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_store_without_regions_is_also_in_the_region_that_a_client_signs_for() {
+    let server = with_table().await;
+    for (region, status) in [("us-east-1", 200), ("eu-west-1", 200), ("eu-west-2", 400)] {
+        let body = json!({"TableName": ARN.replace("us-east-1", region)});
+        let mut signed = request("DescribeTable", body.to_string());
+        let header = "AWS4-HMAC-SHA256 Credential=x/20260101/eu-west-1/dynamodb/aws4_request, SignedHeaders=host, Signature=x";
+        signed.headers_mut().insert("authorization", header.parse().unwrap());
+        assert_eq!(send(&mut server.connect().await, signed).await.status, status, "{region}");
+    }
 }

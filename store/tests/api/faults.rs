@@ -25,7 +25,7 @@ impl Backend for Failing {
         self.inner.create_table(schema).await
     }
     async fn describe_table(&self, table: &str) -> Result<TableDescription, BackendError> {
-        self.inner.describe_table(table).await
+        self.inner.describe_table(table).await.map_err(|_| self.error.clone())
     }
     async fn list_tables(&self, _: Option<&str>, _: usize) -> Result<(Vec<String>, bool), BackendError> {
         Err(self.error.clone())
@@ -78,6 +78,12 @@ async fn a_backend_s_failure_is_never_milder_on_the_wire_than_it_is() {
         }
         assert_eq!(server.call("Scan", json!({"TableName": "tab"})).await.status, status);
         assert_eq!(server.call("DeleteTable", json!({"TableName": "tab"})).await.status, status);
+        let stream = "arn:aws:dynamodb:us-east-1:123456789012:table/far/stream/2026-01-01T00:00:00.000";
+        for operation in ["ListStreams", "DescribeStream"] {
+            let request = json!({"TableName": "far", "StreamArn": stream});
+            let answer = server.call(&format!("DynamoDBStreams_20120810.{operation}"), request).await;
+            assert_eq!(answer.status, status, "{operation}");
+        }
     }
 }
 

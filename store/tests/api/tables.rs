@@ -113,3 +113,50 @@ async fn a_protected_table_stays() {
     server.ok("UpdateTable", protect(false)).await;
     server.ok("DeleteTable", json!({"TableName": "tab"})).await;
 }
+
+#[tokio::test]
+async fn parameters_of_missing_features_are_rejected() {
+    let server = with_table().await;
+    let vectors = json!([{"IndexName": "near"}]);
+    let (new, change) = (create("new"), json!({"TableName": "tab", "DeletionProtectionEnabled": true}));
+    for (operation, request, name, value) in [
+        ("CreateTable", &new, "VectorIndexes", vectors.clone()),
+        (
+            "CreateTable",
+            &new,
+            "GlobalTableSourceArn",
+            json!("arn:aws:dynamodb:eu-west-1:111111111111:table/new"),
+        ),
+        ("CreateTable", &new, "GlobalTableSettingsReplicationMode", json!("ENABLED")),
+        ("UpdateTable", &change, "VectorIndexUpdates", json!([{"Delete": vectors[0]}])),
+        ("UpdateTable", &change, "DisassociationProtectionEnabled", json!(false)),
+    ] {
+        let mut request = request.clone();
+        request[name] = value;
+        let expected = validation(&format!("{name} is not supported by this store"));
+        assert_eq!(server.refused(operation, request).await, expected);
+    }
+    let both = json!({"Update": {"IndexName": "one", "OnDemandThroughput": {"MaxReadRequestUnits": 1}},
+                      "Delete": {"IndexName": "two"}});
+    let request = json!({"TableName": "tab", "GlobalSecondaryIndexUpdates": [both]});
+    let (_, message) = server.refused("UpdateTable", request).await;
+    assert!(message.contains("Only one global secondary index action"), "{message}");
+}
+
+#[tokio::test]
+async fn parameters_without_local_meaning_are_accepted() {
+    let server = start(MemoryBackend::default()).await;
+    let mut request = create("tab");
+    request["VectorIndexes"] = json!([]);
+    request["ResourcePolicy"] = json!("{}");
+    let ignored = [
+        ("SSESpecification", json!({"Enabled": true})),
+        ("TableClass", json!("STANDARD")),
+        ("WarmThroughput", json!({"ReadUnitsPerSecond": 20_000})),
+    ];
+    ignored.iter().for_each(|(name, value)| request[name] = value.clone());
+    server.ok("CreateTable", request).await;
+    for (name, value) in ignored {
+        server.ok("UpdateTable", json!({"TableName": "tab", name: value})).await;
+    }
+}

@@ -1,22 +1,23 @@
 //! The operations on backups, and point-in-time recovery.
 
+mod overrides;
+
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::api::api_error::ApiError;
-use crate::api::arn;
+use self::overrides::Overrides;
+use crate::api::api_error::{ApiError, invalid};
+use crate::api::arn::{self, ArnError};
 use crate::api::backend::Backend;
 use crate::api::exception::Exception;
 use crate::api::features::{Backup, BackupType, Backups, Features, Recovery, Source};
 use crate::api::request::constraint::Constraints;
-use crate::api::request::definition::{
-    IndexDefinition, KeySchemaElement, ProjectionDefinition, Throughput, billing,
-};
+use crate::api::request::definition::{KeySchemaElement, ProjectionDefinition};
 use crate::api::request::serialization::read;
+use crate::api::request::unsupported::read_supported;
 use crate::api::response::description::{Description, seconds, uuid_text};
 use crate::api::response::reply::{Reply, reply, reply_member};
 use crate::item::definition::TableDefinition;
-use crate::item::throughput::OnDemandLimits;
 use crate::item::{Billing, Index};
 
 /// The longest retention, which is also the default.
@@ -37,7 +38,7 @@ pub(crate) enum Operation {
     RestoreTableToPointInTime,
 }
 
-/// The parameters of all of them. Those about encryption are ignored.
+/// The parameters of all of them. Restores also have [`Overrides`].
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct Request {
@@ -55,10 +56,6 @@ struct Request {
     target_table_name: Option<String>,
     restore_date_time: Option<f64>,
     use_latest_restorable_time: Option<bool>,
-    billing_mode_override: Option<String>,
-    provisioned_throughput_override: Option<Throughput>,
-    global_secondary_index_override: Option<Vec<IndexDefinition>>,
-    local_secondary_index_override: Option<Vec<IndexDefinition>>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -77,7 +74,7 @@ impl Operation {
     ) -> Result<Reply, ApiError> {
         let Some(backups) = features.backups.as_deref() else {
             let why = format!(
-                "The operation {self:?} is not supported by this store: it has no archive (--archive, in leader mode)"
+                "The operation {self:?} is not supported by this store: it has no archive (--archive, in leader mode without cells)"
             );
             return Err(ApiError::new(Exception::UnknownOperation, why));
         };
@@ -91,9 +88,9 @@ impl Operation {
                 let backup = backups.create(table, request.backup_name.clone().unwrap_or_default()).await?;
                 json!({"BackupDetails": details(&backup)})
             }
-            Self::DescribeBackup => description(&backups.describe(request.backup()?).await?),
+            Self::DescribeBackup => description(&request.backup(backups).await?),
             Self::DeleteBackup => {
-                let backup = backups.describe(request.backup()?).await?;
+                let backup = request.backup(backups).await?;
                 if let BackupType::System { expires_ms } = backup.kind {
                     return Err(ApiError::validation(format!(
                         "Invalid Request: User is not allowed to delete the system backup with arn {}. It will \
@@ -112,19 +109,29 @@ impl Operation {
                 continuous(backups.recovery(request.table(Constraints::default())?).await?)
             }
             Self::RestoreTableFromBackup => {
-                return request.restore(backend, backups, Source::Backup(request.backup()?)).await;
+                let overrides = request.overrides(body)?;
+                let backup = request.backup(backups).await?;
+                return request.restore(backend, backups, Source::Backup(&backup.id), &overrides).await;
             }
             Self::RestoreTableToPointInTime => {
-                return request.restore(backend, backups, request.point_in_time()?).await;
+                let overrides = request.overrides(body)?;
+                return request.restore(backend, backups, request.point_in_time()?, &overrides).await;
             }
         };
         reply(&response, None)
     }
 }
 
-fn backup_id(given: &str) -> Result<&str, ApiError> {
-    let id = arn::read(given, "*").ok().and_then(|(_, rest)| rest?.strip_prefix("backup/"));
-    id.ok_or_else(|| ApiError::validation(format!("Invalid BackupArn: {given}")))
+/// The table and the id in a backup's ARN.
+fn read_backup_arn(given: &str) -> Result<(&str, &str), ApiError> {
+    let wrong = || ApiError::validation(format!("Invalid BackupArn: {given}"));
+    match arn::read(given, "*") {
+        Ok((table, rest)) => {
+            Ok((table, rest.and_then(|rest| rest.strip_prefix("backup/")).ok_or_else(wrong)?))
+        }
+        Err(error @ ArnError::OtherRegion(_)) => Err(error.into()),
+        Err(_) => Err(wrong()),
+    }
 }
 
 impl Request {
@@ -134,11 +141,17 @@ impl Request {
         Ok(arn::table_name(self.table_name.as_deref().unwrap_or_default())?)
     }
 
-    fn backup(&self) -> Result<&str, ApiError> {
+    async fn backup(&self, backups: &dyn Backups) -> Result<Backup, ApiError> {
         let mut constraints = Constraints::default();
         constraints.required("backupArn", self.backup_arn.as_ref());
         constraints.finish()?;
-        backup_id(self.backup_arn.as_deref().unwrap_or_default())
+        let given = self.backup_arn.as_deref().unwrap_or_default();
+        let (table, id) = read_backup_arn(given)?;
+        let backup = backups.describe(id).await?;
+        if backup.schema.name != table {
+            return Err(ApiError::new(Exception::BackupNotFound, format!("Backup not found: {given}")));
+        }
+        Ok(backup)
     }
 
     async fn list(&self, backups: &dyn Backups) -> Result<Value, ApiError> {
@@ -151,13 +164,16 @@ impl Request {
         );
         constraints.finish()?;
         let table = self.table_name.as_deref().map(arn::table_name).transpose()?;
-        let start = self.exclusive_start_backup_arn.as_deref().map(backup_id).transpose()?;
+        let start = self.exclusive_start_backup_arn.as_deref().map(read_backup_arn).transpose()?;
         let times =
             self.time_range_lower_bound.unwrap_or(f64::MIN)..self.time_range_upper_bound.unwrap_or(f64::MAX);
+        if times.start > times.end {
+            return Err(invalid("Time range lower bound must be less than or equal to upper bound"));
+        }
         let mut all = backups.list().await?;
         all.retain(|backup| {
             table.is_none_or(|table| table == backup.schema.name)
-                && start.is_none_or(|start| start < backup.id.as_str())
+                && start.is_none_or(|(_, start)| start < backup.id.as_str())
                 && times.contains(&seconds(backup.created_ms))
                 && ["ALL", type_name(backup.kind)].contains(&self.backup_type.as_deref().unwrap_or("USER"))
         });
@@ -185,6 +201,11 @@ impl Request {
         constraints.required("pointInTimeRecoverySpecification.pointInTimeRecoveryEnabled", is_on.as_ref());
         constraints.between("pointInTimeRecoverySpecification.recoveryPeriodInDays", days, 1, MAX_DAYS);
         let table = self.table(constraints)?;
+        if is_on == Some(false) && days.is_some() {
+            return Err(ApiError::validation(
+                "Invalid Request: Cannot specify RecoveryPeriodInDays when disabling point-in-time recovery.",
+            ));
+        }
         backups.set_recovery(table, (is_on == Some(true)).then_some(days.unwrap_or(MAX_DAYS) as u32)).await?;
         Ok(continuous(backups.recovery(table).await.map_err(|error| ApiError::after_success(&error))?))
     }
@@ -210,72 +231,33 @@ impl Request {
         }
     }
 
-    async fn restore(
-        &self,
-        backend: &dyn Backend,
-        backups: &dyn Backups,
-        source: Source<'_>,
-    ) -> Result<Reply, ApiError> {
+    /// Reads a restore's overrides, and checks the fields that both restores have.
+    fn overrides(&self, body: &[u8]) -> Result<Overrides, ApiError> {
+        let overrides: Overrides = read_supported(body)?;
         let (mut constraints, name) = (Constraints::default(), self.target_table_name.as_deref());
         constraints.required("targetTableName", name.as_ref());
         if let Some(name) = name {
             constraints.plain_table_name("targetTableName", name, 3);
         }
-        constraints.one_of(
-            "billingModeOverride",
-            self.billing_mode_override.as_deref(),
-            &["PROVISIONED", "PAY_PER_REQUEST"],
-        );
-        if let Some(throughput) = &self.provisioned_throughput_override {
-            throughput.check("provisionedThroughputOverride", &mut constraints);
-        }
-        constraints.finish()?;
-        let target = |table: &mut TableDefinition| {
-            self.target(table).map_err(|error| error.exception.error(error.message))
-        };
-        backups.restore(source, &target).await?;
-        let table = backend
-            .describe_table(name.unwrap_or_default())
-            .await
-            .map_err(|error| ApiError::after_success(&error))?;
-        reply_member("TableDescription", &Description::of(&table)?.being_created())
+        overrides.check(&mut constraints);
+        constraints.finish().map(|()| overrides)
     }
 
-    /// Applies the request's name and overrides to the source's definition.
-    fn target(&self, TableDefinition { schema, settings }: &mut TableDefinition) -> Result<(), ApiError> {
-        schema.name = self.target_table_name.clone().unwrap_or_default();
-        let extras = &mut schema.extras;
-        let overrides = [
-            (&self.global_secondary_index_override, &mut extras.global),
-            (&self.local_secondary_index_override, &mut extras.local),
-        ];
-        for (kept, indexes) in overrides {
-            let Some(kept) = kept else { continue };
-            let is_named =
-                |index: &Index| kept.iter().any(|kept| kept.index_name.as_ref() == Some(&index.name));
-            indexes.retain(is_named);
-            if indexes.len() < kept.len() {
-                return Err(ApiError::validation(
-                    "An index override may only name indexes that the source table has",
-                ));
-            }
-        }
-        let throughput = self.provisioned_throughput_override.as_ref();
-        if self.billing_mode_override.is_some() || throughput.is_some() {
-            schema.billing = billing(self.billing_mode_override.as_deref(), throughput)?;
-        }
-        let units = if let Billing::Provisioned { read, write } = schema.billing {
-            Some((read, write))
-        } else {
-            None
+    async fn restore(
+        &self,
+        backend: &dyn Backend,
+        backups: &dyn Backups,
+        source: Source<'_>,
+        overrides: &Overrides,
+    ) -> Result<Reply, ApiError> {
+        let name = self.target_table_name.as_deref().unwrap_or_default();
+        let target = |table: &mut TableDefinition| {
+            name.clone_into(&mut table.schema.name);
+            overrides.apply(table).map_err(|error| error.exception.error(error.message))
         };
-        for index in &mut schema.extras.global {
-            index.throughput = units.map(|units| index.throughput.unwrap_or(units));
-        }
-        if units.is_some() {
-            settings.on_demand = OnDemandLimits::default();
-        }
-        Ok(())
+        backups.restore(source, &target).await?;
+        let table = backend.describe_table(name).await.map_err(|error| ApiError::after_success(&error))?;
+        reply_member("TableDescription", &Description::of(&table)?.being_created())
     }
 }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::api_error::ApiError;
 use crate::api::arn;
-use crate::api::backend::Backend;
+use crate::api::backend::{Backend, BackendError};
 use crate::api::exception::Exception;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::definition::KeySchemaElement;
@@ -111,6 +111,11 @@ pub(crate) async fn list_streams(backend: &dyn Backend, request: StreamRequest) 
     let mut constraints = Constraints::default();
     constraints.between("limit", request.limit, 1, MAX_LISTED);
     constraints.finish()?;
+    // In this node's own region, since ARNs are compared as text.
+    let behind = request.exclusive_start_stream_arn.as_deref().map(|given| arn::read(given, "ListStreams"));
+    let behind = behind
+        .transpose()?
+        .map(|(table, path)| format!("{}/{}", arn::of_table(table), path.unwrap_or_default()));
     let mut streams = Vec::new();
     let mut start: Option<String> = None;
     loop {
@@ -121,16 +126,15 @@ pub(crate) async fn list_streams(backend: &dyn Backend, request: StreamRequest) 
         start = names.last().cloned();
         for name in names {
             // A table that was just deleted has no streams.
-            let Ok(table) = backend.describe_table(&name).await else { continue };
-            streams.extend(table.schema.extras.streams.iter().map(|stream| listed(&name, stream)));
+            let Some(table) = find_table(backend, &name).await? else { continue };
+            streams.extend(table.extras.streams.iter().map(|stream| listed(&name, stream)));
         }
         if !more {
             break;
         }
     }
-    let behind = request.exclusive_start_stream_arn.as_ref();
     streams.sort_by(|one, other| one.stream_arn.cmp(&other.stream_arn));
-    streams.retain(|stream| behind.is_none_or(|behind| stream.stream_arn > *behind));
+    streams.retain(|stream| behind.as_ref().is_none_or(|behind| stream.stream_arn > *behind));
     let limit = limit(request.limit, MAX_LISTED);
     let more = streams.len() > limit;
     streams.truncate(limit);
@@ -272,6 +276,15 @@ impl StreamRequest {
     }
 }
 
+/// None only if there is no such table: one that is unavailable may have streams.
+async fn find_table(backend: &dyn Backend, name: &str) -> Result<Option<Arc<TableSchema>>, BackendError> {
+    match backend.describe_table(name).await {
+        Ok(table) => Ok(Some(table.schema)),
+        Err(BackendError::TableNotFound(_)) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
 /// The stream with this ARN, and its table.
 async fn find_stream(
     backend: &dyn Backend,
@@ -282,9 +295,10 @@ async fn find_stream(
         let message = format!("Requested resource not found: Stream: {arn} not found");
         ApiError::new(Exception::ResourceNotFound, message)
     };
-    let (table, _) = arn::read(arn, operation)?;
-    let schema = backend.describe_table(table).await.map_err(|_| none())?.schema;
-    let stream = schema.extras.streams.iter().find(|stream| arn::of_stream(table, stream) == arn);
+    let (table, path) = arn::read(arn, operation)?;
+    let label = path.and_then(|path| path.strip_prefix("stream/")).ok_or_else(none)?;
+    let schema = find_table(backend, table).await?.ok_or_else(none)?;
+    let stream = schema.extras.streams.iter().find(|stream| arn::label(stream) == label);
     let stream = stream.cloned().ok_or_else(none)?;
     Ok((schema, stream))
 }

@@ -24,7 +24,7 @@ const MAX_GLOBAL: usize = 20;
 /// The most `NonKeyAttributes` in all indexes of a table.
 const MAX_PROJECTED: usize = 100;
 
-/// CreateTable's parameters. Those about AWS's own storage (encryption, table class) are ignored.
+/// CreateTable's parameters. Those without local meaning (encryption, table class, warm throughput, policy) are ignored.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct CreateRequest {
@@ -266,7 +266,8 @@ pub(crate) fn add_global(schema: &mut TableSchema, index: Index) -> Result<(), A
     Ok(())
 }
 
-fn check_name(schema: &TableSchema, index: &Index) -> Result<(), ApiError> {
+/// Rejects an index whose name is taken.
+pub(crate) fn check_name(schema: &TableSchema, index: &Index) -> Result<(), ApiError> {
     match schema.extras.index(&index.name) {
         None => Ok(()),
         Some(_) => Err(invalid(format!("Duplicate index name: {}", index.name))),

@@ -81,7 +81,7 @@ impl TagRequest {
 
     /// The table that the ARN names.
     fn table(&self, operation: &str) -> Result<&str, ApiError> {
-        Ok(arn::read(self.arn()?, operation)?.0)
+        Ok(arn::read_table(self.arn()?, operation)?)
     }
 
     fn not_found(&self, error: BackendError) -> ApiError {

@@ -25,7 +25,7 @@ use crate::item::definition::TableDefinition;
 use crate::item::throughput::{OnDemand, OnDemandLimits};
 use crate::item::{Billing, Index, TableSchema};
 
-/// UpdateTable's parameters. Those about AWS's own storage (encryption, table class) are ignored.
+/// UpdateTable's parameters. Those without local meaning (encryption, table class, warm throughput) are ignored.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct AlterRequest {
@@ -40,6 +40,7 @@ pub(crate) struct AlterRequest {
     #[serde(rename = "SSESpecification")]
     encryption: Option<IgnoredAny>,
     table_class: Option<String>,
+    warm_throughput: Option<IgnoredAny>,
     replica_updates: Option<Vec<ReplicaUpdate>>,
     multi_region_consistency: Option<String>,
     global_table_witness_updates: Option<Vec<IgnoredAny>>,
@@ -171,7 +172,8 @@ impl AlterRequest {
             || self.stream_specification.is_some()
             || self.deletion_protection_enabled.is_some()
             || self.encryption.is_some()
-            || self.table_class.is_some();
+            || self.table_class.is_some()
+            || self.warm_throughput.is_some();
         if !self.replicas().is_empty() {
             return if asks {
                 Err(invalid("ReplicaUpdates cannot be combined with other changes"))
@@ -200,6 +202,12 @@ impl AlterRequest {
                     "One of GlobalSecondaryIndexUpdate.Update, GlobalSecondaryIndexUpdate.Create, GlobalSecondaryIndexUpdate.Delete must not be null",
                 ));
             };
+            let actions = [update.create.is_some(), update.update.is_some(), update.delete.is_some()];
+            if actions.into_iter().filter(|is_given| *is_given).count() > 1 {
+                return Err(invalid(
+                    "Only one global secondary index action is allowed per GlobalSecondaryIndexUpdate object",
+                ));
+            }
             if !names.insert(name) {
                 return Err(invalid(format!(
                     "Only one global secondary index update per index is allowed simultaneously. Index: {name}"

@@ -276,9 +276,14 @@ impl IndexDefinition {
             hash,
             range,
             projected: self.projection.clone().unwrap_or_default().projected()?,
-            throughput: self.provisioned_throughput.as_ref().map(Throughput::units).transpose()?,
+            throughput: self.units()?,
             is_ready: true,
         })
+    }
+
+    /// The provisioned read and write units, if they are given.
+    pub(crate) fn units(&self) -> Result<Option<(u64, u64)>, ApiError> {
+        self.provisioned_throughput.as_ref().map(Throughput::units).transpose()
     }
 }
 
