@@ -268,6 +268,22 @@ fn known(rows: &impl GroupRows, token: &Token, cause: &Cause, bugs: Bugs) -> io:
     Ok(known.filter(|known| known.until_ms > cause.age_ms && !is_lost(known)))
 }
 
+/// Whether this request has committed with this token, and is still remembered.
+pub(crate) fn has_committed(
+    rows: &impl GroupRows,
+    token: &str,
+    fingerprint: u128,
+    age_ms: u64,
+) -> io::Result<bool> {
+    let known: Option<TokenRecord> =
+        rows.get(TOKENS, token.as_bytes())?.as_deref().map(decode).transpose()?;
+    Ok(known.is_some_and(|known| {
+        matches!(known.state, TokenState::Done(_))
+            && known.fingerprint == fingerprint
+            && known.until_ms > age_ms
+    }))
+}
+
 fn record_outcome(
     rows: &mut GroupWrite<'_>,
     held: &HeldPart,
@@ -303,17 +319,22 @@ pub(crate) fn has_tokens(rows: &impl GroupRows) -> io::Result<bool> {
     Ok(found)
 }
 
-/// Deletes the tokens that have expired at this age of the group.
-pub(crate) fn forget_tokens(rows: &mut GroupWrite<'_>, age_ms: u64) -> io::Result<()> {
+/// The keys in [`TOKENS_BY_END`] of up to `limit` tokens that have expired at this age of the group.
+pub(crate) fn expired_tokens(rows: &impl GroupRows, age_ms: u64, limit: usize) -> io::Result<Vec<Vec<u8>>> {
     let mut over = Vec::new();
     let mut visit = |key: &[u8], _: &[u8]| {
         over.push(key.to_vec());
-        if over.len() < MAX_FORGOTTEN { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        if over.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     };
     let end = (age_ms + 1).to_be_bytes();
     let range = KeyRange { start: Bound::Unbounded, end: Bound::Excluded(&end) };
     rows.scan(TOKENS_BY_END, range, Direction::Forward, &mut visit)?;
-    for key in over {
+    Ok(over)
+}
+
+/// Deletes some of the tokens that have expired at this age of the group.
+pub(crate) fn forget_tokens(rows: &mut GroupWrite<'_>, age_ms: u64) -> io::Result<()> {
+    for key in expired_tokens(rows, age_ms, MAX_FORGOTTEN)? {
         rows.delete(TOKENS, key.get(8..).unwrap_or_default())?;
         rows.delete(TOKENS_BY_END, &key)?;
     }
