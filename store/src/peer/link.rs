@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use tokio::io::{AsyncWriteExt, BufReader, ReadHalf, WriteHalf};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::frame::{Frame, FrameKind, MAX_FRAME};
@@ -20,6 +20,9 @@ use crate::world::{BoxStream, Mono, Seldom, World};
 
 /// How many calls may wait for the connection; more fail at once.
 const QUEUE: usize = 4096;
+/// How many bytes the waiting calls may have. Small ones do not count, so that a heartbeat always has room.
+const QUEUE_BYTES: usize = 64 << 20;
+const SMALL_CALL: usize = 4 << 10;
 /// How many calls one write takes at most.
 const BATCH: usize = 256;
 
@@ -31,6 +34,8 @@ pub struct Link {
     /// Whether the last dialling ended with a connection.
     reached: Arc<AtomicBool>,
     calls: mpsc::Sender<Call>,
+    /// The unused part of [`QUEUE_BYTES`].
+    room: Arc<Semaphore>,
     world: World,
 }
 
@@ -47,6 +52,7 @@ pub struct Links {
 struct Call {
     request: Bytes,
     answer: oneshot::Sender<Result<Bytes, CallError>>,
+    _room: Option<OwnedSemaphorePermit>,
 }
 
 impl Link {
@@ -76,7 +82,7 @@ impl Link {
         world.spawn.task(Box::pin(async move {
             shutdown.run_until_cancelled(dialler.run()).await;
         }));
-        Self { peer, heard, reached, calls, world }
+        Self { peer, heard, reached, calls, room: Arc::new(Semaphore::new(QUEUE_BYTES)), world }
     }
 
     /// Whether the peer was there when it was dialled last. While it was not, calls fail at once.
@@ -97,7 +103,12 @@ impl Link {
     /// [`CallError::NotSent`] when the peer definitely did not get it, [`CallError::Lost`] otherwise.
     pub async fn call(&self, request: Bytes, deadline: Duration) -> Result<Bytes, CallError> {
         let (answer, answered) = oneshot::channel();
-        if self.calls.try_send(Call { request, answer }).is_err() {
+        let bytes = request.len().min(QUEUE_BYTES) as u32;
+        let room = (request.len() > SMALL_CALL).then(|| self.room.clone().try_acquire_many_owned(bytes));
+        let Ok(room) = room.transpose() else {
+            return Err(self.not_sent("too many bytes wait for the connection"));
+        };
+        if self.calls.try_send(Call { request, answer, _room: room }).is_err() {
             return Err(self.not_sent("too many calls wait for the connection"));
         }
         tokio::select! {
@@ -299,7 +310,7 @@ async fn send(
     let mut out = BytesMut::new();
     loop {
         let now = world.clock.now();
-        for Call { request, answer } in calls.drain(..) {
+        for Call { request, answer, .. } in calls.drain(..) {
             if answer.is_closed() {
                 continue;
             }

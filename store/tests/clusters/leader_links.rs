@@ -8,6 +8,7 @@ use std::time::Duration;
 use crate::clusters::cluster::{LONG, Simulation};
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::FutureExt;
 use futures_util::future::join_all;
 use growler_store::bugs::Bugs;
 use growler_store::peer::{CallError, Identity, Lane, Link, PROTOCOL, Secret, Service, serve};
@@ -166,4 +167,19 @@ async fn a_slow_answer_is_no_silence() {
     let link = link(&simulation, &stop);
     let slow = Bytes::from_static(&[150]);
     assert_eq!(link.call(slow.clone(), LONG).await, Ok(slow), "1.5 s, three times the silence");
+}
+
+#[tokio::test]
+async fn the_calls_that_wait_for_a_connection_are_limited_by_bytes() {
+    let (simulation, stop) = (Simulation::begin(), CancellationToken::new());
+    simulation.net.cut("a", "b");
+    let link = link(&simulation, &stop);
+    let requests = vec![Bytes::from(vec![0; 1 << 20]); 100].into_iter().chain([Bytes::from_static(b"\0")]);
+    let mut calls: Vec<_> = requests.map(|request| Box::pin(link.call(request, LONG))).collect();
+    let refused: Vec<bool> = calls.iter_mut().map(|call| call.now_or_never().is_some()).collect();
+    assert_eq!(
+        refused,
+        [vec![false; 64], vec![true; 36], vec![false]].concat(),
+        "a small call still has room"
+    );
 }
