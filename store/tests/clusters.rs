@@ -19,6 +19,8 @@ mod leader_membership;
 mod leader_reads;
 mod leader_splits;
 mod leader_transactions;
+mod memory;
+mod parameters;
 mod quorum_bugs;
 mod quorum_cluster;
 mod quorum_requests;

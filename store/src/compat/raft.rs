@@ -35,7 +35,7 @@ pub(crate) fn logged(mut command: Command) -> Logged {
         && let KeyValue::B(bytes) = &mutation.key.hash
         && let Ok(control) = decode(bytes)
     {
-        return Logged::Control(control, bytes.len());
+        return Logged::Control(control);
     }
     let name = match &mut command {
         Command::Write { mutation, .. } => &mut mutation.table,
@@ -92,7 +92,7 @@ mod tests {
         let command = control_command(&control).unwrap();
         let Command::Write { table: u64::MAX, mutation, at_ms: 0 } = &command else { panic!("{command}") };
         assert_eq!(mutation.key.hash, KeyValue::B(vec![1, 2, 7].into()));
-        assert!(matches!(logged(command), Logged::Control(found, 3) if *found == control));
+        assert!(matches!(logged(command), Logged::Control(found) if *found == control));
     }
 
     #[test]

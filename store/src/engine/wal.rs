@@ -14,6 +14,7 @@
 //! the disk's contents are unknown, so the log is *poisoned*: every later call fails until the node restarts.
 
 mod group;
+mod limit;
 mod record;
 mod replay;
 mod segment;
@@ -30,6 +31,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use self::group::GroupLog;
 use self::record::{Head, Record};
@@ -94,6 +96,10 @@ struct Inner {
     flushes: AtomicU64,
     spawn: Arc<dyn Spawn>,
     shared: Mutex<Shared>,
+    /// Signals each flush while the entries exceed their [`limit`].
+    over_limit: Notify,
+    /// See [`GroupWal::snapshot_turn`].
+    snapshots: tokio::sync::Mutex<()>,
     /// Used by the one flush job that runs at a time.
     writer: Mutex<Writer>,
 }
@@ -131,6 +137,8 @@ impl Wal {
                 flushes: AtomicU64::new(0),
                 spawn,
                 shared,
+                over_limit: Notify::new(),
+                snapshots: tokio::sync::Mutex::default(),
                 writer: Mutex::new(writer),
             }),
         })
@@ -215,6 +223,9 @@ impl Wal {
             shared.flushing = false;
             return None;
         }
+        if shared.is_over_soft_limit() {
+            self.inner.over_limit.notify_waiters();
+        }
         let mut batch = std::mem::take(&mut shared.queue);
         for (&group, log) in &mut shared.groups {
             if std::mem::take(&mut log.committed_waits) {
@@ -226,7 +237,8 @@ impl Wal {
         let heads = full.then(|| {
             let few = |log: &GroupLog| log.bytes() <= self.inner.options.carry_bytes;
             let heads = |(&group, log): (&GroupId, &GroupLog)| {
-                (group, log.heads(few(log) || writer.is_behind(group)))
+                let filled = log.bytes() / self.inner.options.segment_bytes.max(1) as usize;
+                (group, log.heads(few(log) || writer.is_behind(group, filled as u64)))
             };
             shared.groups.iter().map(heads).collect()
         });

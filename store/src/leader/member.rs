@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures_util::future::{OptionFuture, join_all, join4};
+use futures_util::future::{OptionFuture, join_all, join3, join4};
 use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 
@@ -257,7 +257,7 @@ fn duties(
             let (feeding, expiring) = (feeder.feed(&replica), expiry.watch(&replica));
             let replicating = OptionFuture::from(extensions.replicator.as_ref().map(|all| all.run(&replica)));
             let serving = join4(feeding, expiring, coordinator.finish(&replica), splitter.watch(&replica));
-            join4(elections, replicating, replica.compact_imports(), serving).await;
+            join3(elections, replicating, serving).await;
         })
     })
 }

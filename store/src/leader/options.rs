@@ -81,9 +81,9 @@ impl Timing {
             enable_elect: false,
             max_payload_entries: 512,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(options.snapshot_entries - sooner),
-            max_in_snapshot_log_to_keep: options.snapshot_entries / 2,
+            // The group's `Compactor` purges the log.
+            max_in_snapshot_log_to_keep: u64::MAX,
             replication_lag_threshold: options.snapshot_entries,
-            purge_batch_size: 64,
             backoff: String::from("100ms 100ms 100ms"),
             allow_log_reversion: Some(forgets),
             ..Config::default()
@@ -98,7 +98,7 @@ pub struct GroupOptions {
     pub reads: Reads,
     /// Raft's timeouts.
     pub timing: Timing,
-    /// A snapshot is taken after this many entries at most; half as many stay in the log behind it.
+    /// A snapshot is taken after this many entries at most; at most half as many stay in the log behind it.
     pub snapshot_entries: u64,
     /// The planted bug, if any.
     pub bugs: Bugs,

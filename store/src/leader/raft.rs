@@ -1,5 +1,6 @@
 //! Raft groups on openraft: proposals, elections, log storage and replication between nodes.
 
+pub(crate) mod compaction;
 pub(crate) mod elections;
 pub mod log_store;
 pub mod network;

@@ -1,7 +1,6 @@
 //! One group's log in memory, which replay rebuilds and reads are served from.
 //!
-//! Entries stay here, encoded, from their append to their purge, so memory is bounded by how often a
-//! group takes snapshots.
+//! Entries stay here, encoded, from their append to their purge, within the node's [`limit`](super::limit).
 
 use std::collections::VecDeque;
 use std::io;
@@ -45,6 +44,15 @@ impl GroupLog {
     /// About how many bytes the entries take.
     pub(super) fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// The index from which the entries take at most `bytes`.
+    pub(super) fn tail_start(&self, bytes: usize) -> u64 {
+        let left = self.entries.iter().rev().scan(bytes, |room, body| {
+            *room = room.checked_sub(body.len())?;
+            Some(())
+        });
+        self.next() - left.count() as u64
     }
 
     /// The entries of `range` that there are.

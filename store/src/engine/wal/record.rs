@@ -120,7 +120,8 @@ impl Record {
         if bytes.len() - HEADER < length {
             return Err(Invalid::Short);
         }
-        let body = bytes.slice(HEADER..HEADER + length);
+        // A slice would keep the whole segment in memory for as long as one of its records is needed.
+        let body = Bytes::copy_from_slice(&bytes[HEADER..HEADER + length]);
         if crc32fast::hash(&body) != word(header, 4) {
             return Err(Invalid::Checksum);
         }

@@ -17,7 +17,7 @@ use crate::world::{Disk, DiskFile, OpenMode};
 /// metadata.
 const AHEAD: usize = 64;
 
-/// How many segments a group may hold back before it carries its entries along, however many.
+/// How many segments a group may hold back, beyond those that its entries fill, before it carries them along.
 const MOST_BEHIND: u64 = 3;
 
 /// What gathers while a flush runs.
@@ -103,10 +103,11 @@ impl Writer {
         })
     }
 
-    /// Whether `group` still needs a segment so old that it should rather carry its entries along.
-    pub(super) fn is_behind(&self, group: GroupId) -> bool {
+    /// Whether `group` still needs a segment so old that it should rather carry its entries along. They would fill
+    /// `filled` segments.
+    pub(super) fn is_behind(&self, group: GroupId, filled: u64) -> bool {
         let oldest = self.needed.iter().find(|(_, groups)| groups.contains_key(&group));
-        oldest.is_some_and(|(&number, _)| self.number - number >= MOST_BEHIND)
+        oldest.is_some_and(|(&number, _)| self.number - number >= MOST_BEHIND + filled)
     }
 
     /// The length of the current segment in bytes.
@@ -175,14 +176,15 @@ impl Writer {
     fn begin_segment(&mut self, heads: &[(GroupId, Vec<Record>)]) -> io::Result<()> {
         let number = self.number + 1;
         self.needed.insert(number, BTreeMap::new());
-        self.buffer.clear();
+        // Not in `buffer`, which would keep the size of the longest log that was ever carried.
+        let mut head = Vec::new();
         for (group, records) in heads {
             for record in records {
-                record.encode(*group, 0, &mut self.buffer)?;
+                record.encode(*group, 0, &mut head)?;
                 note(&mut self.needed, number, *group, record);
             }
         }
-        let (file, length) = segment::create(&*self.disk, number, &self.buffer)?;
+        let (file, length) = segment::create(&*self.disk, number, &head)?;
         (self.file, self.number, self.length, self.durable) = (file, number, length, length);
         self.filled = length as usize;
         Ok(())

@@ -21,8 +21,7 @@ use crate::mutation::Semantics;
 )]
 pub(crate) enum Logged {
     Command(Command, Semantics),
-    /// With its size in the log, in bytes.
-    Control(Box<Control>, usize),
+    Control(Box<Control>),
 }
 
 /// The name of the current map among the catalogue's metadata. It is absent until the first change.
@@ -39,6 +38,8 @@ pub(crate) enum Control {
     Import { table: TableId, at_ms: u64, import: Import },
     /// Catalogue: marks a table as being deleted, if it still has this version. Its name may be another table's by now.
     DeleteTable { table: TableId, version: u64 },
+    /// Partitions: deletes some of the change records and tokens that are no longer needed.
+    Collect,
 }
 
 /// Changes of up to [`MAX_IMPORTED`] items, by storage key.

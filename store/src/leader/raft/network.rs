@@ -20,8 +20,9 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use openraft::{AnyError, EmptyNode, RaftNetworkFactory};
+use openraft::{AnyError, EmptyNode, LogIdOptionExt, RaftNetworkFactory};
 
+use super::compaction::Retention;
 use super::peers::Peers;
 use super::pipeline::Pipeline;
 use super::snapshot_transfer::{PIECE, PIECE_BYTES, installation};
@@ -44,6 +45,7 @@ pub struct GroupNetwork {
     group: GroupId,
     peers: Arc<Peers>,
     transfers: Arc<AtomicU64>,
+    pub(super) retention: Arc<Retention>,
 }
 
 impl GroupNetwork {
@@ -55,7 +57,7 @@ impl GroupNetwork {
 
     /// The same over links that follow the partition map.
     pub(crate) fn over(group: GroupId, peers: Arc<Peers>, transfers: Arc<AtomicU64>) -> Self {
-        Self { group, peers, transfers }
+        Self { group, peers, transfers, retention: Arc::default() }
     }
 
     /// Whether no peer was heard for this long.
@@ -74,6 +76,7 @@ impl RaftNetworkFactory<TypeConfig> for GroupNetwork {
             peers: self.peers.clone(),
             clock: NodeContext::current().clock(),
             transfers: self.transfers.clone(),
+            retention: self.retention.clone(),
         }
     }
 }
@@ -86,6 +89,7 @@ pub struct PeerClient {
     peers: Arc<Peers>,
     clock: Arc<dyn Clock>,
     transfers: Arc<AtomicU64>,
+    retention: Arc<Retention>,
 }
 
 /// The responses to a stream of appends.
@@ -99,7 +103,13 @@ impl PeerClient {
         &self,
         rpc: AppendEntriesRequest<TypeConfig>,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+        let next = rpc.entries.last().map(|last| last.log_id.index + 1);
         match self.call(false, &Request::Append(self.group, rpc), APPEND).await? {
+            Answer::Append(AppendEntriesResponse::Success)
+                if next.is_some_and(|next| self.retention.has_given_up(next)) =>
+            {
+                Err(NetworkError::new(&AnyError::error("the follower is too far behind")).into())
+            }
             Answer::Append(answer) => Ok(answer),
             other => Err(unfit(other)),
         }
@@ -210,6 +220,7 @@ impl PeerClient {
         let SnapshotContent::Local(mut content) = snapshot.snapshot else {
             return Err(Unreachable::new(&AnyError::error("only a node's own snapshot can be sent")).into());
         };
+        self.retention.note_snapshot(self.target, snapshot.meta.last_log_id.next_index());
         let mut piece = 0;
         while let Some(bytes) = content.next_chunk(PIECE_BYTES).map_err(|error| Unreachable::new(&error))? {
             let request = Request::SnapshotPiece { group, transfer, piece, bytes };

@@ -20,7 +20,6 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -32,13 +31,16 @@ use openraft::raft::{
 };
 use openraft::storage::RaftLogStorage;
 use openraft::{EmptyNode, EntryPayload, LinearizerOption, LogIdOptionExt, Membership, Raft, ServerState};
+use tokio_util::sync::{CancellationToken, DropGuard};
 
+use super::compaction::Compactor;
 use super::elections;
 use super::network::GroupNetwork;
 use super::planted_bugs::Planted;
 use super::propose::{not_leader, propose};
 use crate::bugs::Bug;
 use crate::compat;
+use crate::engine::GroupWal;
 use crate::item::{Item, PrimaryKey};
 pub use crate::leader::options::{GroupOptions, Reads, Timing};
 use crate::leader::protocol::command::{Command, Reply, TableId};
@@ -54,10 +56,6 @@ use crate::leader::state_machine::state::{GroupState, NoSuchTable};
 use crate::mutation::MutationReply;
 use crate::world::{Clock, Mono};
 
-/// The bytes of imports after which the log is compacted, and how often that is checked.
-const COMPACT_AFTER: u64 = 2 << 20;
-const COMPACT_POLL: Duration = Duration::from_millis(250);
-
 /// One node's member of a replica group.
 pub struct RaftGroup {
     id: GroupId,
@@ -70,6 +68,9 @@ pub struct RaftGroup {
     /// The end of the log of an earlier replica of this group on this node.
     floor: Option<LogId>,
     planted: Option<Arc<Planted>>,
+    log: GroupWal,
+    /// Ends the [`Compactor`], at a stop or a drop.
+    compaction: DropGuard,
 }
 
 /// A consensus request was not served.
@@ -137,9 +138,22 @@ impl RaftGroup {
         } else {
             Duration::ZERO
         };
+        let compactor = Compactor {
+            raft: raft.clone(),
+            state: state.clone(),
+            retention: network.retention.clone(),
+            clock: clock.clone(),
+            kept_entries: options.snapshot_entries / 2,
+        };
+        let stop = CancellationToken::new();
+        let (log, compaction) = (state.log(), stop.clone().drop_guard());
+        context.clone().spawn(async move {
+            stop.run_until_cancelled(compactor.run()).await;
+        });
         let planted = Planted::new(options, &raft, state.clone(), network, &context);
         let votes_from = clock.now() + wait;
-        let group = Self { id, raft, state, context, clock, options, votes_from, floor, planted };
+        let group =
+            Self { id, raft, state, context, clock, options, votes_from, floor, planted, log, compaction };
         group.enter_elections_later();
         Ok(group)
     }
@@ -216,6 +230,7 @@ impl RaftGroup {
 
     /// Ends this member. Its log and state stay.
     pub async fn stop(&self) {
+        self.compaction.token().cancel();
         if let Err(error) = self.context.clone().scope(self.raft.shutdown()).await {
             tracing::warn!(group = self.id, %error, "a replica group did not stop cleanly");
         }
@@ -226,7 +241,21 @@ impl RaftGroup {
         &self,
         rpc: AppendEntriesRequest<TypeConfig>,
     ) -> Result<AppendEntriesResponse<TypeConfig>, NotServed> {
+        if !rpc.entries.is_empty() && self.log.is_over_hard_limit() {
+            self.apply_committed().await;
+        }
         Ok(self.context.clone().scope(self.raft.append_entries(rpc)).await?)
+    }
+
+    /// Waits until what is committed now is applied. Only applied entries can be purged, and a leader does not wait for that.
+    async fn apply_committed(&self) {
+        let mut metrics = self.raft.metrics();
+        let committed = metrics.borrow_watched().local_committed;
+        while metrics.borrow_watched().last_applied < committed {
+            if metrics.changed().await.is_err() {
+                return;
+            }
+        }
     }
 
     /// Serves a candidate's request for a vote.
@@ -389,29 +418,6 @@ impl RaftGroup {
         let change = self.raft.append_membership(membership, EntryPayload::Blank, [unchanged]);
         if let Err(error) = self.context.clone().scope(change).await {
             tracing::debug!(group = self.id, %error, "the membership was not changed");
-        }
-    }
-
-    /// Purges imports from the log, for as long as it is polled. The log is kept in memory, and its usual limit counts
-    /// entries, while an import holds up to 128 items. The last stretch stays for followers that are a little behind.
-    pub(crate) async fn compact_imports(&self) {
-        let (mut compacted, mut previous) = (0, None);
-        loop {
-            self.clock.sleep(COMPACT_POLL).await;
-            let imported = self.state.heat().imported.load(Ordering::Relaxed);
-            if imported - compacted < COMPACT_AFTER {
-                continue;
-            }
-            compacted = imported;
-            let compact = async {
-                if let Some(index) = std::mem::replace(&mut previous, self.status().applied) {
-                    self.raft.trigger().purge_log(index).await?;
-                }
-                self.raft.trigger().snapshot().await
-            };
-            if let Err(error) = self.context.clone().scope(compact).await {
-                tracing::debug!(group = self.id, %error, "the log was not compacted");
-            }
         }
     }
 

@@ -23,7 +23,7 @@ use crate::record::{Record, ShardPart, ShardRead};
 /// How long a stream shows a record: 24 hours by a clock that runs 5 % fast.
 pub(crate) const RETENTION: Duration = Duration::from_secs(24 * 3600 * 105 / 100);
 
-/// The most records that one entry of the log removes.
+/// The most records that one entry of the log removes. Stored entries are replayed with it, so it must not change.
 const MAX_TRIMMED: usize = 10_000;
 
 /// The most records, and bytes of items, that an index is given at once.
@@ -53,12 +53,17 @@ pub(crate) fn remember(
     Ok(rows.put(records_of(entry.id), &at.to_be_bytes(), &value)?)
 }
 
-/// Deletes the records that no cursor or stream needs any more.
-pub(crate) fn trim(rows: &mut GroupWrite<'_>, entry: &mut Table, age_ms: u64) -> io::Result<()> {
+/// Of up to `limit` records that no cursor or stream needs any more, the place of the last, and of the last in a stream.
+fn unneeded(
+    rows: &impl GroupRows,
+    entry: &Table,
+    age_ms: u64,
+    limit: usize,
+) -> io::Result<(Option<u64>, Option<u64>)> {
     let fed = entry.derived.feeds.values().map(|feed| feed.through).min().unwrap_or(u64::MAX);
     let (mut last, mut shown, mut count) = (None, None, 0);
     let mut visit = |key: &[u8], value: &[u8]| match (place_in(key), split(value)) {
-        (Some(at), Some((_, until, _))) if at <= fed && until <= age_ms && count < MAX_TRIMMED => {
+        (Some(at), Some((_, until, _))) if at <= fed && until <= age_ms && count < limit => {
             (last, count) = (Some(at), count + 1);
             shown = last.filter(|_| until > 0).or(shown);
             ControlFlow::Continue(())
@@ -66,6 +71,17 @@ pub(crate) fn trim(rows: &mut GroupWrite<'_>, entry: &mut Table, age_ms: u64) ->
         _ => ControlFlow::Break(()),
     };
     rows.scan(records_of(entry.id), KeyRange::ALL, Direction::Forward, &mut visit)?;
+    Ok((last, shown))
+}
+
+/// Whether [`trim`] would delete anything.
+pub(crate) fn can_trim(rows: &impl GroupRows, entry: &Table, age_ms: u64) -> io::Result<bool> {
+    unneeded(rows, entry, age_ms, 1).map(|(last, _)| last.is_some())
+}
+
+/// Deletes some of the records that no cursor or stream needs any more.
+pub(crate) fn trim(rows: &mut GroupWrite<'_>, entry: &mut Table, age_ms: u64) -> io::Result<()> {
+    let (last, shown) = unneeded(rows, entry, age_ms, MAX_TRIMMED)?;
     if let Some(last) = last {
         let end = last.to_be_bytes();
         rows.clear_range(

@@ -14,17 +14,11 @@ const MIN_SHARE: u64 = 5;
 pub(crate) struct Heat {
     requests: AtomicU64,
     hashes: [AtomicU64; SAMPLES],
-    /// The bytes of the control commands that it has applied, of which imports are large.
-    pub(crate) imported: AtomicU64,
 }
 
 impl Default for Heat {
     fn default() -> Self {
-        Self {
-            requests: AtomicU64::new(0),
-            hashes: [const { AtomicU64::new(0) }; SAMPLES],
-            imported: AtomicU64::new(0),
-        }
+        Self { requests: AtomicU64::new(0), hashes: [const { AtomicU64::new(0) }; SAMPLES] }
     }
 }
 

@@ -7,7 +7,6 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use futures_util::{Stream, TryStreamExt};
@@ -115,10 +114,7 @@ fn apply_entry(
         Logged::Command(command, semantics) => {
             apply_command(items, rows, position, cause, command, semantics)
         }
-        Logged::Control(control, bytes) => {
-            items.heat.imported.fetch_add(bytes as u64, Ordering::Relaxed);
-            apply_control(items, rows, position, cause, *control)
-        }
+        Logged::Control(control) => apply_control(items, rows, position, cause, *control),
     }
 }
 
@@ -172,10 +168,7 @@ fn apply_command(
             for entry in tables.values_mut().filter(|entry| !entry.derived.shards.is_empty()) {
                 changelog::trim(rows, entry, position.age_ms)?;
             }
-            // The children inherit the tokens as of the seal.
-            if !position.phase.is_sealed() {
-                participant::forget_tokens(rows, position.age_ms)?;
-            }
+            forget_tokens(rows, position)?;
             Ok(Reply::Done)
         }
         other => catalogue::apply(tables, cause.entry, other, semantics),
@@ -202,6 +195,13 @@ fn apply_control(
             items.has_news = true;
             seal::step(rows, position, step).map(Outcome::TookEffect)
         }
+        Control::Collect => {
+            for entry in Arc::make_mut(&mut position.tables).values_mut() {
+                changelog::trim(rows, entry, position.age_ms)?;
+            }
+            forget_tokens(rows, position)?;
+            Ok(Outcome::TookEffect(true))
+        }
         Control::Import { .. } if position.phase.is_sealed() => Ok(Outcome::Sealed),
         Control::Import { table, at_ms, import } => match Arc::make_mut(&mut position.tables).get_mut(&table)
         {
@@ -209,6 +209,11 @@ fn apply_control(
             None => Ok(Outcome::NoSuchTable),
         },
     }
+}
+
+/// A sealed partition keeps its tokens, since the children inherit them as of the seal.
+fn forget_tokens(rows: &mut GroupWrite<'_>, position: &Position) -> io::Result<()> {
+    if position.phase.is_sealed() { Ok(()) } else { participant::forget_tokens(rows, position.age_ms) }
 }
 
 fn meta_of(position: &Position) -> SnapshotMeta {
@@ -291,7 +296,9 @@ impl RaftSnapshotBuilder<TypeConfig> for Checkpoint {
 
     async fn build_snapshot(&mut self) -> Result<SnapshotOf<TypeConfig, SnapshotContent>, io::Error> {
         let snapshot = snapshot_of(&self.state)?;
-        self.state.checkpoint().await?;
+        if let Some(last) = snapshot.meta.last_log_id {
+            self.state.save_snapshot(last.index).await?;
+        }
         Ok(snapshot)
     }
 }

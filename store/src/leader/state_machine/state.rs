@@ -17,7 +17,7 @@ use super::changelog;
 use super::load::Heat;
 use super::participant::{self, Unfinished};
 use crate::engine::{
-    Chunks, Direction, Engine, GroupId, GroupRead, GroupRows, GroupSnapshot, GroupWrite, KeyRange,
+    Chunks, Direction, Engine, GroupId, GroupRead, GroupRows, GroupSnapshot, GroupWal, GroupWrite, KeyRange,
 };
 use crate::item::size::item_size;
 use crate::item::{Item, PrimaryKey, TableSchema};
@@ -65,6 +65,8 @@ pub struct GroupState {
     remembered: Notify,
     /// The same for any number of readers.
     logged: watch::Sender<()>,
+    /// Wakes the group's compaction.
+    snapshot_built: Notify,
     heat: Arc<Heat>,
 }
 
@@ -78,6 +80,7 @@ impl GroupState {
             position,
             remembered: Notify::new(),
             logged: watch::Sender::default(),
+            snapshot_built: Notify::new(),
             heat: Arc::default(),
         })
     }
@@ -88,6 +91,18 @@ impl GroupState {
 
     pub(crate) fn heat(&self) -> &Arc<Heat> {
         &self.heat
+    }
+
+    pub(crate) fn log(&self) -> GroupWal {
+        self.engine.log(self.group)
+    }
+
+    /// The size of the items and index entries.
+    pub(crate) fn bytes(&self) -> usize {
+        let tables = self.entries();
+        let indexes =
+            tables.values().flat_map(|entry| entry.derived.tallies.values().map(|tally| tally.bytes));
+        tables.values().map(|entry| entry.bytes).chain(indexes).sum::<u64>() as usize
     }
 
     /// The rows as they are now.
@@ -161,6 +176,18 @@ impl GroupState {
     pub(crate) fn grows_old(&self) -> io::Result<bool> {
         let has_streams = self.position.read().tables.values().any(|entry| !entry.derived.shards.is_empty());
         Ok(has_streams || participant::has_tokens(&self.rows())?)
+    }
+
+    /// Whether [`Control::Collect`](crate::leader::protocol::control::Control::Collect) would delete anything.
+    pub(crate) fn has_garbage(&self) -> io::Result<bool> {
+        let Position { tables, age_ms, phase, .. } = self.position();
+        let rows = self.rows();
+        for entry in tables.values() {
+            if changelog::can_trim(&rows, entry, age_ms)? {
+                return Ok(true);
+            }
+        }
+        Ok(!phase.is_sealed() && !participant::expired_tokens(&rows, age_ms, 1)?.is_empty())
     }
 
     /// Reads a page of items or index entries, and returns whether it is full.
@@ -285,6 +312,22 @@ impl GroupState {
     /// Makes everything that was changed so far durable.
     pub(crate) async fn checkpoint(&self) -> io::Result<()> {
         Ok(self.engine.checkpoint().await?)
+    }
+
+    /// Makes the state durable up to `index`, so that the log can be purged that far.
+    pub(crate) async fn save_snapshot(&self, index: u64) -> io::Result<()> {
+        let log = self.log();
+        let _turn = log.snapshot_turn().await;
+        if self.engine.checkpointed(self.group) < Some(index) {
+            self.checkpoint().await?;
+        }
+        self.snapshot_built.notify_one();
+        Ok(())
+    }
+
+    /// Waits for [`Self::save_snapshot`].
+    pub(crate) fn snapshot_built(&self) -> Notified<'_> {
+        self.snapshot_built.notified()
     }
 
     /// The state as it is now, for another replica, with the position that it has.

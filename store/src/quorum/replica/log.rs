@@ -27,7 +27,7 @@ use crate::world::World;
 /// The most entries that are put into the tables at once.
 const BATCH: usize = 512;
 
-/// How many entries may be in the log beyond those that a checkpoint must keep.
+/// After this many entries, a checkpoint is taken in order to purge them.
 const PURGE_EVERY: u64 = 8192;
 
 /// So many epochs are reserved ahead.
@@ -103,8 +103,13 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
 }
 
 impl Inner {
-    /// Applies changes in memory, and appends them to the log.
+    /// Applies changes in memory, and appends them to the log. New rows are rejected while the log is over its hard limit.
     pub(super) fn commit(self: &Arc<Self>, live: &mut Live, mut changes: Vec<Change>) -> io::Result<Durable> {
+        // A write does not wait for its slowest replica, so nothing else would slow the writers down.
+        if self.log.is_over_hard_limit() && changes.iter().any(|change| matches!(change, Change::Put { .. }))
+        {
+            return Err(io::Error::other("the node's tables are too far behind its log"));
+        }
         for at in 0..changes.len() {
             if let Change::Put { table, .. } = changes[at]
                 && live.seen.insert(table)
@@ -204,14 +209,14 @@ impl Inner {
         Ok(true)
     }
 
-    /// Purges the log entries that the tables have.
+    /// Purges the log entries that the last checkpoint covers, or all applied ones if the log is too long.
     async fn purge(&self) -> io::Result<()> {
         let applied = self.engine.read(GROUP).applied().map(|(index, _)| index);
         let first = self.log.bounds().entries.start;
-        match applied {
-            Some(applied) if applied >= first + PURGE_EVERY => {
-                Ok(self.engine.purge(GROUP, applied, Bytes::new()).await?)
-            }
+        let is_too_long = applied >= Some(first + PURGE_EVERY) || self.log.allowance().is_some();
+        let through = if is_too_long { applied } else { self.engine.checkpointed(GROUP) };
+        match through {
+            Some(through) if through >= first => Ok(self.engine.purge(GROUP, through, Bytes::new()).await?),
             _ => Ok(()),
         }
     }
@@ -303,7 +308,10 @@ impl Replica {
 
     /// Puts all that is durable now into the tables.
     pub async fn apply_ready(&self) -> io::Result<()> {
-        while self.inner.apply().await? {}
+        // Under load this loop may never end.
+        while self.inner.apply().await? {
+            self.inner.purge().await?;
+        }
         self.inner.purge().await
     }
 }
