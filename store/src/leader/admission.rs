@@ -209,7 +209,8 @@ pub(crate) fn refusal(operation: &Operation, throttled: Throttled) -> Outcome {
         Operation::Propose(Command::Write { .. }) => {
             Outcome::Applied(Reply::Written(Err(MutationRefused::Throttled(throttled))))
         }
-        Operation::Propose(Command::Prepare(part)) => {
+        // One that reads repeats a committed transaction, which must not be reported as cancelled.
+        Operation::Propose(Command::Prepare(part)) if !throttled.reads => {
             let Part { steps, .. } = part.as_ref();
             let refusals = steps.iter().map(|_| Some(MutationRefused::Throttled(throttled.clone())));
             Outcome::Applied(Reply::Prepared(Prepared::Refused(refusals.collect())))

@@ -1,4 +1,4 @@
-//! Admits clients' requests at the node that receives them, before anything is forwarded or logged.
+//! Admits clients' requests at the node that receives them, before they are forwarded or logged.
 //!
 //! With `--set capacity=table`, a request first needs units in this node's [`buckets`]. Nodes report their use to the
 //! [`allocator`] and get new rates in return; [`scaling`] works from the same reports. With any setting, a request then needs a
@@ -22,7 +22,7 @@ use self::queue::{Queue, Slot};
 use super::admission::{Bill, put, share, throttled, write_costs};
 use super::protocol::cluster_message::Message;
 use super::protocol::command::TableId;
-use super::protocol::operation::{Operation, Outcome};
+use super::protocol::operation::{Operation, Outcome, Query};
 use super::protocol::table::Entries;
 use super::protocol::usage::{Account, Grants, Report, Resource};
 use super::protocol::wire::{CATALOGUE, GroupId};
@@ -104,13 +104,20 @@ impl Capacity {
         self.enter(table, prepaid, open).await
     }
 
-    /// Admits a whole transaction. It is priced by its request, since its outcome need not show the items.
+    /// Admits a whole transaction. It is priced by its request, since its outcome need not show the items. One that repeats a
+    /// committed transaction is priced as a read.
     pub(crate) async fn admit_writes(&self, transaction: &Transaction) -> Result<Ticket<'_>, StoreError> {
         let mut prepaid = Vec::new();
         if let Some(tables) = self.enforced() {
+            let is_repeat = Box::pin(self.is_repeat(transaction)).await?;
             for mutation in &transaction.mutations {
                 let Some(entry) = by_name(&tables, &mutation.table) else { continue };
                 let group = self.router.group_of(mutation.key.partition_hash());
+                if is_repeat {
+                    let resource = Resource { table: entry.id, index: None, reads: true };
+                    prepaid.push(((resource, group), 2.0 * read_units(put(mutation).map_or(0, item_size))));
+                    continue;
+                }
                 for (resource, units) in write_costs(&tables, entry.id, None, put(mutation)) {
                     let price = if resource.index.is_none() { 2.0 } else { 1.0 };
                     prepaid.push(((resource, group), price * units));
@@ -119,6 +126,22 @@ impl Capacity {
         }
         let table = transaction.mutations.first().map_or("", |mutation| &mutation.table);
         self.enter(table, prepaid, None).await
+    }
+
+    /// Whether a transaction has committed with its token. The partition of its first item knows.
+    async fn is_repeat(&self, transaction: &Transaction) -> Result<bool, BackendError> {
+        let (Some(token), Some(first)) = (&transaction.token, transaction.mutations.first()) else {
+            return Ok(false);
+        };
+        let query = Query::Committed { token: token.clone(), fingerprint: transaction.fingerprint() };
+        let deadline = self.router.deadline();
+        loop {
+            let home = self.router.group_of(first.key.partition_hash());
+            match self.router.route(home, Operation::Query(query.clone())).await? {
+                Outcome::Sealed => self.router.await_map(deadline).await?,
+                outcome => return Ok(matches!(outcome, Outcome::Committed(true))),
+            }
+        }
     }
 
     /// Admits a transaction that reads.

@@ -26,7 +26,7 @@ use super::protocol::cluster_message::Message;
 use super::protocol::command::Command;
 use super::protocol::group::{NotLeader, ProposeError, Role};
 use super::protocol::map::PartitionMap;
-use super::protocol::operation::{Operation, Outcome};
+use super::protocol::operation::{Operation, Outcome, Query};
 use super::protocol::types::NodeId;
 use super::protocol::wire::{GroupId, Refusal};
 use super::raft::peers::Peers;
@@ -311,9 +311,12 @@ impl Router {
         within: Duration,
     ) -> Result<Outcome, Refusal> {
         let Some(member) = &self.member(group) else { return Err(Refusal::NotLeader { hint: None }) };
-        let (Some(admission), Some(bill)) = (&self.admission, Bill::of(&operation)) else {
+        let (Some(admission), Some(mut bill)) = (&self.admission, Bill::of(&operation)) else {
             return self.carry_out(member, operation, within).await;
         };
+        if let Bill::Transaction { reads, .. } = &mut bill {
+            *reads |= is_repeat(member, &operation);
+        }
         let tables = member.state().entries();
         if let Some(throttled) = admission.lacks(group, &tables, &bill) {
             let refusal = refusal(&operation, throttled);
@@ -377,6 +380,14 @@ impl Router {
             None => Err(Refusal::Unknown(String::from("it was not committed in time"))),
         }
     }
+}
+
+/// Whether an operation repeats a committed transaction with its token, and so only reads.
+fn is_repeat(member: &RaftGroup, operation: &Operation) -> bool {
+    let Operation::Propose(Command::Prepare(part)) = operation else { return false };
+    let Some(token) = &part.token else { return false };
+    let committed = Query::Committed { token: token.text.clone(), fingerprint: token.fingerprint };
+    matches!(query::respond(member.state(), &committed), Ok(Outcome::Committed(true)))
 }
 
 /// Reads between a barrier and its confirmation.

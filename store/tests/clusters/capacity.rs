@@ -298,3 +298,31 @@ async fn reads_of_a_provisioned_table_are_throttled_with_their_reason() {
     assert_eq!(told["__type"], "com.amazonaws.dynamodb.v20120810#ProvisionedThroughputExceededException");
     assert_eq!(told["ThrottlingReasons"][0]["reason"], "TableReadProvisionedThroughputExceeded");
 }
+
+#[tokio::test]
+async fn a_repeated_transaction_is_throttled_as_a_read() {
+    let options = Options { partitions: 1, ..defaults() };
+    let fixed = Options { capacity: Some(1), ..options.clone() };
+    for (options, settings) in [(options, &[ENFORCED][..]), (fixed, &[])] {
+        let cluster = start_with(options, settings, Bugs::NONE).await;
+        let billing = Billing::Provisioned { read: 1, write: 1 };
+        cluster.create_table(TableSchema { name: String::from("limited"), billing, ..things() }).await;
+        cluster.sleep(Duration::from_millis(200)).await;
+        // Either kind of capacity is overdrawn for many seconds by one such request.
+        let put = json!({"TableName": "limited", "Item": {"k": {"S": "a"}, "v": {"S": "x".repeat(40_000)}}});
+        let request = json!({"TransactItems": [{"Put": put}], "ClientRequestToken": "once"});
+        assert_eq!(ask(&cluster, "TransactWriteItems", request.clone()).await, json!({}));
+        assert_eq!(ask(&cluster, "TransactWriteItems", request.clone()).await, json!({}), "{settings:?}");
+        let throttled = ask(&cluster, "TransactWriteItems", request).await;
+        assert_eq!(
+            throttled["ThrottlingReasons"][0]["reason"], "TableReadProvisionedThroughputExceeded",
+            "{throttled}"
+        );
+        let new = json!({"TransactItems": [{"Put": put}], "ClientRequestToken": "another"});
+        let throttled = ask(&cluster, "TransactWriteItems", new).await.to_string();
+        assert!(
+            throttled.contains("ProvisionedThroughputExceeded") && !throttled.contains("TableRead"),
+            "{throttled}"
+        );
+    }
+}

@@ -41,7 +41,7 @@ pub(crate) enum Operation {
     Query(Query),
 }
 
-/// A read for backups and global tables, which no client pays for.
+/// A read for backups, global tables and admission, which no client pays for.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Query {
     /// A page of an engine table that belongs to `table` and is keyed by hash.
@@ -54,6 +54,8 @@ pub(crate) enum Query {
     Log { table: TableId, cursor: u64, after: Option<u64> },
     /// Whether a cursor has noted everything and no transaction holds an item. A sealed partition serves it too.
     Drained { table: TableId, cursor: u64 },
+    /// Whether a transaction has committed with this token, so that a request would only repeat it.
+    Committed { token: String, fingerprint: u128 },
 }
 
 /// The result of an [`Operation`].
@@ -89,6 +91,8 @@ pub(crate) enum Outcome {
     Sealed,
     /// Nothing happened: a plain write met a strongly consistent global table.
     NeedsConsensus,
+    /// The response to [`Query::Committed`].
+    Committed(bool),
 }
 
 /// Keys and encoded values.

@@ -1,4 +1,4 @@
-//! The reads of a partition that backups and global tables need.
+//! The reads of a partition that backups, global tables and admission need.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -39,6 +39,9 @@ pub(crate) fn respond(state: &GroupState, query: &Query) -> io::Result<Outcome> 
             Outcome::Drained { is_drained, is_sealed }
         }
         _ if is_sealed => Outcome::Sealed,
+        Query::Committed { ref token, fingerprint } => {
+            Outcome::Committed(participant::has_committed(&rows, token, fingerprint, position.age_ms)?)
+        }
         Query::Held => {
             Outcome::Held(participant::unfinished(&rows)?.held.iter().map(|(id, _)| *id).collect())
         }
