@@ -20,7 +20,7 @@ type Pair = (String, &'static str);
 
 /// The pairs in the plan of `growler test` with these options, or why it rejects them.
 fn planned(workload: &str, options: &[&str]) -> Result<Vec<Pair>, String> {
-    let mut command = growler(&["test", "--dry-run", "--seed=1", "--workload", workload]);
+    let mut command = growler(&["test", "--dry-run", "--workload", workload]);
     let output = command.args(options).current_dir(ROOT).output().unwrap();
     if !output.status.success() {
         return Err(stderr(&output));
@@ -67,7 +67,7 @@ fn covered() -> BTreeSet<Pair> {
         let mut options = suite["defaults"].as_object().unwrap().clone();
         options.extend(test["options"].as_object().unwrap().clone());
         let names = options.remove("workload").unwrap_or_else(|| test["matrix"]["workload"].clone());
-        let mut flags = Vec::new();
+        let mut flags = vec![format!("--seed={}", suite["seeds"][0])];
         for (name, value) in &options {
             flags.extend(arguments(value).iter().map(|value| format!("--{name}={value}")));
         }
