@@ -14,7 +14,7 @@ use growler_nemesis::{ActiveFault, Roster};
 use growler_results::test_file::{PartRecovery, Recovery};
 use growler_workloads::probe::Service;
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 
 use super::control::EarlyEnd;
@@ -24,6 +24,9 @@ use crate::clock::{RunClock, nanoseconds};
 use crate::target::Excuses;
 
 const RETRY: Duration = Duration::from_millis(50);
+
+/// The most probes in flight to one node. Hundreds at once can overload a store so that none is ever served.
+const PROBES_PER_NODE: usize = 8;
 
 /// How long a corrupted node may take to serve, once the others do, before the final reads avoid it.
 const CORRUPTED_WAIT: Duration = Duration::from_secs(3);
@@ -110,6 +113,7 @@ impl Probes {
         let mut pending = JoinSet::new();
         let mut per = Vec::new();
         for (node, name) in self.nodes.iter().enumerate().filter(|(_, name)| is_probed(name)) {
+            let limit = ProbeLimit::new();
             for (key, partition) in &self.keys {
                 for &service in self.services {
                     let (slot, probes, key) = (per.len(), self.clone(), key.clone());
@@ -120,7 +124,11 @@ impl Probes {
                         asked,
                         acked_ns: None,
                     });
-                    pending.spawn(async move { (slot, probes.until_served(node, &key, service).await) });
+                    let limit = limit.clone();
+                    pending.spawn(async move {
+                        limit.until_served(|| probes.is_served(node, &key, service)).await;
+                        (slot, probes.clock.now_ns())
+                    });
                 }
             }
         }
@@ -147,12 +155,32 @@ impl Probes {
         Recovery { healed_ns, deadline_ns, recovered_ns, cut_short_ns, per }
     }
 
-    async fn until_served(&self, node: usize, key: &str, service: Service) -> u64 {
+    async fn is_served(&self, node: usize, key: &str, service: Service) -> bool {
+        self.driver
+            .probe(node, key, service)
+            .await
+            .inspect_err(|error| self.refusals.lock().note(error))
+            .is_ok()
+    }
+}
+
+/// Limits the probes in flight to one node. They take turns, so those that keep failing do not block the others.
+#[derive(Clone)]
+struct ProbeLimit(Arc<Semaphore>);
+
+impl ProbeLimit {
+    fn new() -> Self {
+        Self(Arc::new(Semaphore::new(PROBES_PER_NODE)))
+    }
+
+    async fn until_served<F: Future<Output = bool>>(&self, probe: impl Fn() -> F) {
         loop {
-            match self.driver.probe(node, key, service).await {
-                Ok(()) => return self.clock.now_ns(),
-                Err(error) => self.refusals.lock().note(&error),
+            // The semaphore is never closed.
+            let permit = self.0.acquire().await;
+            if probe().await {
+                return;
             }
+            drop(permit);
             tokio::time::sleep(RETRY).await;
         }
     }
@@ -179,4 +207,32 @@ pub(crate) fn unserved(missed: &[Recovery], refusals: &Refusals) -> String {
         refusals.headline(),
         told.collect::<Vec<_>>().join("; ")
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use futures_util::future::{join_all, select};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn probes_neither_flood_a_node_nor_wait_for_those_that_keep_failing() {
+        let (limit, open, most) = (ProbeLimit::new(), &Cell::new(0), &Cell::new(0));
+        let probe = |is_served: bool| {
+            limit.until_served(move || async move {
+                open.set(open.get() + 1);
+                most.set(most.get().max(open.get()));
+                tokio::task::yield_now().await;
+                open.set(open.get() - 1);
+                is_served
+            })
+        };
+        let failing = join_all((0..20).map(|_| probe(false)));
+        let healthy = join_all((0..100).map(|_| probe(true)));
+        let served = tokio::time::timeout(Duration::from_secs(60), select(failing, healthy)).await;
+        assert!(served.is_ok(), "the failing probes blocked the others");
+        assert_eq!(most.get(), PROBES_PER_NODE);
+    }
 }
