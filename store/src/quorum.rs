@@ -1,12 +1,12 @@
 //! The quorum mode: every node takes writes, and replicas converge later, as in Dynamo.
 //!
 //! ```text
-//! store (Backend) ─► coordinator, reader, pager, tables ─► replica (rows, hints) ─► engine
-//!                        │                                    ▲
-//!                        └─► peers ─► wire ─► peer ─► service ┘
-//! in the background: handoff, anti_entropy, tombstones
+//! store (Backend) ─► coordinator, reader, pager, proposer ─► replica (rows, hints) ─► engine
+//!                        │                                      ▲
+//!                        └─► peers ─► wire ─► peer ─► service ──┘
+//! in the background: tables, handoff, anti_entropy, tombstones
 //! membership changes: reconciler ─► transfer, topology ─► roster, balance (pure)
-//! cluster: placement (view), failure detector (membership), links (peers)      version, catalogue, merkle: pure
+//! cluster: placement (view), failure detector (membership), links (peers)      version, catalogue, paxos, merkle: pure
 //! ```
 //!
 //! The modules above the replica add methods to one [`node::QuorumNode`], which [`member`] constructs.
@@ -23,6 +23,7 @@ pub mod membership;
 pub mod merkle;
 pub(crate) mod node;
 pub mod options;
+mod paxos;
 mod peers;
 pub(crate) mod placement;
 pub(crate) mod rebalance;

@@ -2,7 +2,7 @@
 //!
 //! Nodes exchange whole entries when a table is created or deleted, by gossip, and at a start. Merging is a join, so all
 //! nodes converge in any order of delivery: of two tables with one name the later one wins, and a deleted table stays
-//! deleted. Two partitioned nodes can create the same name; the earlier table and its rows are dropped when they reconnect.
+//! deleted. A later table implies that the earlier one was deleted, since a majority chooses each (`requests/proposer.rs`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

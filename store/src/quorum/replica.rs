@@ -12,6 +12,7 @@
 //!
 //! Unless a method says otherwise, it fails only if the tables cannot be read or a log entry cannot be encoded.
 
+mod acceptors;
 mod index;
 mod log;
 mod pages;
@@ -31,6 +32,7 @@ use self::log::{Change, Entry};
 pub use self::pages::{Limits, States};
 use super::catalogue::{Catalogue, Merged, TableEntry, TableId};
 use super::hints::{HINTS, HintKey, Key};
+use super::paxos::Acceptor;
 use super::ring::Ring;
 use super::version::{Actor, Context, Hasher, Resolve, Rules, State, Version, Write};
 use crate::bugs::Bug;
@@ -128,6 +130,8 @@ struct Live {
     /// The tables that rows were ever put into.
     seen: BTreeSet<TableId>,
     index: Index,
+    /// By table name.
+    acceptors: BTreeMap<String, Acceptor>,
 }
 
 impl Replica {

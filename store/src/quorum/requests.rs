@@ -3,4 +3,5 @@
 pub(crate) mod coordinator;
 pub(crate) mod extension;
 pub(crate) mod pager;
+mod proposer;
 pub(crate) mod reader;

@@ -1,4 +1,4 @@
-//! Creates and deletes tables, and gossips the catalogue.
+//! Looks up tables, and gossips the catalogue.
 //!
 //! Each node stores the catalogue ([`super::replica`]). A change is sent to all nodes at once. Periodic exchanges with a
 //! random peer bring it to those that were away.
@@ -13,7 +13,6 @@ use super::catalogue::TableEntry;
 use super::node::QuorumNode;
 use super::wire::{Answer, Request};
 use crate::api::BackendError;
-use crate::item::TableSchema;
 
 /// How often a node exchanges catalogues with a random peer.
 const EVERY: Duration = Duration::from_millis(500);
@@ -27,34 +26,6 @@ impl QuorumNode {
     pub(crate) fn table(&self, name: &str) -> Result<TableEntry, BackendError> {
         let found = self.replica.tables(|tables| tables.live(name).cloned());
         found.ok_or_else(|| BackendError::TableNotFound(name.to_owned()))
-    }
-
-    pub(crate) async fn create_table(&self, schema: TableSchema) -> Result<TableEntry, BackendError> {
-        let known = self.replica.tables(|tables| tables.entry(&schema.name).cloned());
-        if known.as_ref().is_some_and(|known| !known.deleted) {
-            return Err(BackendError::TableInUse(schema.name));
-        }
-        let after = known.map_or(i64::MIN, |known| known.created_ns.saturating_add(1));
-        let created_ns = self.world.clock.wall().max(after);
-        let entry = TableEntry::new(schema, created_ns, self.cluster.me());
-        self.announce_table(&entry).await?;
-        Ok(entry)
-    }
-
-    /// Deletes a table, and returns what it was.
-    pub(crate) async fn delete_table(&self, name: &str) -> Result<TableEntry, BackendError> {
-        let entry = self.table(name)?;
-        self.announce_table(&TableEntry { deleted: true, ..entry.clone() }).await?;
-        Ok(entry)
-    }
-
-    /// Stores an entry, and sends it to all nodes that are up.
-    async fn announce_table(&self, entry: &TableEntry) -> Result<(), BackendError> {
-        let unknown = |error: io::Error| BackendError::Unknown(error.to_string());
-        let (_, durable) = self.replica.merge_table(entry.clone()).map_err(unknown)?;
-        durable.wait().await.map_err(unknown)?;
-        self.exchange_tables_with_all().await;
-        Ok(())
     }
 
     /// Exchanges catalogues with all nodes that are up.
@@ -93,6 +64,9 @@ impl QuorumNode {
         let mut rng = self.world.rng.stream("tables");
         loop {
             self.world.clock.sleep(EVERY).await;
+            if let Err(error) = self.recover_votes().await {
+                tracing::debug!(%error, "this node does not vote on tables yet");
+            }
             let all = self.cluster.peers.names();
             if !all.is_empty() {
                 self.exchange_tables(&all[rng.random_range(0..all.len())]).await;

@@ -28,6 +28,8 @@ pub(crate) struct View {
     /// [`Roster::shape`].
     pub(crate) shape: u64,
     pub(crate) target: Option<Assignment>,
+    /// The members, also those that are lost: the stable ones and, during a move, the future ones.
+    pub(crate) voters: Vec<BTreeSet<String>>,
     /// The nodes whose data no longer counts.
     pub(crate) gone: BTreeSet<String>,
     /// Whether a move is under way, or a removed node may return with old rows.
@@ -72,7 +74,14 @@ impl View {
         let in_state = |state| roster.nodes.iter().filter(move |(_, node)| node.state == state);
         let gone = in_state(NodeState::Gone).map(|(id, _)| id.clone()).collect();
         let keeps_tombstones = target.is_some() || pledged.is_some() || in_state(NodeState::Lost).count() > 0;
-        Self { ring, placements, shape: roster.shape(), target, gone, keeps_tombstones }
+        let assignments = [Some(&roster.stable), pledged, target.as_ref()].into_iter().flatten();
+        let voters = assignments.map(|assignment| assignment.members.clone()).collect();
+        Self { ring, placements, shape: roster.shape(), target, voters, gone, keeps_tombstones }
+    }
+
+    /// Whether these nodes are a majority of each set of voters.
+    pub(crate) fn has_majority(&self, nodes: &BTreeSet<String>) -> bool {
+        self.voters.iter().all(|voters| voters.intersection(nodes).count() * 2 > voters.len())
     }
 
     /// The placement of a place in the hash space.

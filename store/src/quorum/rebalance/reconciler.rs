@@ -74,6 +74,7 @@ impl Reconciler {
         }
         if is_moving && stored.progress.filled != shape {
             self.node.fill_partitions(shape).await?;
+            self.node.copy_votes().await?;
             let pledge = |stored: &mut Stored| {
                 if stored.roster.shape() == shape {
                     stored.pledged = stored.roster.target(self.node.options.n as usize);

@@ -22,6 +22,7 @@ use crate::engine::{Engine, GroupRows};
 use crate::member::{Foundation, JOIN_WITHIN, NotAdmitted, OWN_GROUP};
 use crate::peer::Link;
 use crate::quorum::node::QuorumNode;
+use crate::quorum::paxos::Step;
 use crate::quorum::placement::roster::{Assignment, NodeRecord, NodeState, Progress, Roster, name_of};
 use crate::quorum::placement::view::{Placement, View};
 use crate::quorum::ring::{Ring, partition_name};
@@ -39,7 +40,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// A settled cluster gossips its roster once in so many intervals.
 const IDLE_ROUNDS: u64 = 10;
 
-/// A peer request about membership.
+/// A peer request about membership, or one that depends on it.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Message {
     /// Merge this roster. The response is the result.
@@ -48,6 +49,10 @@ pub(crate) enum Message {
     Join(String, NodeRecord),
     /// The response lists the receiver's Merkle roots by table and partition.
     Roots,
+    /// Vote on a table's name, if the roster has this shape. The response is the vote.
+    Vote { shape: u64, name: String, step: Step },
+    /// The response is the receiver's catalogue and votes.
+    TableRecords,
 }
 
 pub(crate) async fn send<T: DeserializeOwned>(link: &Link, message: &Message) -> Result<T, String> {
@@ -239,6 +244,7 @@ impl Topology {
         cluster.membership.follow(&cluster.peers.names());
         cluster.set_removed(stored.roster.state(me) > NodeState::Leaving);
         let has_lost_disk = stored.roster.nodes.get(me).is_some_and(|record| record.disks.len() > 1);
+        cluster.set_may_have_lost_votes(has_lost_disk || !stored.is_confirmed);
         let has_joined = name_of(me) != me;
         let may_have_minted = has_joined || has_lost_disk || !stored.is_confirmed;
         self.node.replica.avoid_earlier_epochs(may_have_minted.then_some(stored.disk));
@@ -264,6 +270,8 @@ impl Topology {
             }
             Ok(Message::Join(id, record)) => encode(self.admit(id, record).await),
             Ok(Message::Roots) => encode(Ok(self.node.replica.roots())),
+            Ok(Message::Vote { shape, name, step }) => encode(self.node.vote(shape, &name, &step).await),
+            Ok(Message::TableRecords) => encode(Ok(self.node.replica.table_records())),
             Err(error) => encode::<()>(Err(io::Error::other(error))),
         }
     }

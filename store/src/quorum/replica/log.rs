@@ -20,6 +20,7 @@ use crate::bugs::Bug;
 use crate::engine::{Direction, Engine, GroupRows, GroupWrite, KeyRange};
 use crate::quorum::catalogue::{Catalogue, TableEntry, TableId};
 use crate::quorum::hints::{HINTS, Key};
+use crate::quorum::paxos::Acceptor;
 use crate::quorum::ring::Ring;
 use crate::quorum::version::Rules;
 use crate::world::World;
@@ -33,6 +34,8 @@ const PURGE_EVERY: u64 = 8192;
 /// So many epochs are reserved ahead.
 const RESERVE: u64 = 1000;
 
+/// Metadata: an [`Acceptor`]; the name of its table follows.
+const ACCEPTOR: &str = "acceptor/";
 /// Metadata: the first epoch that this node has not reserved.
 const NEXT_EPOCH: &str = "next-epoch";
 /// Metadata: a table of the catalogue; its name follows.
@@ -48,6 +51,7 @@ pub(super) enum Change {
     Table(TableEntry),
     Drop { table: TableId },
     Seen(TableId),
+    Acceptor(String, Acceptor),
 }
 
 impl Change {
@@ -170,6 +174,10 @@ impl Inner {
                 live.index.drop_table(*table);
                 return Ok(());
             }
+            Change::Acceptor(name, acceptor) => {
+                live.acceptors.insert(name.clone(), acceptor.clone());
+                return Ok(());
+            }
             Change::Table(_) | Change::Seen(_) => return Ok(()),
         };
         let before = self.latest(live, table, key)?;
@@ -225,7 +233,7 @@ impl Inner {
 fn touched(change: &Change) -> Option<(TableId, &Key)> {
     match change {
         Change::Put { table, key, .. } | Change::Remove { table, key } => Some((*table, key)),
-        Change::Table(_) | Change::Drop { .. } | Change::Seen(_) => None,
+        Change::Table(_) | Change::Drop { .. } | Change::Seen(_) | Change::Acceptor(..) => None,
     }
 }
 
@@ -240,6 +248,9 @@ fn apply_entries(rows: &mut GroupWrite<'_>, batch: &[(u64, Entry)]) -> io::Resul
                     rows.set_meta(&format!("{TABLE}{}", entry.schema.name), Some(&encode(entry)?))?;
                 }
                 Change::Seen(table) => rows.set_meta(&format!("{SEEN}{table:x}"), Some(&[]))?,
+                Change::Acceptor(name, acceptor) => {
+                    rows.set_meta(&format!("{ACCEPTOR}{name}"), Some(&encode(acceptor)?))?;
+                }
             }
         }
     }
@@ -343,6 +354,9 @@ fn load(engine: &Engine, ring: &Ring, world: &World) -> io::Result<(Catalogue, L
         rows.scan(table, KeyRange::ALL, Direction::Forward, &mut visit)?;
         outcome?;
     }
+    let acceptor =
+        |(name, bytes): &(String, Vec<u8>)| Ok((name[ACCEPTOR.len()..].to_owned(), decode(bytes)?));
+    let acceptors = rows.metas(ACCEPTOR)?.iter().map(acceptor).collect::<io::Result<_>>()?;
     let live = Live {
         next: 0,
         next_epoch,
@@ -352,6 +366,7 @@ fn load(engine: &Engine, ring: &Ring, world: &World) -> io::Result<(Catalogue, L
         queue: VecDeque::new(),
         seen,
         index,
+        acceptors,
     };
     Ok((tables, live))
 }
