@@ -57,6 +57,7 @@ impl System {
                     logs,
                     seed: spec.seeds.stream("store"),
                     under_test: true,
+                    has_started: false,
                 };
                 Ok(Self::Bundled(Bundled::start(options, Some(scratch)).await?))
             }

@@ -51,6 +51,8 @@ pub mod deployment;
 pub mod engine;
 #[doc(hidden)]
 pub mod expression;
+#[doc(hidden)]
+pub mod internal;
 pub mod item;
 pub mod leader;
 pub mod member;

@@ -14,6 +14,7 @@ use anyhow::{Context, anyhow};
 use clap::{Args, Subcommand};
 use growler_nemesis::cluster::Cluster;
 use growler_results::verdict::Verdict;
+use growler_store::internal::has_data;
 use growler_store::migration::migrate;
 use growler_store::node::Style;
 use growler_store::world::HostDisk;
@@ -24,9 +25,9 @@ use self::manifest::Manifest;
 use self::supervisor::Supervisor;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
-use crate::spec::{Store, StoreNode, Topology, any_seed, key_value};
+use crate::spec::{NodeState, Store, StoreNode, Topology, any_seed, key_value};
 use crate::target::{Bundled, BundledOptions, Scratch};
-use crate::terminal::say;
+use crate::terminal::{say, warn};
 
 /// Options of `growler store`.
 #[derive(Debug, Args)]
@@ -109,8 +110,7 @@ impl StoreCommand {
     }
 
     /// The store that the options ask for, in the shape that its data directory records.
-    fn shape(&self) -> Result<(Store, Vec<StoreNode>), CommandError> {
-        let stored = self.data.as_deref().map(Manifest::read).transpose().environment()?.flatten();
+    fn shape(&self, stored: Option<Manifest>) -> Result<(Store, Vec<StoreNode>), CommandError> {
         let given = Topology { zones: self.zones, cells: self.cells, regions: self.regions, spares: 0 };
         let (nodes, topology) = match &stored {
             Some(stored) => {
@@ -137,23 +137,28 @@ impl StoreCommand {
     }
 
     async fn serve(self) -> Result<Verdict, CommandError> {
-        let (chosen, roster) = self.shape()?;
+        let stored = self.data.as_deref().map(Manifest::read).transpose().environment()?.flatten();
+        let is_of_earlier_release = self.data.as_deref().is_some_and(Manifest::is_missing);
+        let has_started = stored.as_ref().map_or(is_of_earlier_release, |stored| stored.has_started);
+        let (chosen, roster) = self.shape(stored)?;
         if let Some(data) = &self.data {
             // Before the secret is replaced, which the running store still needs.
             if control::is_served(data) {
                 return Err(anyhow!("another store is running in {}", data.display())).environment();
             }
-            if self.zones.or(self.cells).or(self.regions).is_some() {
-                // Cells and regions would hide the tables that exist, and zones would be ignored.
-                if Manifest::is_missing(data) {
-                    let why = anyhow!(
-                        "the store in {} was created without --zones, --cells and --regions",
-                        data.display()
-                    );
-                    return Err(why).environment();
-                }
-                // A first start that is interrupted must not leave such a directory.
-                Manifest::new(&chosen, roster.clone()).write(data).environment()?;
+            // Cells and regions would hide the tables that exist, and zones would be ignored.
+            if is_of_earlier_release && self.zones.or(self.cells).or(self.regions).is_some() {
+                let why = anyhow!(
+                    "the store in {} was created without --zones, --cells and --regions",
+                    data.display()
+                );
+                return Err(why).environment();
+            }
+            if has_started {
+                report_lost_data(data, &roster);
+            } else {
+                // A first start that is interrupted must not look like the data of an earlier release.
+                Manifest::new(&chosen, roster.clone(), false).write(data).environment()?;
             }
             // Before the signal handler is installed, so that Ctrl-C ends a long migration at once.
             migrate_nodes(data, &roster).environment()?;
@@ -173,6 +178,7 @@ impl StoreCommand {
             data,
             seed: any_seed(),
             under_test: false,
+            has_started,
         };
         let store = tokio::select! {
             started = Bundled::start(options, scratch) => started.environment()?,
@@ -192,6 +198,22 @@ impl StoreCommand {
             None => Ok(Verdict::Pass),
             Some(exit) => Err(anyhow!("node {} crashed with {}", exit.node, exit.status)).environment(),
         }
+    }
+}
+
+fn report_lost_data(data: &Path, roster: &[StoreNode]) {
+    let running = roster.iter().filter(|node| node.state.runs());
+    let (intact, lost): (Vec<_>, Vec<_>) = running.partition(|node| has_data(&data.join(&node.name)));
+    for node in lost.into_iter().filter(|node| node.state == NodeState::Member) {
+        let outcome = if intact.iter().any(|other| other.cluster() == node.cluster()) {
+            String::from("it joins as a new node, and the others refill it")
+        } else {
+            format!(
+                "nor has any other node of {}, which starts empty",
+                node.cluster().as_deref().unwrap_or("the store")
+            )
+        };
+        warn(&format!("{} has no data in {}; {outcome}", node.name, data.join(&node.name).display()));
     }
 }
 

@@ -63,14 +63,20 @@ impl Bundled {
         let secret = Secret::create(&data.join(SECRET)).context("cannot write the cluster secret")?;
         let clocks = under_test.then(|| clock_pages(&layout, &observer)).transpose()?;
         let processes = NodeProcesses::new(network.clone());
+        let mut members = Vec::new();
         for Host { node, .. } in layout.hosts.iter().filter(|host| host.node.state != NodeState::Removed) {
-            let command = layout.command(&node.name, !node.is_founder, network.as_deref())?;
-            processes.declare(command, node.state == NodeState::Spare)?;
+            let rejoins = layout.must_rejoin(node);
+            let command = layout.command(&node.name, rejoins || !node.is_founder, network.as_deref())?;
+            processes.declare(command, rejoins || node.state == NodeState::Spare)?;
+            // A leaving node without data has nothing to hand over, and joining would undo its removal.
+            if node.state == NodeState::Member || (node.state == NodeState::Leaving && !rejoins) {
+                members.push(node.name.clone());
+            }
         }
         let (layout, maps) = (Mutex::new(layout), Mutex::default());
         let cluster = LocalCluster { store, layout, processes, network, clocks, observer, secret, maps };
         let bundled = Self { cluster: Arc::new(cluster), data, _scratch: scratch };
-        if let Err(e) = bundled.wait_until_ready().await {
+        if let Err(e) = bundled.wait_until_ready(&members).await {
             bundled.cluster.processes.shutdown().await?;
             let fatal = bundled.cluster.processes.fatal_error();
             let printed = fatal.map(|(node, message)| anyhow!("node {node}: {message}"));
@@ -82,10 +88,9 @@ impl Bundled {
         Ok(bundled)
     }
 
-    async fn wait_until_ready(&self) -> anyhow::Result<()> {
+    async fn wait_until_ready(&self, members: &[NodeName]) -> anyhow::Result<()> {
         let cluster = &self.cluster;
-        let members: Vec<_> = cluster.roster().filter(|node| node.state.runs()).collect();
-        for started in join_all(members.iter().map(|node| cluster.processes.start(&node.name))).await {
+        for started in join_all(members.iter().map(|node| cluster.processes.start(node))).await {
             started?;
         }
         let deadline = Instant::now() + READY;

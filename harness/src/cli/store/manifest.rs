@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
+use growler_store::internal::has_data;
 use serde::{Deserialize, Serialize};
 
 use crate::spec::{Store, StoreNode, Topology};
@@ -22,12 +23,27 @@ pub(super) struct Manifest {
     pub(super) archive: Option<PathBuf>,
     /// Removed nodes stay, so that no name or port is used twice.
     pub(super) nodes: Vec<StoreNode>,
+    /// False until the store is ready for the first time. Until then, a node without data has lost nothing.
+    #[serde(default = "earlier_releases_have_started")]
+    pub(super) has_started: bool,
+}
+
+fn earlier_releases_have_started() -> bool {
+    true
 }
 
 impl Manifest {
-    pub(super) fn new(store: &Store, nodes: Vec<StoreNode>) -> Self {
+    pub(super) fn new(store: &Store, nodes: Vec<StoreNode>, has_started: bool) -> Self {
         let Topology { zones, cells, regions, .. } = store.topology;
-        Self { founders: store.nodes, zones, cells, regions, archive: store.archive.clone(), nodes }
+        Self {
+            founders: store.nodes,
+            zones,
+            cells,
+            regions,
+            archive: store.archive.clone(),
+            nodes,
+            has_started,
+        }
     }
 
     pub(super) fn topology(&self) -> Topology {
@@ -36,7 +52,10 @@ impl Manifest {
 
     /// Whether a store has run in this directory and left no manifest, as earlier releases do.
     pub(super) fn is_missing(data: &Path) -> bool {
-        data.join("n1").exists() && !data.join(FILE).exists()
+        let is_node = |name: &str| name.strip_prefix('n').is_some_and(|number| number.parse::<u32>().is_ok());
+        let mut entries = fs::read_dir(data).into_iter().flatten().flatten();
+        !data.join(FILE).exists()
+            && entries.any(|entry| entry.file_name().to_str().is_some_and(is_node) && has_data(&entry.path()))
     }
 
     /// None for a new directory, one of an earlier release, or one whose nodes were all deleted.
@@ -61,8 +80,10 @@ impl Manifest {
         };
         let manifest =
             parse().with_context(|| format!("cannot read the list of nodes {}", file.display()))?;
-        let has_data = manifest.nodes.iter().any(|node| data.join(&node.name).exists());
-        Ok(has_data.then_some(manifest))
+        let mut directories = manifest.nodes.iter().map(|node| data.join(&node.name));
+        let is_used =
+            directories.any(|path| if manifest.has_started { path.exists() } else { has_data(&path) });
+        Ok(is_used.then_some(manifest))
     }
 
     /// Rejects options that contradict it.

@@ -205,7 +205,7 @@ impl<'a> Supervisor<'a> {
     }
 
     fn save(&self, nodes: Vec<StoreNode>) -> anyhow::Result<()> {
-        Manifest::new(&self.bundled.cluster.store, nodes).write(&self.bundled.data)
+        Manifest::new(&self.bundled.cluster.store, nodes, true).write(&self.bundled.data)
     }
 }
 

@@ -110,6 +110,12 @@ impl LocalCluster {
 
     /// Succeeds if every partition has a leader, or every node sees the other members as up. The error says what is missing.
     pub(super) async fn ready(&self) -> Result<(), String> {
+        if let Some(host) = self.running().iter().find(|host| self.processes.must_join(&host.node.name)) {
+            return Err(format!(
+                "node {} has no data, and its cluster has not admitted it; too few nodes may have their data",
+                host.node.name
+            ));
+        }
         if self.store.style == Style::Leader {
             let leaders = self.leaders().await;
             return match !leaders.is_empty() && leaders.values().all(Option::is_some) {
@@ -118,9 +124,18 @@ impl LocalCluster {
             };
         }
         let is_member = |node: &StoreNode| node.state == NodeState::Member;
+        let mut views = Vec::new();
         for (node, status) in self.statuses().await.into_iter().filter(|(node, _)| is_member(node)) {
             let members = status.map_err(|e| format!("node {}: {e}", node.name))?.members;
-            let mut peers = self.roster().filter(|peer| is_member(peer) && peer.cell == node.cell);
+            views.push((node, members));
+        }
+        // The others may have removed a node that was down for long, and ignore it now.
+        let is_listed = |peer: &StoreNode| {
+            views.iter().all(|(node, members)| node.cell != peer.cell || members.contains_key(&peer.name))
+        };
+        for (node, members) in views.iter().filter(|(node, _)| is_listed(node)) {
+            let mut peers =
+                self.roster().filter(|peer| is_member(peer) && peer.cell == node.cell && is_listed(peer));
             if peers.any(|peer| members.get(&peer.name).is_none_or(|state| state != "up")) {
                 return Err(format!("node {} cannot reach all its peers: {members:?}", node.name));
             }

@@ -1,5 +1,6 @@
 //! The bundled nodes' addresses, files and command lines.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::PathBuf;
@@ -8,6 +9,7 @@ use std::time::Duration;
 use anyhow::Context;
 use growler_nemesis::cluster::CLIENTS;
 use growler_nemesis::{Link, NodeCommand, ProxyNetwork};
+use growler_store::internal::has_data;
 
 use super::node_error::FatalError;
 use crate::spec::{NodeState, Store, StoreNode};
@@ -34,6 +36,8 @@ pub(crate) struct BundledOptions {
     pub(crate) seed: u64,
     /// Proxies, clock pages and volatile disks.
     pub(crate) under_test: bool,
+    /// Whether the store has been ready before, so that a node without data has lost it.
+    pub(crate) has_started: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -55,6 +59,8 @@ impl Host {
 pub(super) struct Layout {
     pub(super) hosts: Vec<Host>,
     options: BundledOptions,
+    /// The cells or regions, or the whole store, that have data from an earlier start. No node may found them again.
+    founded: BTreeSet<Option<String>>,
     /// Nobody else may take them while a node is down.
     ports: Ports,
 }
@@ -62,7 +68,10 @@ pub(super) struct Layout {
 impl Layout {
     pub(super) fn new(mut options: BundledOptions) -> anyhow::Result<Self> {
         let roster = std::mem::take(&mut options.roster);
-        let mut layout = Self { hosts: Vec::new(), options, ports: Ports::default() };
+        let is_intact = |node: &&StoreNode| node.state.runs() && has_data(&options.data.join(&node.name));
+        let intact = roster.iter().filter(|node| options.has_started && is_intact(node));
+        let founded = intact.map(StoreNode::cluster).collect();
+        let mut layout = Self { hosts: Vec::new(), options, founded, ports: Ports::default() };
         roster.into_iter().try_for_each(|node| layout.add(node).map(drop))?;
         Ok(layout)
     }
@@ -99,6 +108,11 @@ impl Layout {
 
     pub(super) fn directory(&self, node: &str) -> PathBuf {
         self.options.data.join(node)
+    }
+
+    /// Whether a node has lost its data, and its cluster has not.
+    pub(super) fn must_rejoin(&self, node: &StoreNode) -> bool {
+        self.founded.contains(&node.cluster()) && !has_data(&self.directory(&node.name))
     }
 
     pub(super) fn clock_page(&self, node: &str) -> PathBuf {
@@ -160,6 +174,9 @@ impl Layout {
         }
         if joins {
             args.extend(["--join".into(), "--advertise".into(), own.peer.to_string().into()]);
+        } else if self.founded.contains(&own.node.cluster()) && args.iter().any(|arg| arg == "--peer") {
+            // An interrupted attempt to rejoin leaves files, but no identity. A node that has one ignores this.
+            args.push("--join".into());
         }
         let log = self.log(node);
         std::fs::create_dir_all(options.logs.join(node))
