@@ -270,6 +270,11 @@ impl RemoveCommand {
         };
         if !wait.is_zero() {
             store.settle(&cell, wait, has_left).await.environment()?;
+            if store.data.is_none() {
+                // If it was down, a quorum store would keep its tombstones for that node's return.
+                let repeated = store.cells[&None].change(&AdminRequest::Remove { node: node.clone() }).await;
+                repeated.map_err(|why| anyhow!("cannot finish removing {node}: {why}")).environment()?;
+            }
             let rest = if store.data.is_some() { "" } else { "; stop its process and delete its data" };
             say(&format!("{node} has left{rest}"));
         }

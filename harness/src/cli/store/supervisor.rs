@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use growler_nemesis::cluster::{Membership, Processes};
+use growler_store::node::Style;
 use tokio::time::sleep;
 
 use super::control::{self, Listener, NodeStatus, Request, Response};
@@ -143,6 +144,9 @@ impl<'a> Supervisor<'a> {
             let names: Vec<_> = members.iter().map(|node| node.name.as_str()).collect();
             format!("there is no node `{name}`; the nodes are {}", names.join(", "))
         })?;
+        if node.state == NodeState::Removed {
+            self.report_erased(name).await;
+        }
         if node.state != NodeState::Member {
             return Ok(());
         }
@@ -171,6 +175,10 @@ impl<'a> Supervisor<'a> {
     }
 
     async fn stop_removed(&self) {
+        // An earlier run may have ended before it reported this.
+        for node in self.bundled.cluster.roster().filter(|node| node.state == NodeState::Removed) {
+            self.report_erased(&node.name).await;
+        }
         loop {
             sleep(CHECK_EVERY).await;
             for node in self.bundled.cluster.roster().filter(|node| node.state == NodeState::Leaving) {
@@ -194,9 +202,23 @@ impl<'a> Supervisor<'a> {
             .for_each(|known| known.state = NodeState::Removed);
         let saved = self.save(roster);
         let erased = if saved.is_ok() { self.bundled.cluster.erase(node).await } else { saved };
+        if erased.is_ok() {
+            self.report_erased(node).await;
+        }
         self.set_state(node, NodeState::Removed)?;
         say(&format!("removed {node}"));
         erased
+    }
+
+    /// A quorum store keeps its tombstones for a node that left while it was down, until that node is removed again.
+    async fn report_erased(&self, node: &str) {
+        let cluster = &self.bundled.cluster;
+        if cluster.store.style == Style::Quorum
+            && let Err(error) = cluster.leave(node, &[]).await
+        {
+            // Expected for a node that never joined. The next start or `remove` tries again.
+            tracing::info!("{error}");
+        }
     }
 
     fn set_state(&self, node: &str, state: NodeState) -> anyhow::Result<()> {
