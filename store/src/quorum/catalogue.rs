@@ -81,6 +81,11 @@ impl Catalogue {
         Merged { changed: Some(entry), dropped }
     }
 
+    /// Restores the knowledge that a table is gone, which its entry may no longer show.
+    pub(crate) fn note_dropped(&mut self, id: TableId) {
+        self.replaced.insert(id);
+    }
+
     /// The table of a name, unless it was deleted.
     #[must_use]
     pub fn live(&self, name: &str) -> Option<&TableEntry> {

@@ -118,12 +118,13 @@ impl Member for QuorumMember {
         let view = View::new(ring.clone(), &stored.roster, stored.pledged.as_ref(), &options);
         let cluster = Cluster::new(me, ring, view, options.quorum, membership, peers);
         let node = Arc::new(QuorumNode { world, options, cluster, replica });
+        let is_restart = stored.is_restart();
         let topology = Arc::new(Topology::new(&foundation, stored, node.clone()));
         let service = PeerService { node: node.clone(), topology: topology.clone() };
         let service = Administered { service: Arc::new(service), administration: topology.clone() };
         foundation.answer(&plan.peer_listen, Arc::new(service)).await?;
-        if foundation.nonce.is_some() {
-            // Clients must find the tables here from the first request on.
+        if foundation.nonce.is_some() || is_restart {
+            // Before it serves clients, it must learn which tables there are, and whether it has been removed.
             join(topology.announce(), node.exchange_tables_with_all()).await;
         }
 

@@ -307,7 +307,7 @@ impl Replica {
         let merged = self.inner.tables.write().merge(entry);
         let mut changes = Vec::new();
         changes.extend(merged.changed.clone().map(Change::Table));
-        if let Some(dropped) = merged.dropped.filter(|dropped| live.seen.contains(dropped)) {
+        if let Some(dropped) = merged.dropped {
             let hints = live.index.hints.of_table(dropped);
             changes.extend(hints.iter().map(|hint| Change::Remove { table: HINTS, key: hint.to_bytes() }));
             changes.push(Change::Drop { table: dropped });

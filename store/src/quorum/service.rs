@@ -60,6 +60,12 @@ impl QuorumNode {
             {
                 Answer::Refused(format!("{from} has been removed from the cluster"))
             }
+            // The sender has missed a deletion. This node must not count towards its quorum.
+            Request::Keep { table, .. } | Request::Fetch { table, .. } | Request::Page { table, .. }
+                if !replica.tables(|tables| tables.keeps(table)) =>
+            {
+                Answer::Refused(String::from("the table has been deleted"))
+            }
             Request::Coordinate { ref mutation, .. }
                 if !cluster.may_coordinate(cluster.view().placement(mutation.key.partition_hash())) =>
             {

@@ -116,6 +116,10 @@ impl Stored {
         self.disk + self.starts
     }
 
+    pub(crate) fn is_restart(&self) -> bool {
+        self.starts > 1
+    }
+
     async fn save(&self, engine: &Engine) -> io::Result<()> {
         let bytes = postcard::to_stdvec(self).map_err(io::Error::other)?;
         engine.write(OWN_GROUP, |rows| rows.set_meta(ROSTER, Some(&bytes))).await?;

@@ -42,6 +42,8 @@ const NEXT_EPOCH: &str = "next-epoch";
 const TABLE: &str = "table/";
 /// Metadata: there are rows of a table; its number in hexadecimal follows.
 const SEEN: &str = "rows/";
+/// Metadata: a table was deleted; its number in hexadecimal follows.
+const DROPPED: &str = "dropped/";
 
 /// One change. A variant is never removed or reordered: they are on disk.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -243,7 +245,10 @@ fn apply_entries(rows: &mut GroupWrite<'_>, batch: &[(u64, Entry)]) -> io::Resul
             match change {
                 Change::Put { table, key, row } => rows.put(*table, key, &encode(row)?)?,
                 Change::Remove { table, key } => rows.delete(*table, key)?,
-                Change::Drop { table } => rows.clear_table(*table)?,
+                Change::Drop { table } => {
+                    rows.clear_table(*table)?;
+                    rows.set_meta(&format!("{DROPPED}{table:x}"), Some(&[]))?;
+                }
                 Change::Table(entry) => {
                     rows.set_meta(&format!("{TABLE}{}", entry.schema.name), Some(&encode(entry)?))?;
                 }
@@ -334,7 +339,10 @@ fn load(engine: &Engine, ring: &Ring, world: &World) -> io::Result<(Catalogue, L
     for (_, entry) in rows.metas(TABLE)? {
         tables.merge(decode(&entry)?);
     }
-    let number = |name: &str| TableId::from_str_radix(name.strip_prefix(SEEN)?, 16).ok();
+    let number = |name: &str| TableId::from_str_radix(name.split_once('/')?.1, 16).ok();
+    for id in rows.metas(DROPPED)?.iter().filter_map(|(name, _)| number(name)) {
+        tables.note_dropped(id);
+    }
     let seen: BTreeSet<TableId> = rows.metas(SEEN)?.iter().filter_map(|(name, _)| number(name)).collect();
     let next_epoch = rows.meta(NEXT_EPOCH)?.map_or(Ok(1), |bytes| decode(&bytes))?;
     let mut index = Index::default();
