@@ -20,6 +20,10 @@ const UNCONFIRMED: &str = "unconfirmed";
 /// The pause between two rounds of questions.
 const POLL: Duration = Duration::from_millis(25);
 
+/// How long a founder waits for all others before a majority will do. Nodes that lost their disks together are such a
+/// majority, and the peer that knows better may be starting too.
+const GRACE: Duration = Duration::from_secs(3);
+
 /// How long a peer's request waits for the confirmation.
 const PATIENCE: Duration = Duration::from_secs(1);
 
@@ -52,11 +56,12 @@ impl Confirmation {
         })
     }
 
-    /// Waits until a majority of the founders, this one included, has no record that it ran before.
+    /// Waits until the other founders have no record that this one ran before; after [`GRACE`], a majority that includes it.
     ///
     /// # Errors
     /// One of them has such a record.
     pub(crate) async fn obtain(&self) -> io::Result<()> {
+        let grace_ends = self.world.clock.now() + GRACE;
         while !self.given.initialized() {
             let ask =
                 async |peer: &String| admin::call(&self.world, &self.secret, peer, &AdminRequest::Map).await;
@@ -65,10 +70,14 @@ impl Confirmation {
             if views.iter().any(|view| view.knows_of_earlier(&self.name)) {
                 return Err(io::Error::other(
                     "this node started with an empty directory, but its peers know that it ran before; \
-                     empty the directory again and restart the node, and it will join as a new one",
+                     empty the directory again and restart the node with --join",
                 ));
             }
-            if (views.len() + 1) * 2 <= self.peers.len() + 1 {
+            let needed = match self.world.clock.now() < grace_ends {
+                true => self.peers.len(),
+                false => self.peers.len().div_ceil(2),
+            };
+            if views.len() < needed {
                 self.world.clock.sleep(POLL).await;
                 continue;
             }
