@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
+mod tables;
+
 use std::time::Duration;
 
 use crate::clusters::cluster::quorum::{QuorumCluster, bare, delete, get, put, put_with};
