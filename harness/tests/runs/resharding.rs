@@ -3,10 +3,11 @@
 
 use std::os::unix::fs::PermissionsExt;
 
+use nix::sys::signal::{Signal, kill};
 use serde_json::{Value, json};
 
 use crate::support::store::Store;
-use crate::support::{children_of, code, eventually, latest, run, stderr, stdout};
+use crate::support::{children_of, code, eventually, latest, processes_with, run, stderr, stdout};
 
 const CREATE: &str = r#"{"TableName": "items", "BillingMode": "PAY_PER_REQUEST",
     "AttributeDefinitions": [{"AttributeName": "pk", "AttributeType": "S"}],
@@ -95,6 +96,79 @@ fn each_cell_has_its_own_map() {
     }
     assert!(admin(data, &["split"], 254).contains("--cell: c1, c2"));
     assert_eq!(store.stop(), Some(0));
+}
+
+fn create_and_write(store: &Store) {
+    eventually("the table exists", || {
+        store.ask(0, "CreateTable", CREATE, &[]);
+        store.ask(0, "DescribeTable", r#"{"TableName": "items"}"#, &[]).status == 200
+    });
+    let put = json!({"TableName": "items", "Item": key(1)}).to_string();
+    eventually("a write succeeds", || store.ask(0, "PutItem", &put, &[]).status == 200);
+}
+
+/// Restarts the store once for each of `losses`: with the first node's directory missing, and the others' empty.
+fn survives_lost_directories(options: &[&str], losses: &[&[usize]]) {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().to_str().unwrap();
+    let start = || Store::start(&[options, &["--nodes", "3", "--data", data]].concat());
+    let mut store = start();
+    let nodes = store.urls().len();
+    create_and_write(&store);
+    let get = json!({"TableName": "items", "Key": key(1), "ConsistentRead": true}).to_string();
+    for lost in losses {
+        eventually("every cluster settles", || {
+            maps(data).as_array().unwrap().iter().all(|map| map["is_settled"] == true)
+        });
+        assert_eq!(store.stop(), Some(0));
+        for number in *lost {
+            let node = directory.path().join(format!("n{number}"));
+            std::fs::remove_dir_all(&node).unwrap();
+            if *number > 1 {
+                std::fs::create_dir(&node).unwrap();
+            }
+        }
+        store = start();
+        assert_eq!(store.urls().len(), nodes, "the store did not start without {lost:?}");
+        eventually("the item is there", || {
+            store.ask(lost[0] - 1, "GetItem", &get, &[]).body["Item"] == key(1)
+        });
+    }
+    assert_eq!(store.stop(), Some(0), "no node has crashed");
+}
+
+#[test]
+fn a_leader_store_starts_without_a_directory() {
+    survives_lost_directories(&["--zones", "3"], &[&[1], &[2], &[1]]);
+}
+
+#[test]
+fn a_quorum_store_starts_without_most_directories() {
+    survives_lost_directories(
+        &["--store", "quorum", "--set", "partitions=8", "--set", "w=3"],
+        &[&[1], &[2, 3]],
+    );
+}
+
+#[test]
+fn cells_and_regions_start_without_a_directory_each() {
+    for option in ["--cells", "--regions"] {
+        survives_lost_directories(&[option, "2"], &[&[1, 5]]);
+    }
+}
+
+#[test]
+fn removing_a_crashed_node_does_not_stop_the_collection_of_tombstones() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().to_str().unwrap();
+    let store = Store::start(&["--store", "quorum", "--nodes", "4", "--set", "partitions=8", "--data", data]);
+    create_and_write(&store);
+    let [node] = processes_with(&format!("{data}/n4"))[..] else { panic!("n4 is not one process") };
+    kill(node, Signal::SIGKILL).unwrap();
+    admin(data, &["remove", "n4", "--wait", "90s"], 0);
+    let delete = json!({"TableName": "items", "Key": key(1)}).to_string();
+    eventually("a delete succeeds", || store.ask(0, "DeleteItem", &delete, &[]).status == 200);
+    eventually("the tombstone is collected", || (0..3).all(|node| store.status(node)["keys"] == 0));
 }
 
 /// A short run must pass, with each of these faults in its plan and its shape recorded.

@@ -218,6 +218,24 @@ async fn a_founder_that_lost_its_disk_and_reaches_no_peer_never_takes_its_old_pl
 }
 
 #[tokio::test]
+async fn founders_that_lost_their_disks_together_found_no_second_cluster() {
+    let mut cluster = begin(3, 1, &[], Bugs::NONE).await;
+    settled(&cluster).await;
+    for name in ["n1", "n2", "n3"] {
+        cluster.end(name).await;
+    }
+    for name in ["n1", "n2"] {
+        cluster.wipe(name);
+        cluster.begin(name).await;
+    }
+    cluster.sleep(SECOND).await;
+    cluster.begin("n3").await;
+    for name in ["n1", "n2"] {
+        assert!(cluster.failure(name).await.to_string().contains("restart the node with --join"));
+    }
+}
+
+#[tokio::test]
 async fn a_move_whose_target_dies_is_abandoned_and_made_when_it_is_back() {
     for delay in [0, 100] {
         let mut cluster = begin(3, 2, &[], Bugs::NONE).await;

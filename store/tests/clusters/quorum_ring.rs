@@ -299,6 +299,31 @@ async fn a_node_that_stays_down_is_replaced_and_resurrects_nothing_when_it_retur
 }
 
 #[tokio::test]
+async fn a_crashed_node_that_was_removed_for_good_neither_serves_nor_spreads_deleted_items() {
+    let mut cluster =
+        QuorumCluster::start(4, Options { anti_entropy: true, ..options(Quorum::Sloppy) }).await;
+    let deleted = cluster.key_owned_by(&["n2", "n3", "n4"]);
+    put(cluster.node("n4"), &deleted, 1).await.unwrap();
+    cluster.sleep(SECOND).await;
+    cluster.kill("n4");
+    // As `growler store remove` does.
+    for _ in 0..2 {
+        remove(&cluster, "n1", "n4").await.unwrap();
+        settled(&cluster, &["n1", "n2", "n3"]).await;
+    }
+    delete(cluster.node("n1"), &deleted).await.unwrap();
+    let is_collected =
+        |cluster: &QuorumCluster| ["n1", "n2", "n3"].iter().all(|node| cluster.rows(node).is_empty());
+    cluster.eventually("collection", async || is_collected(&cluster).then_some(())).await;
+    // Until the replicas have forgotten that they collected it.
+    cluster.sleep(SECOND * 65).await;
+    cluster.begin("n4").await;
+    assert_eq!(get(cluster.node("n4"), &deleted).await, Ok(None));
+    cluster.sleep(SECOND * 2).await;
+    assert!(is_collected(&cluster) && !cluster.row("n4", &deleted).is_empty());
+}
+
+#[tokio::test]
 async fn writes_to_a_minority_with_a_stale_ring_survive_its_removal() {
     let cluster =
         QuorumCluster::deployed(5, options(Quorum::Sloppy), replacing_after("2s"), Bugs::NONE).await;
