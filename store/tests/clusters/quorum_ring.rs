@@ -324,6 +324,18 @@ async fn a_crashed_node_that_was_removed_for_good_neither_serves_nor_spreads_del
 }
 
 #[tokio::test]
+async fn a_minority_that_nodes_join_does_not_remove_the_majority() {
+    let mut cluster =
+        QuorumCluster::deployed(3, options(Quorum::Sloppy), replacing_after("2s"), Bugs::NONE).await;
+    cluster.part(&["n1", "n2"], &["n3", "n4", "n5"]);
+    cluster.join("n4").await;
+    cluster.join("n5").await;
+    cluster.sleep(SECOND * 8).await;
+    cluster.heal();
+    settled(&cluster, &["n1", "n2", "n3", "n4", "n5"]).await;
+}
+
+#[tokio::test]
 async fn writes_to_a_minority_with_a_stale_ring_survive_its_removal() {
     let cluster =
         QuorumCluster::deployed(5, options(Quorum::Sloppy), replacing_after("2s"), Bugs::NONE).await;

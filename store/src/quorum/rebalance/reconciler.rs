@@ -115,8 +115,16 @@ impl Reconciler {
         // A minority must not remove the majority, nor count the time for which it is cut off.
         let has_majority = down.len() * 2 < roster.live().count();
         down_since.retain(|id, _| has_majority && down.contains(&id));
+        // Nodes that join a minority do not make it a majority: both sides could then create tables.
+        let members: Vec<_> = roster.live().filter(|(id, _)| roster.stable.members.contains(*id)).collect();
+        let is_outvoted = members.iter().filter(|(id, _)| down.contains(id)).count() * 2 > members.len();
         for id in down.into_iter().filter(|_| has_majority) {
-            let grace = if roster.state(id) == NodeState::Leaving { LEAVING_GRACE } else { Duration::MAX };
+            let is_leaving = roster.state(id) == NodeState::Leaving;
+            if is_outvoted && !is_leaving {
+                down_since.remove(id);
+                continue;
+            }
+            let grace = if is_leaving { LEAVING_GRACE } else { Duration::MAX };
             let since = *down_since.entry(id.clone()).or_insert(now);
             if now.saturating_since(since) >= self.replace_after.min(grace) {
                 let remove = |stored: &mut Stored| {
