@@ -34,7 +34,7 @@ use super::catalogue::{Catalogue, Merged, TableEntry, TableId};
 use super::hints::{HINTS, HintKey, Key};
 use super::paxos::Acceptor;
 use super::ring::Ring;
-use super::version::{Actor, Context, Hasher, Resolve, Rules, State, Version, Write};
+use super::version::{Actor, Context, Hasher, Resolve, Rules, State, Version, Write, take_batch};
 use crate::bugs::Bug;
 use crate::engine::{Engine, GroupId, GroupRows, GroupWal};
 use crate::item::Item;
@@ -270,14 +270,14 @@ impl Replica {
         Ok(())
     }
 
-    /// The durable hints for a node, up to `limit`, with their states.
+    /// The durable hints for a node, up to `limit` or a few megabytes, with their states.
     pub fn hints_for(&self, node: &str, limit: usize) -> io::Result<Vec<(HintKey, State)>> {
         let hints = self.inner.live.lock().index.hints.of_node(node, limit);
         let with_state = hints.into_iter().map(|hint| {
             let state = self.row(HINTS, &hint.to_bytes())?;
             Ok((hint, state))
         });
-        let found: Vec<_> = with_state.collect::<io::Result<_>>()?;
+        let found = take_batch::<_, io::Error>(with_state)?;
         Ok(found.into_iter().filter(|(_, state)| !state.is_empty()).collect())
     }
 

@@ -15,7 +15,7 @@ use super::node::QuorumNode;
 use super::rebalance::topology::{MARKER, Topology};
 use super::replica::Limits;
 use super::ring::PartitionId;
-use super::version::State;
+use super::version::{State, take_batch};
 use super::wire::{Answer, Keyed, Request, encode};
 use crate::peer::Service;
 
@@ -136,7 +136,7 @@ impl QuorumNode {
         differ.map(|(table, partition, _)| (*table, *partition, inner(*table, *partition))).collect()
     }
 
-    /// Merges states durably, and returns the results that differ from what was sent.
+    /// Merges states durably, and returns a batch of the results that differ from what was sent. A later comparison finds the rest.
     async fn exchange_rows(&self, table: TableId, rows: Vec<Keyed>) -> io::Result<Vec<Keyed>> {
         let mut durable = Vec::new();
         let mut sent: Vec<(Key, u64)> = Vec::new();
@@ -147,13 +147,10 @@ impl QuorumNode {
         for durable in durable {
             durable.wait().await?;
         }
-        let mut differing = Vec::new();
-        for (key, digest) in sent {
-            let state = self.replica.row(table, &key)?;
-            if state.digest() != digest {
-                differing.push((key, state));
-            }
-        }
-        Ok(differing)
+        let differing = sent.into_iter().filter_map(|(key, digest)| {
+            let state = self.replica.row(table, &key);
+            state.map(|state| (state.digest() != digest).then_some((key, state))).transpose()
+        });
+        take_batch(differing)
     }
 }

@@ -32,6 +32,24 @@ pub use super::options::Resolve;
 use crate::api::backend::Timestamp;
 use crate::bugs::{Bug, Bugs};
 use crate::item::Item;
+use crate::item::size::item_size;
+
+/// Takes states until they amount to a few megabytes, so that a batch of large items still fits a peer's frame.
+pub(crate) fn take_batch<K, E>(
+    states: impl Iterator<Item = Result<(K, State), E>>,
+) -> Result<Vec<(K, State)>, E> {
+    const BYTES: usize = 4 << 20;
+    let (mut batch, mut bytes) = (Vec::new(), 0);
+    for next in states {
+        let (key, state) = next?;
+        bytes += state.size();
+        batch.push((key, state));
+        if bytes >= BYTES {
+            break;
+        }
+    }
+    Ok(batch)
+}
 
 /// One write's value that nothing has superseded.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -123,6 +141,11 @@ impl State {
             hasher.event(&version.dot.actor, version.dot.counter);
         }
         hasher.finish()
+    }
+
+    /// The size of all its items.
+    pub(crate) fn size(&self) -> usize {
+        self.versions.iter().filter_map(|version| version.value.as_ref()).map(item_size).sum()
     }
 
     fn has(&self, dot: &Dot) -> bool {

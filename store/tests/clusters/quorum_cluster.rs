@@ -6,10 +6,12 @@ mod tables;
 
 use std::time::Duration;
 
-use crate::clusters::cluster::quorum::{QuorumCluster, bare, delete, get, put, put_with};
-use crate::clusters::cluster::{things, value_of};
+use crate::clusters::cluster::quorum::{QuorumCluster, bare, delete, get, put, put_with, write};
+use crate::clusters::cluster::{item, primary, things, value_of};
 use futures_util::future::join_all;
 use growler_store::api::backend::{Ask, BackendError};
+use growler_store::item::AttributeValue;
+use growler_store::mutation::Action;
 use growler_store::quorum::options::{Options, Quorum};
 
 #[tokio::test]
@@ -114,6 +116,24 @@ async fn anti_entropy_settles_what_no_read_and_no_hint_does() {
         let state = cluster.agreed(key).await;
         assert_eq!(value_of(state.shown().and_then(|version| version.value.as_ref())), Some(7), "{key}");
     }
+}
+
+#[tokio::test]
+async fn anti_entropy_repairs_more_than_fits_a_frame() {
+    let options = Options { anti_entropy: true, n: 2, w: 1, partitions: 2, ..bare() };
+    let mut cluster = QuorumCluster::start(2, options).await;
+    cluster.kill("n2");
+    let partition_of = |key: &String| cluster.node("n1").partition_of("things", &primary(key));
+    let keys = (0..).map(|n| format!("key{n}")).filter(|key| partition_of(key).unwrap() == "r0");
+    for key in keys.take(175) {
+        let mut large = item(&key, 1);
+        large.insert(String::from("filler"), AttributeValue::S("x".repeat(390_000)));
+        write(cluster.node("n1"), &key, Action::Put(large), &Ask::default()).await.unwrap();
+    }
+    cluster.begin("n2").await;
+    cluster
+        .eventually("the repair", async || (cluster.member("n2").replica().keys() == 175).then_some(()))
+        .await;
 }
 
 #[tokio::test]

@@ -16,6 +16,7 @@ use crate::quorum::merkle::FAN_OUT;
 use crate::quorum::node::QuorumNode;
 use crate::quorum::peers::{AskError, odd};
 use crate::quorum::ring::PartitionId;
+use crate::quorum::version::take_batch;
 use crate::quorum::wire::{Answer, Keyed, Request};
 
 /// The most states in one request.
@@ -125,11 +126,12 @@ impl QuorumNode {
             answer => return Err(odd(&answer)),
         };
         let keys: BTreeSet<&Key> = ours.keys().chain(theirs.keys()).collect();
-        let differing: Vec<&Key> =
-            keys.into_iter().filter(|key| ours.get(*key) != theirs.get(*key)).collect();
-        for part in differing.chunks(BATCH) {
-            let rows = part.iter().map(|key| Ok(((*key).clone(), self.replica.row(table, key)?)));
-            let rows: Vec<Keyed> = rows.collect::<io::Result<_>>().map_err(unreadable)?;
+        let differing = keys.into_iter().filter(|key| ours.get(*key) != theirs.get(*key));
+        let mut differing = differing.cloned().collect::<Vec<Key>>().into_iter();
+        while differing.len() > 0 {
+            let rows = differing.by_ref().take(BATCH);
+            let rows = rows.map(|key| self.replica.row(table, &key).map(|state| (key, state)));
+            let rows = take_batch(rows).map_err(unreadable)?;
             let answer = self.exchange(peer, table, rows).await?;
             for (key, state) in answer {
                 self.replica.merge(table, &key, &state).map_err(unreadable)?;
