@@ -331,8 +331,16 @@ async fn a_minority_that_nodes_join_does_not_remove_the_majority() {
     cluster.join("n4").await;
     cluster.join("n5").await;
     cluster.sleep(SECOND * 8).await;
+    assert_eq!(cluster.administer("n3", AdminRequest::Map).await.unwrap().nodes.len(), 5);
     cluster.heal();
-    settled(&cluster, &["n1", "n2", "n3", "n4", "n5"]).await;
+    // The majority may remove n3, which it has missed for long, as soon as it learns of nodes that can replace it.
+    let has_grown = async || {
+        cluster.sleep(SECOND / 5).await;
+        let map = cluster.administer("n1", AdminRequest::Map).await.ok()?;
+        let names = map.nodes.iter().map(|node| node.name.as_str()).filter(|name| *name != "n3");
+        (map.is_settled && names.eq(["n1", "n2", "n4", "n5"])).then_some(())
+    };
+    cluster.eventually("a settled ring with the majority and the new nodes", has_grown).await;
 }
 
 #[tokio::test]
