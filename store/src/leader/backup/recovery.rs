@@ -117,10 +117,14 @@ impl Archiver {
             (earliest, manifest.latest_ms.max(earliest))
         };
         for manifest in series {
-            let begins = manifest.earliest_ms(0);
-            if let Some(lost) = manifest.lost_since_ms.filter(|lost| (*lost..begins).contains(&at_ms)) {
-                let before = series.iter().map(|other| other.latest_ms).filter(|latest| *latest < at_ms);
-                return in_gap(at_ms, (before.fold(lost, u64::max), Some(begins)));
+            let Some(lost_ms) = manifest.lost_since_ms else { continue };
+            // An earlier series of the table may have come back.
+            let earlier = series.iter().filter(|other| other.table_id == manifest.table_id);
+            let last_ms =
+                earlier.map(|other| other.latest_ms).filter(|latest| (1..at_ms).contains(latest)).max();
+            let (from, to) = (last_ms.unwrap_or(lost_ms), manifest.earliest_ms(0));
+            if (from..to).contains(&at_ms) {
+                return in_gap(at_ms, (from, Some(to)));
             }
         }
         let spans: Vec<_> = series.iter().map(span).map(|(from, to)| format!("{from} to {to}")).collect();
