@@ -16,6 +16,11 @@
 //! - Their settings are tags with reserved keys (`compat/table.rs`), and their cursors are feeds with reserved numbers.
 //! - A change record is followed by a `Trailer`. Decoding must ignore whatever follows a value.
 //! - The engine tables `0xfffc << 48 | table` hold the items' versions and tombstones, `0xfffb << 48 | table` the conflict log.
+//!
+//! # Format 5
+//!
+//! Again only the version changes. Older releases would skip the new `Control` values, serve a table that is closed for its
+//! deletion (`Archiving::is_closing`), and fail on the votes on table names in a quorum node's log.
 
 mod format1;
 
@@ -27,6 +32,7 @@ use crate::world::{Disk, World};
 const STEPS: &[Upgrade] = &[
     Upgrade { from: 1, to: 3, converter: Some(format1::converter) },
     Upgrade { from: 3, to: 4, converter: None },
+    Upgrade { from: 4, to: 5, converter: None },
 ];
 
 /// Brings the data directory of `node` to the current format, and returns the format it had if that was an older one.

@@ -92,7 +92,7 @@ fn format_3_only_gets_a_new_version() {
             assert_eq!(migrate(&disk, "n1").is_ok(), step == whole.steps());
             let disk = disk.restart(Crash::Torn(step));
             migrate(&disk, "n1").unwrap();
-            assert_eq!(read(&disk, "VERSION"), b"growler-store 4\nnode n1\n");
+            assert_eq!(read(&disk, "VERSION"), b"growler-store 5\nnode n1\n");
             for name in ["tables.redb", SEGMENT] {
                 assert!(read(&disk, name) == std::fs::read(node.join(name)).unwrap(), "step {step}: {name}");
             }

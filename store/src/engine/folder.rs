@@ -12,8 +12,8 @@ use crate::world::{Disk, DiskLock, OpenMode};
 const LOCK: &str = "LOCK";
 const VERSION_FILE: &str = "VERSION";
 const TEMPORARY: &str = "VERSION.unborn";
-/// The format of the directory as a whole: 4 since clusters change shape. [`crate::migration`] describes it.
-const VERSION: u32 = 4;
+/// The format of the directory as a whole. [`crate::migration`] describes it.
+const VERSION: u32 = 5;
 const NAME: &str = "growler-store";
 const STAGED: &str = " staged";
 

@@ -1,4 +1,4 @@
-//! What format 4 promises of a data directory.
+//! What the current format promises of a data directory.
 
 use std::ops::ControlFlow;
 use std::path::Path;
