@@ -2,7 +2,8 @@
 //!
 //! A request changes only this region's catalogue. The catalogue's leader then announces each version of the table to the other
 //! regions, which merge it and respond with theirs. A region that is announced as new creates its table. Each region advances
-//! its own replica: to active once all others have backfilled it, and to deleted once it has sent them its last writes.
+//! its own replica: to active once all others have backfilled it and its indexes have those items, and to deleted once it has
+//! sent them its last writes.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -10,7 +11,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 use parking_lot::Mutex;
 use serde::Serialize;
 
@@ -24,13 +25,14 @@ use crate::item::cursor;
 use crate::item::definition::{Settings, TableDefinition};
 use crate::item::global::{GlobalTable, Mode, ReplicaState};
 use crate::item::replicas::{ReplicaChange, merge, replica_of};
-use crate::leader::background::jobs::supervise;
+use crate::leader::background::jobs::{POLL, supervise};
 use crate::leader::protocol::command::{TableId, TableState};
-use crate::leader::protocol::operation::{Operation, Outcome};
+use crate::leader::protocol::map::PartitionState;
+use crate::leader::protocol::operation::{Operation, Outcome, Query};
 use crate::leader::protocol::row_format::{conflicts_of, decode};
 use crate::leader::protocol::table::Table;
-use crate::leader::protocol::wire::encode;
-use crate::leader::route::partitions::{is_drained, rows};
+use crate::leader::protocol::wire::{GroupId, encode};
+use crate::leader::route::partitions::{is_drained, rows, unexpected};
 use crate::leader::route::{Router, unavailable, unreadable};
 use crate::leader::tables::Tables;
 
@@ -146,6 +148,36 @@ impl GlobalTables {
         join_all(asked).await.into_iter().map(|outcome| outcome.map(part)).collect()
     }
 
+    /// Waits until the global indexes have the changes made so far. They need not drain, since other regions keep writing.
+    async fn await_indexes(&self, entry: &Table) -> Result<(), BackendError> {
+        let mut waits = Vec::new();
+        for (group, partition) in &self.router.map().partitions {
+            for index in &entry.schema.extras.global {
+                let log = Query::Log { table: entry.id, cursor: index.id, after: None };
+                waits.push(self.await_cursor(*group, partition.state == PartitionState::Closed, log));
+            }
+        }
+        try_join_all(waits).await.map(drop)
+    }
+
+    /// Waits until the records that `log` returns all follow the present end of a partition's log.
+    async fn await_cursor(&self, group: GroupId, is_closed: bool, log: Query) -> Result<(), BackendError> {
+        let mut first_end = None;
+        loop {
+            let page = match self.router.route(group, Operation::Query(log.clone())).await? {
+                Outcome::Log(page) if page.is_sealed == is_closed => page,
+                Outcome::Log(_) => return Err(unavailable("a partition is being split")),
+                Outcome::NoSuchTable | Outcome::Sealed if is_closed => return Ok(()),
+                other => return Err(unexpected(&other)),
+            };
+            let end = *first_end.get_or_insert(page.end);
+            if page.records.first().is_none_or(|(at, _)| *at > end) {
+                return Ok(());
+            }
+            self.router.clock.sleep(POLL).await;
+        }
+    }
+
     /// Begins to remove this region's replica.
     pub(crate) async fn leave(&self, entry: Table) -> Result<Table, BackendError> {
         if entry.global().is_some_and(|global| global.mode == Mode::Strong && !global.is_leaving()) {
@@ -198,7 +230,10 @@ impl GlobalTables {
         }
         let next = match global.state() {
             ReplicaState::Deleted => return self.tables.remove(&entry).await,
-            ReplicaState::Creating if is_backfilled => ReplicaState::Active,
+            ReplicaState::Creating if is_backfilled => {
+                self.await_indexes(&entry).await?;
+                ReplicaState::Active
+            }
             ReplicaState::Active if others.is_empty() => return self.dissolve(entry).await,
             ReplicaState::Deleting => {
                 let cursors: Vec<_> =

@@ -1,8 +1,9 @@
 //! Sends a partition's writes to the other regions of its global tables.
 //!
 //! The partition's leader reads the change log through one cursor per region, a page at a time, so a backlog stays on disk. A
-//! new cursor first gets the items and tombstones that are there. Progress is noted in the partition's log now and then; the
-//! next leader resumes there, and what it sends twice changes nothing.
+//! new cursor first gets the items and tombstones that are there, and is filled once it also has the writes made meanwhile.
+//! Progress is noted in the partition's log now and then; the next leader resumes there, and what it sends twice changes
+//! nothing.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -50,6 +51,8 @@ struct Progress {
     feed: Feed,
     /// During the backfill: whether it has reached the tombstones, and the last key sent.
     backfill: (bool, Option<Vec<u8>>),
+    /// The end of the log when the backfill read its last page.
+    backfill_end: Option<u64>,
     noted: (Feed, Mono),
 }
 
@@ -89,8 +92,8 @@ impl Replicator {
                 if skips {
                     feed.through = place(status.last_log.unwrap_or(0) + 1, 0);
                 }
-                let begin =
-                    Progress { feed, backfill: (false, None), noted: (feed, self.router.clock.now()) };
+                let noted = (feed, self.router.clock.now());
+                let begin = Progress { feed, backfill: (false, None), backfill_end: None, noted };
                 let progress = cursors.entry(id).or_insert(begin);
                 match self.step(member, entry, (global, region, id.1), progress).await {
                     Ok(is_busy) => has_more |= is_busy,
@@ -119,12 +122,14 @@ impl Replicator {
         // Before the records are read, so that none can follow them.
         let is_sealed = member.state().position().phase.is_sealed();
         let (mut feed, mut backfill, mut has_more) = (progress.feed, progress.backfill.clone(), true);
-        let updates = if feed.is_filled {
+        let mut backfill_end = progress.backfill_end;
+        let updates = if feed.is_filled || backfill_end.is_some() {
             let records = changelog::exported(&member.state().rows(), entry.id, feed.through);
             let records = records.map_err(unreadable)?;
             has_more = !records.is_empty();
             feed.through =
                 records.last().map_or(if is_sealed { FINISHED } else { feed.through }, |(at, _)| *at);
+            feed.is_filled |= !has_more || Some(feed.through) >= backfill_end;
             let updates = records.into_iter().map(|(_, both)| both);
             updates
                 .filter_map(|(record, trailer)| Some((trailer.key, trailer.update?.with_item(record.new))))
@@ -136,7 +141,8 @@ impl Replicator {
             let rows = member.state().rows();
             let page = next_backfill(&rows, entry.id, &global.mode, &mut backfill);
             let (updates, is_last) = page.map_err(unreadable)?;
-            feed.is_filled = is_last;
+            let applied = member.state().position().applied.map_or(0, |id| id.index);
+            backfill_end = is_last.then(|| place(applied + 1, 0));
             updates
         };
         if !updates.is_empty() {
@@ -145,7 +151,7 @@ impl Replicator {
                 return Err(unavailable("the region cannot take some of the writes yet"));
             }
         }
-        (progress.feed, progress.backfill) = (feed, backfill);
+        (progress.feed, progress.backfill, progress.backfill_end) = (feed, backfill, backfill_end);
         let (noted, at) = progress.noted;
         if noted != feed && (noted.is_filled != feed.is_filled || self.router.clock.now() - at >= NOTES) {
             note(&self.router, member.id(), entry.id, cursor, feed).await?;
