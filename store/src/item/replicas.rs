@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::definition::TableDefinition;
 use super::extras::{Stream, View};
-use super::global::{GlobalTable, Mode, Replica, ReplicaState, Resolution};
+use super::global::{GlobalTable, Mode, Replica, ReplicaId, ReplicaState, Resolution};
 use super::index::Index;
 use super::schema::TableSchema;
 
@@ -130,7 +130,25 @@ pub(crate) fn replica_of(other: &TableDefinition, region: &str) -> TableDefiniti
     table
 }
 
-/// Adds what another region knows of the same global table.
+/// Notes that a region does not have the replica `id`.
+pub(crate) fn note_absent(table: &mut TableDefinition, region: &str, id: ReplicaId) {
+    let Some(global) = table.settings.global.as_mut().filter(|global| global.id_of(region) == id) else {
+        return;
+    };
+    let is_source = |state| matches!(state, ReplicaState::Active | ReplicaState::Deleting);
+    let was_source = is_source(global.state_of(region));
+    global.advance(region, ReplicaState::Deleted);
+    // A source that leaves says so, after it has sent its items. Without that, this replica can never be complete.
+    if was_source
+        && global.state() == ReplicaState::Creating
+        && !global.others().any(|(_, state)| is_source(state))
+    {
+        global.advance(&global.region.clone(), ReplicaState::Deleted);
+    }
+}
+
+/// Adds what another region knows of the same global table. If two regions have asked to delete each other's replicas, the
+/// table becomes an ordinary one instead, so that its items remain.
 pub(crate) fn merge(own: &mut TableDefinition, other: &TableDefinition) {
     let (Some(global), Some(theirs)) = (&mut own.settings.global, other.settings.global.clone()) else {
         return;
@@ -138,6 +156,8 @@ pub(crate) fn merge(own: &mut TableDefinition, other: &TableDefinition) {
     if global.id != theirs.id {
         return;
     }
+    let is_last = global.state() == ReplicaState::Active
+        && global.others().all(|(_, state)| state == ReplicaState::Deleting);
     for (region, mut replica) in theirs.replicas {
         let known = global.replicas.entry(region.clone()).or_insert(replica);
         if region == global.region && replica.epoch > known.epoch {
@@ -146,7 +166,9 @@ pub(crate) fn merge(own: &mut TableDefinition, other: &TableDefinition) {
         }
         *known = replica.max(*known);
     }
-    if theirs.revision > global.revision {
+    if is_last && global.is_leaving() {
+        own.settings.global = None;
+    } else if theirs.revision > global.revision {
         global.revision = theirs.revision;
         adopt(&mut own.schema, &other.schema);
         own.settings.on_demand.clone_from(&other.settings.on_demand);

@@ -24,7 +24,7 @@ use crate::api::features::{self, Conflict};
 use crate::item::cursor;
 use crate::item::definition::{Settings, TableDefinition};
 use crate::item::global::{GlobalTable, Mode, ReplicaState};
-use crate::item::replicas::{ReplicaChange, merge, replica_of};
+use crate::item::replicas::{ReplicaChange, merge, note_absent, replica_of};
 use crate::leader::background::jobs::{POLL, supervise};
 use crate::leader::protocol::command::{TableId, TableState};
 use crate::leader::protocol::map::PartitionState;
@@ -94,6 +94,9 @@ impl GlobalTables {
             return Ok(None);
         }
         let entry = self.change(entry, |own| merge(own, table)).await?;
+        if entry.global().is_none() {
+            return Ok(None);
+        }
         let has_backfilled =
             theirs.state() == ReplicaState::Creating && self.has_backfilled(&entry, &theirs.region).await?;
         Ok(Some(Announcement { table: entry.definition(), has_backfilled }))
@@ -117,16 +120,16 @@ impl GlobalTables {
         self.tables.amend(&entry, &change).await
     }
 
-    async fn advance(&self, entry: Table, region: &str, state: ReplicaState) -> Result<Table, BackendError> {
-        let id = entry.global().map(|global| global.id_of(region));
-        let advanced = |table: &mut TableDefinition| {
-            if let Some(global) =
-                table.settings.global.as_mut().filter(|global| Some(global.id_of(region)) == id)
-            {
-                global.advance(region, state);
-            }
+    /// Moves this region's replica on to a state. Fails if the table is no longer that replica.
+    async fn advance(&self, entry: &Table, state: ReplicaState) -> Result<Table, BackendError> {
+        let id = entry.global().map(GlobalTable::own_id);
+        let advanced = |table: &mut TableDefinition| -> Result<(), BackendError> {
+            let global = table.settings.global.as_mut().filter(|global| Some(global.own_id()) == id);
+            let global = global.ok_or_else(|| unavailable("the table's replicas have just changed"))?;
+            global.advance(&self.regions.own, state);
+            Ok(())
         };
-        self.change(entry, advanced).await
+        self.tables.amend(entry, &advanced).await
     }
 
     async fn has_backfilled(&self, entry: &Table, region: &str) -> Result<bool, BackendError> {
@@ -180,12 +183,15 @@ impl GlobalTables {
 
     /// Begins to remove this region's replica.
     pub(crate) async fn leave(&self, entry: Table) -> Result<Table, BackendError> {
-        if entry.global().is_some_and(|global| global.mode == Mode::Strong && !global.is_leaving()) {
+        if entry.global().is_some_and(GlobalTable::is_leaving) {
+            return Ok(entry);
+        }
+        if entry.is_strong() {
             return Err(BackendError::Validation(String::from(
                 "A table with MultiRegionConsistency STRONG cannot be deleted while it has replicas: delete both with UpdateTable",
             )));
         }
-        self.advance(entry, &self.regions.own, ReplicaState::Deleting).await
+        self.advance(&entry, ReplicaState::Deleting).await
     }
 
     /// Runs for as long as it is polled.
@@ -220,7 +226,10 @@ impl GlobalTables {
                     is_backfilled &= has_backfilled;
                     entry = self.change(entry, |own| merge(own, &table)).await?;
                 }
-                Ok(None) => entry = self.advance(entry, region, ReplicaState::Deleted).await?,
+                // Of the replica that was announced: an earlier response may have named a newer one.
+                Ok(None) => {
+                    entry = self.change(entry, |own| note_absent(own, region, global.id_of(region))).await?
+                }
                 Err(error) => outcome = Err(error),
             }
         }
@@ -249,7 +258,7 @@ impl GlobalTables {
             }
         };
         tracing::info!("the replica of table {name} in {} is now {next:?}", global.region);
-        self.advance(entry, &global.region, next).await.map(drop)
+        self.advance(&entry, next).await.map(drop)
     }
 
     /// Makes the last replica an ordinary table.
