@@ -23,7 +23,7 @@ use crate::api::exception::Exception;
 use crate::api::features::{self, Conflict};
 use crate::item::cursor;
 use crate::item::definition::{Settings, TableDefinition};
-use crate::item::global::{GlobalTable, Mode, ReplicaState};
+use crate::item::global::{GlobalTable, ReplicaState};
 use crate::item::replicas::{ReplicaChange, merge, note_absent, replica_of};
 use crate::leader::background::jobs::{POLL, supervise};
 use crate::leader::protocol::command::{TableId, TableState};
@@ -67,6 +67,7 @@ impl GlobalTables {
                 encoded(&self.service.paxos(&target, key, step).await)
             }
             Ok(RegionRequest::Heads(target, range)) => encoded(&self.service.heads(&target, &range).await),
+            Ok(RegionRequest::IsProtected(name)) => encoded(&self.is_protected(&name).await),
             Err(error) => encoded::<()>(&Err(error)),
         }
     }
@@ -74,6 +75,10 @@ impl GlobalTables {
     async fn has_table(&self, name: &str) -> Result<bool, BackendError> {
         let entry = self.tables.find(name).await?.filter(|entry| entry.state != TableState::Deleting);
         Ok(entry.is_some_and(|entry| entry.global().is_none_or(|global| !global.is_leaving())))
+    }
+
+    async fn is_protected(&self, name: &str) -> Result<bool, BackendError> {
+        Ok(self.tables.find(name).await?.is_some_and(|entry| entry.schema.extras.is_protected))
     }
 
     async fn hear(&self, table: &TableDefinition) -> Result<Option<Announcement>, BackendError> {
@@ -238,6 +243,8 @@ impl GlobalTables {
             return Ok(());
         }
         let next = match global.state() {
+            // It was protected after the request had checked that, and before the request took effect here.
+            ReplicaState::Deleted if entry.schema.extras.is_protected => return self.detach(entry).await,
             ReplicaState::Deleted => return self.tables.remove(&entry).await,
             ReplicaState::Creating if is_backfilled => {
                 self.await_indexes(&entry).await?;
@@ -269,6 +276,14 @@ impl GlobalTables {
         self.change(entry, ordinary).await.map(drop)
     }
 
+    /// Makes a replica that has left an ordinary table.
+    async fn detach(&self, entry: Table) -> Result<(), BackendError> {
+        let ordinary = |table: &mut TableDefinition| {
+            table.settings.global.take_if(|global| global.state() == ReplicaState::Deleted);
+        };
+        self.change(entry, ordinary).await.map(drop)
+    }
+
     async fn check(&self, entry: &Table, change: &ReplicaChange) -> Result<(), BackendError> {
         let (name, invalid) = (&entry.schema.name, |why| Err(BackendError::Validation(why)));
         for region in &change.create {
@@ -278,6 +293,13 @@ impl GlobalTables {
             }
             if self.regions.call(region, &RegionRequest::HasTable(name.clone())).await? {
                 return invalid(format!("A table named {name} already exists in {region}"));
+            }
+        }
+        for region in &change.delete {
+            if self.regions.call(region, &RegionRequest::IsProtected(name.clone())).await? {
+                return invalid(format!(
+                    "The replica in {region} is protected against deletion. Disable deletion protection there first."
+                ));
             }
         }
         let converts = change.is_strong == Some(true) && !change.create.is_empty();

@@ -35,6 +35,8 @@ pub(crate) enum RegionRequest {
     Paxos(Target, Vec<u8>, Option<Step>),
     /// The first items of a range that have a version: [`Heads`].
     Heads(Target, KeyRange),
+    /// Whether the region has a table of this name with deletion protection: `bool`.
+    IsProtected(String),
 }
 
 /// The replica that a request is for.
