@@ -16,6 +16,8 @@ const RESOLUTION_TAG: &str = "growler:conflict-resolution";
 pub(crate) struct ReplicaChange {
     pub(crate) create: Vec<String>,
     pub(crate) delete: Vec<String>,
+    /// The global indexes that the creations name.
+    pub(crate) indexes: Vec<String>,
     /// None if the request names no `MultiRegionConsistency`.
     pub(crate) is_strong: Option<bool>,
 }
@@ -30,6 +32,10 @@ impl ReplicaChange {
             Some(global) => global,
             None => self.convert(&mut table.schema, region, id)?,
         };
+        let is_unknown = |name: &&String| table.schema.extras.global.iter().all(|index| index.name != **name);
+        if let Some(name) = self.indexes.iter().find(is_unknown) {
+            return Err(format!("The table has no global secondary index {name}"));
+        }
         let counts = (self.create.len(), self.delete.len());
         if global.mode != Mode::Strong && counts.0 + counts.1 > 1 {
             return Err(String::from("Only one replica can be created or deleted per request"));

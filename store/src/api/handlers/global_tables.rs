@@ -18,15 +18,76 @@ use crate::item::replicas::ReplicaChange;
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename = "ReplicationGroupUpdate", rename_all = "PascalCase", default)]
 pub(crate) struct ReplicaUpdate {
-    create: Option<Region>,
+    create: Option<Creation>,
     update: Option<IgnoredAny>,
-    delete: Option<Region>,
+    delete: Option<Deletion>,
+}
+
+/// The parameters about AWS's own storage (the encryption key, the table class) have no effect.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename = "CreateReplicationGroupMemberAction", rename_all = "PascalCase", default)]
+struct Creation {
+    region_name: Option<String>,
+    provisioned_throughput_override: Option<ReadOverride>,
+    on_demand_throughput_override: Option<ReadOverride>,
+    global_secondary_indexes: Option<Vec<ReplicaIndex>>,
+    table_class_override: Option<String>,
 }
 
 #[derive(Debug, Default, Deserialize)]
+#[serde(rename = "ReplicaGlobalSecondaryIndex", rename_all = "PascalCase", default)]
+struct ReplicaIndex {
+    index_name: Option<String>,
+    provisioned_throughput_override: Option<ReadOverride>,
+    on_demand_throughput_override: Option<ReadOverride>,
+}
+
+/// A replica's own read capacity, in either billing mode.
+#[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct Region {
+struct ReadOverride {
+    read_capacity_units: Option<i64>,
+    max_read_request_units: Option<i64>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename = "DeleteReplicationGroupMemberAction", rename_all = "PascalCase", default)]
+struct Deletion {
     region_name: Option<String>,
+}
+
+impl Creation {
+    fn add_to(
+        &self,
+        change: &mut ReplicaChange,
+        field: &str,
+        constraints: &mut Constraints,
+    ) -> Result<(), ApiError> {
+        constraints.required(&format!("{field}.regionName"), self.region_name.as_ref());
+        change.create.extend(self.region_name.clone());
+        let (class, classes) =
+            (self.table_class_override.as_deref(), ["STANDARD", "STANDARD_INFREQUENT_ACCESS"]);
+        constraints.one_of(&format!("{field}.tableClassOverride"), class, &classes);
+        reject_override("ProvisionedThroughputOverride", self.provisioned_throughput_override.as_ref())?;
+        reject_override("OnDemandThroughputOverride", self.on_demand_throughput_override.as_ref())?;
+        for (place, index) in (1..).zip(self.global_secondary_indexes.iter().flatten()) {
+            let field = format!("{field}.globalSecondaryIndexes.{place}.member.indexName");
+            constraints.required(&field, index.index_name.as_ref());
+            change.indexes.extend(index.index_name.clone());
+            reject_override("ProvisionedThroughputOverride", index.provisioned_throughput_override.as_ref())?;
+            reject_override("OnDemandThroughputOverride", index.on_demand_throughput_override.as_ref())?;
+        }
+        Ok(())
+    }
+}
+
+fn reject_override(name: &str, given: Option<&ReadOverride>) -> Result<(), ApiError> {
+    match given.and_then(|units| units.read_capacity_units.or(units.max_read_request_units)) {
+        Some(_) => Err(ApiError::validation(format!(
+            "{name} is not supported by this store: all replicas have the same capacity"
+        ))),
+        None => Ok(()),
+    }
 }
 
 fn offered(features: &Features) -> Result<&dyn GlobalTables, ApiError> {
@@ -43,20 +104,21 @@ pub(crate) fn replica_change(
     let mut change =
         ReplicaChange { is_strong: consistency.map(|mode| mode == "STRONG"), ..ReplicaChange::default() };
     for (place, update) in (1..).zip(updates) {
-        let (action, region, regions) = match (&update.create, &update.update, &update.delete) {
-            (Some(region), None, None) => ("create", region, &mut change.create),
-            (None, None, Some(region)) => ("delete", region, &mut change.delete),
+        let field = |name: &str| format!("replicaUpdates.{place}.member.{name}");
+        match (&update.create, &update.update, &update.delete) {
+            (Some(creation), None, None) => {
+                creation.add_to(&mut change, &field("create"), &mut constraints)?
+            }
+            (None, None, Some(Deletion { region_name })) => {
+                constraints.required(&field("delete.regionName"), region_name.as_ref());
+                change.delete.extend(region_name.clone());
+            }
             _ => {
                 return Err(ApiError::validation(
                     "Each of ReplicaUpdates must be one Create or one Delete; this store has no settings per replica",
                 ));
             }
-        };
-        constraints.required(
-            &format!("replicaUpdates.{place}.member.{action}.regionName"),
-            region.region_name.as_ref(),
-        );
-        regions.extend(region.region_name.clone());
+        }
     }
     constraints.finish().map(|()| change)
 }
