@@ -196,3 +196,47 @@ fn adopt(schema: &mut TableSchema, other: &TableSchema) {
     schema.billing = other.billing;
     schema.extras.expiry.clone_from(&other.extras.expiry);
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::item::definition::Settings;
+    use crate::item::{Billing, Extras, KeyAttribute, KeyType};
+
+    /// A table in region a, and the replica that it is creating in b.
+    fn source_and_replica() -> (TableDefinition, TableDefinition) {
+        let hash = KeyAttribute { name: String::from("k"), kind: KeyType::S };
+        let (name, billing, extras) = (String::from("things"), Billing::PayPerRequest, Extras::default());
+        let schema = TableSchema { name, hash, range: None, billing, extras };
+        let mut source = TableDefinition { schema, settings: Settings::default() };
+        let change = ReplicaChange { create: vec![String::from("b")], ..ReplicaChange::default() };
+        change.apply(&mut source, "a", 1).unwrap();
+        let replica = replica_of(&source, "b");
+        (source, replica)
+    }
+
+    #[test]
+    fn a_new_replica_outlives_only_a_source_that_has_sent_its_items() {
+        for (last_heard, expected) in
+            [(ReplicaState::Active, ReplicaState::Deleted), (ReplicaState::Deleted, ReplicaState::Creating)]
+        {
+            let (mut source, mut replica) = source_and_replica();
+            let global = source.settings.global.as_mut().unwrap();
+            global.advance("a", last_heard);
+            let id = global.own_id();
+            merge(&mut replica, &source);
+            note_absent(&mut replica, "a", id);
+            assert_eq!(replica.settings.global.unwrap().state(), expected);
+        }
+    }
+
+    #[test]
+    fn the_absence_of_a_removed_replica_does_not_delete_its_successor() {
+        let (mut source, _) = source_and_replica();
+        let global = source.settings.global.as_mut().unwrap();
+        let removed = global.id_of("b");
+        global.replicas.insert(String::from("b"), Replica { epoch: 1, state: ReplicaState::Creating });
+        note_absent(&mut source, "b", removed);
+        assert_eq!(source.settings.global.unwrap().state_of("b"), ReplicaState::Creating);
+    }
+}

@@ -1,5 +1,7 @@
 //! Eventually consistent global tables.
 
+mod replicas;
+
 use std::time::Duration;
 
 use futures_util::future::join;
@@ -8,6 +10,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
+use self::replicas::{expiry, fill};
 use crate::clusters::cluster::regions::{Regions, Values, add, keyed, put, replica_updates, values};
 
 const ALL: [&str; 3] = ["a1", "b1", "c1"];
@@ -23,12 +26,7 @@ async fn two_regions(tags: Value) -> Regions {
 async fn a_new_replica_gets_items_tombstones_and_indexes() {
     let mut regions = Regions::start(&["a", "b", "c"], 1).await;
     regions.create(json!([])).await;
-    // Several pages in each partition.
-    for n in 0..30 {
-        let mut large = put(&format!("old{n}"), n);
-        large["Item"]["pad"] = json!({"S": "x".repeat(60_000)});
-        regions.ok("a1", "PutItem", large).await;
-    }
+    fill(&regions).await;
     regions.replicas("Create", &["b"], None).await;
     assert_eq!(regions.items("b1", "things").await.len(), 30, "an active replica has everything");
     regions.delete("b1", "old0").await;
@@ -85,9 +83,7 @@ async fn each_resolution_decides_concurrent_writes_and_the_conflict_is_logged() 
 #[tokio::test]
 async fn streams_ttl_and_new_indexes_work_in_each_region() {
     let regions = two_regions(json!([])).await;
-    let ttl =
-        json!({"TableName": "things", "TimeToLiveSpecification": {"Enabled": true, "AttributeName": "v"}});
-    regions.ok("b1", "UpdateTimeToLive", ttl).await;
+    regions.ok("b1", "UpdateTimeToLive", expiry()).await;
     let index = json!({"IndexName": "by-k", "KeySchema": [{"AttributeName": "k", "KeyType": "HASH"}], "Projection": {"ProjectionType": "ALL"}});
     regions
         .ok(
