@@ -73,7 +73,7 @@ impl Expiry {
         loop {
             self.router.clock.sleep(POLL).await;
             while member.status().role == Role::Leader && member.state().has_garbage().unwrap_or(false) {
-                if let Err(error) = member.commit_control(&Control::Collect).await {
+                if let Err(error) = self.router.control(member.id(), Control::Collect).await {
                     tracing::debug!(group = member.id(), %error, "old records and tokens stay for now");
                     break;
                 }
