@@ -19,6 +19,7 @@ mod leader_membership;
 mod leader_reads;
 mod leader_splits;
 mod leader_transactions;
+mod lifecycle;
 mod memory;
 mod parameters;
 mod quorum_bugs;

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::{Simulation, clients_of};
 
-/// How long a client waits for an answer.
+/// How long a client waits for an answer, by default.
 const PATIENCE: Duration = Duration::from_millis(600);
 
 /// Somebody who asks nodes over HTTP.
@@ -20,11 +20,12 @@ const PATIENCE: Duration = Duration::from_millis(600);
 pub(crate) struct Client {
     net: Arc<dyn Net>,
     pub(crate) clock: ManualClock,
+    pub(crate) patience: Duration,
 }
 
 impl Client {
     pub(crate) fn of(simulation: &Simulation) -> Self {
-        Self { net: simulation.net.join("client"), clock: simulation.time.clone() }
+        Self { net: simulation.net.join("client"), clock: simulation.time.clone(), patience: PATIENCE }
     }
 
     /// Asks one node once. Without an answer nobody knows what became of it.
@@ -59,7 +60,7 @@ impl Client {
         tokio::select! {
             biased;
             answer = answer => answer,
-            () = self.clock.sleep(PATIENCE) => None,
+            () = self.clock.sleep(self.patience) => None,
         }
     }
 }

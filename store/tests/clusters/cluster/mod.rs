@@ -9,6 +9,7 @@
 pub(crate) mod client;
 pub(crate) mod followed;
 pub(crate) mod leader;
+pub(crate) mod process;
 pub(crate) mod quorum;
 pub(crate) mod regions;
 
