@@ -20,7 +20,8 @@
 //! # Format 5
 //!
 //! Again only the version changes. Older releases would skip the new `Control` values, serve a table that is closed for its
-//! deletion (`Archiving::is_closing`), and fail on the votes on table names in a quorum node's log.
+//! deletion (`Archiving::is_closing`), and fail on the votes on table names in a quorum node's log. Such a node also has
+//! the metadata `acceptor/NAME` and `dropped/NUMBER`.
 
 mod format1;
 
