@@ -7,3 +7,4 @@ mod deletion;
 pub(crate) mod operations;
 mod recovery;
 pub(crate) mod restorer;
+mod retention;

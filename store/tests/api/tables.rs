@@ -129,7 +129,7 @@ async fn parameters_of_missing_features_are_rejected() {
         ),
         ("CreateTable", &new, "GlobalTableSettingsReplicationMode", json!("ENABLED")),
         ("UpdateTable", &change, "VectorIndexUpdates", json!([{"Delete": vectors[0]}])),
-        ("UpdateTable", &change, "DisassociationProtectionEnabled", json!(false)),
+        ("UpdateTable", &change, "DisassociationProtectionEnabled", json!(true)),
     ] {
         let mut request = request.clone();
         request[name] = value;

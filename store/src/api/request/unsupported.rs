@@ -19,10 +19,13 @@ const UNSUPPORTED: [&str; 6] = [
     "VectorIndexes",
 ];
 
-/// Reads the parameters of an operation that defines a table, and rejects the unsupported ones. An empty list asks for nothing.
+/// Reads the parameters of an operation that defines a table, and rejects the unsupported ones. An empty list and `false`
+/// ask for nothing.
 pub(crate) fn read_supported<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     let (request, all): (T, Value) = (read(body)?, read(body)?);
-    let is_given = |value: &Value| !value.is_null() && !value.as_array().is_some_and(Vec::is_empty);
+    let is_given = |value: &Value| {
+        !matches!(value, Value::Null | Value::Bool(false)) && !value.as_array().is_some_and(Vec::is_empty)
+    };
     match UNSUPPORTED.into_iter().find(|name| is_given(&all[name])) {
         Some(name) => Err(ApiError::validation(format!("{name} is not supported by this store"))),
         None => Ok(request),

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! SERIES.manifest                    one backup, or one table's continuous backup
-//! SERIES.origin                      its first manifest, which names the table if the current one is damaged
+//! SERIES.origin                      an early manifest, which names the table if the current one is damaged
 //! data/SERIES.NUMBER.log             a segment: the changes between two cuts
 //! data/SERIES.NUMBER.NONCE.PART      a part of a snapshot that precedes the segment NUMBER
 //! ```
@@ -54,7 +54,7 @@ pub(crate) enum ArchiveError {
 /// A series whose manifest cannot be read.
 pub(crate) struct Unreadable {
     pub(crate) series: String,
-    /// Its first manifest, if that can be.
+    /// An early manifest of it, if there is one.
     pub(crate) origin: Option<Manifest>,
     pub(crate) error: ArchiveError,
 }
@@ -96,11 +96,7 @@ impl Archive {
 
     /// Whether a segment or a part of a snapshot exists.
     pub(crate) async fn has(&self, name: String) -> Result<bool, ArchiveError> {
-        let path = data(&name);
-        self.blocking(move |disk| {
-            Ok(if_present(disk.open(&path, OpenMode::Existing).map_err(failed(&path)))?.is_some())
-        })
-        .await
+        self.blocking(move |disk| exists(disk, &data(&name))).await
     }
 
     /// Writes a part of a snapshot.
@@ -178,8 +174,10 @@ impl Archive {
             if read_manifest(disk, &path)?.map_or(0, |stored| stored.revision) != manifest.revision {
                 return Ok(None);
             }
-            if manifest.revision == 0 {
-                write(disk, &path.with_extension(ORIGIN), &manifest)?;
+            // A series from format 1 gets one too.
+            let origin = path.with_extension(ORIGIN);
+            if !exists(disk, &origin)? {
+                write(disk, &origin, &manifest)?;
             }
             if let Some(segment) = segment {
                 write(disk, &data(&segment_name(&manifest.series, manifest.next - 1)), &segment)?;
@@ -236,6 +234,10 @@ fn series(disk: &dyn Disk) -> Result<Vec<String>, ArchiveError> {
     let names = list(disk, Path::new(""))?;
     let series = names.iter().filter_map(|name| name.strip_suffix(MANIFEST));
     Ok(series.filter(|series| is_series(series)).map(str::to_owned).collect())
+}
+
+fn exists(disk: &dyn Disk, path: &Path) -> Result<bool, ArchiveError> {
+    Ok(if_present(disk.open(path, OpenMode::Existing).map_err(failed(path)))?.is_some())
 }
 
 fn if_present<T>(result: Result<T, ArchiveError>) -> Result<Option<T>, ArchiveError> {

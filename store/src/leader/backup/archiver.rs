@@ -1,4 +1,4 @@
-//! Writes tables to the archive, and enforces retention.
+//! Writes tables to the archive.
 //!
 //! A series begins with a cut. A scan of the table follows, during writes, and then another cut: the changes between the two
 //! repair whatever the scan saw. That completes a backup. A continuous series goes on with a cut per interval, and with a new
@@ -41,7 +41,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 const PART_BYTES: u64 = 4 << 20;
 
 /// How often a table without writes gets a segment, which shows that its series is alive.
-const HEARTBEAT_MS: u64 = 3600 * 1000;
+pub(super) const HEARTBEAT: Duration = Duration::from_secs(3600);
 
 /// How soon a job that failed runs again. It may read a long backlog each time.
 const RETRY: Duration = Duration::from_millis(400);
@@ -69,7 +69,7 @@ pub(crate) struct Archiver {
     pub(crate) router: Arc<Router>,
     pub(crate) tables: Arc<Tables>,
     pub(crate) archive: Archive,
-    interval: Duration,
+    pub(super) interval: Duration,
     rng: Mutex<ChaCha8Rng>,
 }
 
@@ -150,16 +150,16 @@ impl Archiver {
         Cutter { router: &self.router, table: entry.id, cursor: cursor::of_series(series) }
     }
 
-    /// Archives the changes up to now, and returns the manifest. Without changes it writes a segment only if it `is_forced`.
+    /// Archives the changes up to now, and returns the manifest. Without changes, it writes a segment only if the last one
+    /// has reached `max_age`.
     pub(crate) async fn cut(
         &self,
         entry: &Table,
         series: &str,
-        is_forced: bool,
+        max_age: Duration,
     ) -> Result<Manifest, BackendError> {
         loop {
-            if let Some(manifest) = self.append(entry, self.manifest(entry, series).await?, is_forced).await?
-            {
+            if let Some(manifest) = self.append(entry, self.manifest(entry, series).await?, max_age).await? {
                 return Ok(manifest);
             }
         }
@@ -170,19 +170,20 @@ impl Archiver {
         &self,
         entry: &Table,
         mut manifest: Manifest,
-        is_forced: bool,
+        max_age: Duration,
     ) -> Result<Option<Manifest>, BackendError> {
         if manifest.is_final {
             return Ok(Some(manifest));
         }
         self.tables.spread(entry).await?;
         let (cutter, covers_ms) = (self.cutter(entry, &manifest.series), self.router.wall_ms());
-        let increment = match manifest.next.checked_sub(1) {
-            None => cutter.skip(Gap::Beginning).await?,
-            Some(last) if self.archive.has(segment_name(&manifest.series, last)).await? => {
-                cutter.advance(&manifest).await?
-            }
-            Some(_) => cutter.skip(Gap::MissingFiles).await?,
+        let increment = if manifest.next == 0 {
+            cutter.skip(Gap::Beginning).await?
+        } else if self.has_latest_files(&manifest).await? {
+            cutter.advance(&manifest).await?
+        } else {
+            self.forget_missing_snapshots(&mut manifest).await?;
+            cutter.skip(Gap::MissingFiles).await?
         };
         let header = Header { covers_ms, ends_ms: self.router.wall_ms(), is_gap: increment.gap.is_some() };
         let (kind, schema) = match &entry.settings().archiving.continuous {
@@ -194,7 +195,7 @@ impl Archiver {
         let has_changed = (&kind, &schema, &increment.cut, &increment.marks)
             != (&manifest.kind, &manifest.schema, &manifest.cut, &manifest.marks);
         let archived_ms = manifest.latest_ms;
-        if is_forced || has_changed || header.is_gap || covers_ms.abs_diff(archived_ms) >= HEARTBEAT_MS {
+        if has_changed || header.is_gap || Duration::from_millis(covers_ms.abs_diff(archived_ms)) >= max_age {
             if header.is_gap {
                 manifest.gap = (manifest.next, header.ends_ms);
             }
@@ -217,8 +218,36 @@ impl Archiver {
                 header.ends_ms
             );
         }
-        cutter.release(increment.notes).await;
+        match cutter.release(increment.notes).await {
+            // After a gap, only the notes show that the logs continue the archive. So its snapshot waits for them.
+            Err(error) if manifest.lacks_snapshot() => return Err(error),
+            Err(error) => tracing::debug!(%error, "archived records stay in the change log for now"),
+            Ok(()) => {}
+        }
         Ok(Some(manifest))
+    }
+
+    /// A cheap probe of the last segment and the last snapshot.
+    async fn has_latest_files(&self, manifest: &Manifest) -> Result<bool, ArchiveError> {
+        let snapshot = manifest.snapshots.last().filter(|_| !manifest.lacks_snapshot());
+        let part = snapshot.map(|snapshot| part_name(&manifest.series, snapshot, 0));
+        for name in part.into_iter().chain([segment_name(&manifest.series, manifest.next - 1)]) {
+            if !self.archive.has(name).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn forget_missing_snapshots(&self, manifest: &mut Manifest) -> Result<(), ArchiveError> {
+        for snapshot in std::mem::take(&mut manifest.snapshots) {
+            if self.archive.has(part_name(&manifest.series, &snapshot, 0)).await? {
+                manifest.snapshots.push(snapshot);
+            } else if manifest.snapshots.is_empty() {
+                manifest.lost_since_ms.get_or_insert(snapshot.since_ms);
+            }
+        }
+        Ok(())
     }
 
     /// Runs for as long as it is polled.
@@ -270,7 +299,7 @@ impl Archiver {
                 return self.change(&entry, finish).await.map(drop);
             }
         };
-        let Some(manifest) = self.append(&entry, manifest, false).await? else { return Ok(()) };
+        let Some(manifest) = self.append(&entry, manifest, HEARTBEAT).await? else { return Ok(()) };
         let is_outgrown = manifest.snapshots.last().is_some_and(|last| {
             manifest.log_bytes > last.bytes.max(PART_BYTES)
                 || manifest.ends_ms.saturating_sub(last.since_ms) > DAY_MS
@@ -365,53 +394,11 @@ impl Archiver {
             }
             // A long scan must not hold up the log.
             if self.router.clock.now() - last_cut >= self.interval {
-                self.cut(entry, series, false).await?;
+                self.cut(entry, series, HEARTBEAT).await?;
                 last_cut = self.router.clock.now();
             }
         }
-        snapshot.ready = self.cut(entry, series, true).await?.next - 1;
-        Ok(())
-    }
-
-    /// Whether a table of this cluster writes to a series, and whether one is being restored from it.
-    pub(crate) async fn users_of(&self, series: &str) -> Result<(bool, bool), BackendError> {
-        let tables = self.tables.all().await?;
-        let all = || tables.values().map(Table::settings);
-        let reads = all()
-            .filter_map(|settings| settings.restoring.as_ref())
-            .any(|restoring| restoring.selection.series == series);
-        Ok((all().any(|settings| settings.archiving.series().any(|known| known == series)), reads))
-    }
-
-    /// Deletes the snapshots and segments that no time within the retention needs.
-    async fn trim(&self, mut manifest: Manifest) -> Result<(), BackendError> {
-        let earliest = manifest.earliest_ms(self.router.wall_ms());
-        let expired = manifest.snapshots.iter().skip(1).take_while(|next| next.since_ms <= earliest).count();
-        if expired == 0 || self.users_of(&manifest.series).await?.1 {
-            return Ok(());
-        }
-        manifest.snapshots.drain(..expired);
-        let kept = format!("{:010}", manifest.snapshots[0].first);
-        if let Some(manifest) = self.archive.commit(manifest, None).await? {
-            self.archive.remove_data(&manifest.series, move |name| *name < *kept).await?;
-        }
-        Ok(())
-    }
-
-    /// Deletes the continuous series of deleted tables after their retention, and abandoned backups after a day.
-    async fn sweep(&self) -> Result<(), BackendError> {
-        for manifest in self.archive.manifests().await?.0 {
-            let days = match manifest.kind {
-                _ if manifest.snapshots.is_empty() => 1,
-                Kind::Continuous { days } => u64::from(days),
-                Kind::Backup { .. } => continue,
-            };
-            let has_expired =
-                manifest.latest_ms.max(manifest.created_ms) + days * DAY_MS < self.router.wall_ms();
-            if has_expired && self.users_of(&manifest.series).await? == (false, false) {
-                self.archive.remove(&manifest.series).await?;
-            }
-        }
+        snapshot.ready = self.cut(entry, series, Duration::ZERO).await?.next - 1;
         Ok(())
     }
 }

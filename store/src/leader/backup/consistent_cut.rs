@@ -148,20 +148,21 @@ impl Cutter<'_> {
         for (group, through) in &manifest.cut.through {
             let mark = manifest.marks.get(group);
             let is_finished = mark.is_none_or(|mark| mark.is_sealed);
-            let agrees = match (pass.logs.get(group), mark.and_then(|mark| mark.record)) {
-                (None | Some(Log { noted: FINISHED, .. }), _) => is_finished,
-                (Some(log), _) if log.noted >= *through => log.noted == *through,
+            let archived = mark.and_then(|mark| mark.record);
+            let agrees = match pass.logs.get(group) {
+                None | Some(Log { noted: FINISHED, .. }) => is_finished,
+                Some(log) if log.noted >= *through => log.noted == *through,
+                // A gap ends at no record.
+                Some(log) if archived.is_none() && manifest.lacks_snapshot() => log.end >= *through,
                 // Until the partition gets its note, it keeps the record.
-                (Some(_), Some(archived)) => match self.read(*group, Some(*through - 1)).await? {
+                Some(_) => match self.read(*group, Some(*through - 1)).await? {
                     Outcome::Log(page) if page.noted == *through => true,
                     Outcome::Log(page) if page.noted == FINISHED => is_finished,
-                    Outcome::Log(page) => {
-                        page.records.first().map(|(at, record)| (*at, checksum(record)))
-                            == Some((*through, archived))
-                    }
+                    Outcome::Log(page) => page.records.first().is_some_and(|(at, record)| {
+                        at == through && archived.is_none_or(|archived| archived == checksum(record))
+                    }),
                     other => return Err(unexpected(&other)),
                 },
-                (Some(log), None) => log.end >= *through,
             };
             if !agrees {
                 return Ok(false);
@@ -299,13 +300,11 @@ impl Cutter<'_> {
     }
 
     /// Lets partitions drop what is archived. One that misses this is told after the next cut.
-    pub(crate) async fn release(&self, notes: BTreeMap<GroupId, u64>) {
+    pub(crate) async fn release(&self, notes: BTreeMap<GroupId, u64>) -> Result<(), BackendError> {
         let noted = notes.into_iter().map(|(group, through)| {
             note(self.router, group, self.table, self.cursor, Feed { through, is_filled: true })
         });
-        if let Err(error) = try_join_all(noted).await {
-            tracing::debug!(%error, "archived records stay in the change log for now");
-        }
+        try_join_all(noted).await.map(drop)
     }
 }
 

@@ -5,7 +5,9 @@
 
 use std::time::Duration;
 
+use super::archive::ArchiveError;
 use super::archive::manifest::Manifest;
+use super::archive::selection::{Point, select};
 use super::archiver::Archiver;
 use crate::api::BackendError;
 use crate::leader::background::jobs::{POLL, supervise};
@@ -21,7 +23,7 @@ impl Archiver {
     pub(crate) async fn flush(&self, entry: &Table) -> Result<(), BackendError> {
         let archiving = &entry.settings().archiving;
         for series in archiving.series() {
-            match self.cut(entry, series, true).await {
+            match self.cut(entry, series, Duration::ZERO).await {
                 Ok(_) => {}
                 // It was completed and deleted, or is lost already.
                 Err(BackendError::Validation(_)) if archiving.backups.contains(series) => {}
@@ -81,10 +83,21 @@ impl Archiver {
         }
         // A transaction that was prepared before the table closed may still commit.
         self.cutter(entry, series).await_held().await?;
-        let last = self.cut(entry, series, true).await?;
+        let last = self.cut(entry, series, Duration::ZERO).await?;
         if last.is_final || last.lacks_snapshot() {
             return Ok(last.is_final);
         }
-        Ok(self.archive.commit(Manifest { is_final: true, ..last }, None).await?.is_some())
+        let next = match select(&self.archive, &last, Point::Latest).await {
+            Ok(_) => Manifest { is_final: true, ..last },
+            Err(error @ ArchiveError::Io(..)) => return Err(error.into()),
+            Err(error) => {
+                tracing::warn!(
+                    "table {} gets a new snapshot before its deletion: {error}",
+                    entry.schema.name
+                );
+                Manifest { gap: (last.next - 1, last.ends_ms), ..last }
+            }
+        };
+        Ok(self.archive.commit(next, None).await?.is_some_and(|committed| committed.is_final))
     }
 }

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use super::archiver::Archiver;
+use super::archiver::{Archiver, HEARTBEAT};
 use super::recovery::{in_gap, not_found};
 use crate::api::BackendError;
 use crate::api::backend::StoreError;
@@ -10,7 +10,7 @@ use crate::api::exception::Exception;
 use crate::api::features::{Backup, BackupType, Backups, Recovery, Source, Target};
 use crate::item::archiving::{Archiving, Restored, Restoring};
 use crate::item::definition::TableDefinition;
-use crate::leader::backup::archive::manifest::{DAY_MS, Kind, Manifest, is_series};
+use crate::leader::backup::archive::manifest::{Kind, Manifest, is_series};
 use crate::leader::backup::archive::selection::{Point, gap_around, select};
 use crate::leader::protocol::table::Table;
 use crate::leader::route::unavailable;
@@ -24,9 +24,9 @@ fn backup_of(manifest: &Manifest) -> Option<Backup> {
         Kind::Backup { name } => {
             (name.clone(), BackupType::User, manifest.earliest_ms(0), manifest.snapshots.first())
         }
-        Kind::Continuous { days } if manifest.is_final => {
+        Kind::Continuous { .. } if manifest.is_final => {
             let name = format!("{}$DeletedTableBackup", manifest.schema.name);
-            let expires_ms = manifest.latest_ms + u64::from(*days) * DAY_MS;
+            let expires_ms = manifest.expires_ms()?;
             (name, BackupType::System { expires_ms }, manifest.latest_ms, manifest.snapshots.last())
         }
         Kind::Continuous { .. } => return None,
@@ -70,7 +70,7 @@ impl Archiver {
             false => add(archiving, series),
         };
         let (entry, series) = self.begin(entry, (kind, None), add).await?;
-        let first = match self.cut(&entry, &series, false).await {
+        let first = match self.cut(&entry, &series, HEARTBEAT).await {
             // The catalogue's leader may have taken the cut, and even have completed the backup.
             Err(error) => {
                 self.manifest(&entry, &series).await.ok().filter(|known| known.next > 0).ok_or(error)
@@ -78,22 +78,6 @@ impl Archiver {
             first => first,
         };
         first.map_err(|error| BackendError::Unknown(format!("the backup begins later: {error}")).into())
-    }
-
-    /// Deletes a table's continuous series, and those that it replaced.
-    async fn remove_recovery(&self, entry: &Table, series: &str) -> Result<(), BackendError> {
-        self.archive.remove(series).await?;
-        for earlier in self.archive.manifests().await?.0 {
-            if (earlier.table_id, earlier.table_created_ms) == (entry.id, entry.created_ms())
-                && earlier.is_recovery_of(&entry.schema.name)
-                && !earlier.is_final
-                && earlier.series.as_str() < series
-                && self.users_of(&earlier.series).await? == (false, false)
-            {
-                self.archive.remove(&earlier.series).await?;
-            }
-        }
-        Ok(())
     }
 }
 
@@ -155,7 +139,7 @@ impl Backups for Archiver {
                 }
                 let entry = self.change(&entry, |archiving| set(archiving, series.clone())).await?;
                 let stored = match days {
-                    Some(_) => self.cut(&entry, series, false).await.map(drop),
+                    Some(_) => self.cut(&entry, series, HEARTBEAT).await.map(drop),
                     None => self.remove_recovery(&entry, series).await,
                 };
                 stored.map_err(|error| {

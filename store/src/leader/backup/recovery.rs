@@ -27,10 +27,11 @@ pub(super) fn in_gap(at_ms: u64, (from, to): (u64, Option<u64>)) -> StoreError {
 }
 
 impl Archiver {
-    /// Archives a table's changes up to now. If there were none, the manifest is ahead of its file in `latest_ms` alone.
+    /// Archives a table's changes up to now. If there were none, the manifest's `latest_ms` may be up to an interval ahead of
+    /// its file, so that polling does not fill the archive with empty segments.
     async fn caught_up(&self, entry: &Table, series: &str) -> Result<Manifest, BackendError> {
         let now = self.router.wall_ms();
-        let manifest = self.cut(entry, series, false).await?;
+        let manifest = self.cut(entry, series, self.interval).await?;
         let latest_ms = if manifest.is_final { manifest.latest_ms } else { manifest.latest_ms.max(now) };
         Ok(Manifest { latest_ms, ..manifest })
     }
@@ -38,13 +39,13 @@ impl Archiver {
     /// None if point-in-time recovery is disabled.
     pub(super) async fn restorable_times(&self, entry: &Table) -> Result<Option<Recovery>, BackendError> {
         let Some((series, days)) = entry.settings().archiving.continuous.clone() else { return Ok(None) };
-        let (manifest, is_current) = match self.caught_up(entry, &series).await {
-            Ok(manifest) => (manifest, true),
-            Err(_) => (self.manifest(entry, &series).await.map_err(|error| interrupted(&error))?, false),
+        let manifest = match self.caught_up(entry, &series).await {
+            Ok(manifest) => manifest,
+            Err(_) => self.manifest(entry, &series).await.map_err(|error| interrupted(&error))?,
         };
         let earliest_ms = manifest.earliest_ms(self.router.wall_ms());
-        // The changes since a gap are of no use unless their snapshot can still be taken.
-        let latest_ms = if is_current || !manifest.lacks_snapshot() { manifest.latest_ms } else { 0 };
+        // The changes since a gap are of no use without their snapshot.
+        let latest_ms = if manifest.lacks_snapshot() { earliest_ms } else { manifest.latest_ms };
         Ok(Some(Recovery { days, earliest_ms, latest_ms: latest_ms.max(earliest_ms) }))
     }
 
@@ -94,10 +95,11 @@ impl Archiver {
         let ((mut all, mut unreadable), now) = (self.archive.manifests().await?, self.router.wall_ms());
         all.retain(|manifest| manifest.is_recovery_of(table));
         unreadable.retain(|series| series.origin.as_ref().is_none_or(|origin| origin.is_recovery_of(table)));
-        let has_time = |manifest: &&Manifest| {
-            !manifest.snapshots.is_empty()
-                && (manifest.earliest_ms(now)..=manifest.latest_ms)
-                    .contains(&at_ms.unwrap_or(manifest.latest_ms))
+        let has_time = |manifest: &&Manifest| match at_ms {
+            _ if manifest.snapshots.is_empty() => false,
+            Some(at_ms) => (manifest.earliest_ms(now)..=manifest.latest_ms).contains(&at_ms),
+            // Its first and last times may come from different clocks, and so be in either order.
+            None => manifest.expires_ms() >= Some(now),
         };
         match (all.iter().rfind(has_time), unreadable.pop(), at_ms) {
             // The latest state may be in a newer series.

@@ -118,6 +118,8 @@ async fn a_deleted_table_stays_restorable_when_its_name_is_used_again() {
     // The newest table of a name is the last one created, whatever the clock said.
     store.clocks["a1"].jump(-60_000_000_000);
     store.ok("a1", "UpdateContinuousBackups", super::recovery(Some(1))).await;
+    store.sleep(500).await;
+    store.clocks["a1"].jump(-60_000_000_000);
     store.ok("a1", "DeleteTable", things()).await;
     gone(&store).await;
     assert_eq!(restore(&store, to_latest("copy")).await, values(&[("other", 2)]));

@@ -148,9 +148,32 @@ async fn removed_files_are_followed_by_a_new_snapshot() {
             disk.list(folder).unwrap().iter().for_each(|name| disk.remove(&folder.join(name)).unwrap());
         }
         assert_latest_is_whole(&store).await;
-        let error = if folders.len() == 1 { "is missing" } else { "a gap from" };
-        store.rejects("a1", "RestoreTableToPointInTime", to_time("copy", time), error).await;
+        assert_gap(&store, time).await;
+        assert!(restorable(&store).await.0 > time);
     }
+}
+
+#[tokio::test]
+async fn a_damaged_snapshot_is_replaced_before_its_table_goes() {
+    let store = with_recovery(1, 1).await;
+    let disk = &store.archives["a"];
+    for name in disk.list(Path::new("data")).unwrap().iter().filter(|name| !name.ends_with(".log")) {
+        disk.open(&Path::new("data").join(name), OpenMode::Existing).unwrap().set_len(30).unwrap();
+    }
+    store.client.ask("a1", "DeleteTable", json!({"TableName": "things"})).await;
+    store.sleep(7000).await;
+    assert_eq!(store.ok("a1", "ListTables", json!({})).await["TableNames"], json!([]));
+    assert_eq!(restore(&store, to_latest("copy")).await, values(&[("old", 0)]));
+}
+
+#[tokio::test]
+async fn a_time_that_was_reported_as_restorable_outlives_the_cluster() {
+    let mut store = with_recovery(1, 1).await;
+    store.clocks["a1"].jump(600_000_000_000);
+    let (_, latest) = restorable(&store).await;
+    store.kill("a");
+    let store = Regions::on(store.archives.clone(), 1).await;
+    assert_eq!(restore(&store, to_time("copy", latest)).await, values(&[("old", 0)]));
 }
 
 #[tokio::test]

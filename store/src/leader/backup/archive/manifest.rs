@@ -28,7 +28,7 @@ pub(crate) struct Manifest {
     pub(crate) latest_ms: u64,
     /// The last segment's `ends_ms`.
     pub(crate) ends_ms: u64,
-    /// The number and `ends_ms` of the last segment that is a gap.
+    /// The number and `ends_ms` of the last segment after which a new snapshot is needed, usually a gap.
     pub(crate) gap: (u64, u64),
     pub(crate) cut: Cut,
     /// Oldest first.
@@ -37,7 +37,7 @@ pub(crate) struct Manifest {
     pub(crate) log_bytes: u64,
     /// What the last cut saw of each partition.
     pub(crate) marks: BTreeMap<u32, Mark>,
-    /// When the series began that this one replaces, because the archive had lost it.
+    /// From this time to its first snapshot the archive has lost the table: this series replaces another, or lost files.
     pub(crate) lost_since_ms: Option<u64>,
     /// Its table was deleted, and it has every write.
     pub(crate) is_final: bool,
@@ -130,6 +130,12 @@ impl Manifest {
     /// Whether it is a continuous series of a table with this name.
     pub(crate) fn is_recovery_of(&self, table: &str) -> bool {
         self.schema.name == table && matches!(self.kind, Kind::Continuous { .. })
+    }
+
+    /// When the last time of a continuous series leaves its retention.
+    pub(crate) fn expires_ms(&self) -> Option<u64> {
+        let Kind::Continuous { days } = self.kind else { return None };
+        Some(self.latest_ms + u64::from(days) * DAY_MS)
     }
 
     /// The first time that can be restored, now or once the first snapshot is complete.
