@@ -78,12 +78,10 @@ async fn inject_all(run: &Run, faults: &[Fault], mut calm: Ms) {
 /// Injects a fault, and heals it after `duration`.
 async fn inject(run: &Run, fault: Fault, duration: Ms, rng: &mut ChaCha8Rng) {
     let (all, node) = (run.nodes(), run.nodes().choose(rng).unwrap().clone());
+    let region = all.iter().filter(|other| region_of(other) == region_of(&node)).cloned();
     let victims: Vec<_> = match (fault, rng.random_range(0..6)) {
-        (Fault::Crash, 0) | (Fault::Partition, 0..3)
-            if fault == Fault::Crash || run.scenario.mode == Mode::Regions =>
-        {
-            all.iter().filter(|other| region_of(other) == region_of(&node)).cloned().collect()
-        }
+        (Fault::Crash, 0) => region.collect(),
+        (Fault::Partition, 0..3) if run.scenario.mode == Mode::Regions => region.collect(),
         (Fault::Crash | Fault::Partition, 1) => all.sample(rng, 2).cloned().collect(),
         _ => vec![node.clone()],
     };
@@ -143,7 +141,7 @@ async fn administer(run: &Run, region: char, request: AdminRequest) -> Result<Cl
     call.await
 }
 
-/// Changes the cluster's shape. Only a join and a leave are awaited, so moves and splits overlap.
+/// Changes the cluster's shape. Splits and the moves after a join are not awaited, so they overlap.
 async fn reshape(run: &Run) -> Result<(), Violation> {
     let (mut rng, scenario) = (run.scenario.rng("shape"), run.scenario);
     let (splits, moves) = (usize::from(!scenario.is_quorum()), usize::from(scenario.mode != Mode::Regions));

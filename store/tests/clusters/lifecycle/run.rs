@@ -13,6 +13,7 @@ use super::history::{History, Ms, Outcome, Rows, Table, Violation};
 use super::scenario::Scenario;
 use super::testbed::{Status, Testbed};
 use crate::clusters::cluster::client::Client;
+use crate::clusters::cluster::process::Process;
 
 /// When the actors stop drawing steps, and all faults heal.
 pub(super) const END: Ms = 6000;
@@ -118,7 +119,7 @@ impl Run {
         self.history.borrow_mut().log.push((self.now(), table.to_owned(), text));
     }
 
-    pub(super) fn count(&self, kind: impl std::fmt::Debug) {
+    pub(super) fn count(&self, kind: impl std::fmt::Debug + Copy) {
         *self.history.borrow_mut().successes.entry(format!("{kind:?}")).or_default() += 1;
     }
 
@@ -182,7 +183,7 @@ impl Run {
     async fn outlast_pauses(&self) {
         let processes: Vec<_> =
             self.testbed.borrow().hosts.values().filter_map(|host| host.process.clone()).collect();
-        join_all(processes.iter().map(|process| process.resumed())).await;
+        join_all(processes.iter().map(Process::resumed)).await;
         self.sleep(200).await;
     }
 
