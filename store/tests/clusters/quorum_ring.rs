@@ -344,6 +344,18 @@ async fn a_minority_that_nodes_join_does_not_remove_the_majority() {
 }
 
 #[tokio::test]
+async fn of_two_halves_that_nodes_join_only_one_removes_the_other() {
+    let mut cluster =
+        QuorumCluster::deployed(4, options(Quorum::Sloppy), replacing_after("2s"), Bugs::NONE).await;
+    cluster.part(&["n1", "n2", "n5"], &["n3", "n4", "n6"]);
+    cluster.join("n5").await;
+    cluster.join("n6").await;
+    cluster.sleep(SECOND * 8).await;
+    assert_eq!(cluster.administer("n3", AdminRequest::Map).await.unwrap().nodes.len(), 5);
+    settled(&cluster, &["n1", "n2", "n5"]).await;
+}
+
+#[tokio::test]
 async fn writes_to_a_minority_with_a_stale_ring_survive_its_removal() {
     let cluster =
         QuorumCluster::deployed(5, options(Quorum::Sloppy), replacing_after("2s"), Bugs::NONE).await;

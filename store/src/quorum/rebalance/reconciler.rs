@@ -117,7 +117,10 @@ impl Reconciler {
         down_since.retain(|id, _| has_majority && down.contains(&id));
         // Nodes that join a minority do not make it a majority: both sides could then create tables.
         let members: Vec<_> = roster.live().filter(|(id, _)| roster.stable.members.contains(*id)).collect();
-        let is_outvoted = members.iter().filter(|(id, _)| down.contains(id)).count() * 2 > members.len();
+        let missing = members.iter().filter(|(id, _)| down.contains(id)).count();
+        // The half with the least id wins a tie. Of two nodes, either can be replaced.
+        let loses_tie = members.len() > 2 && down.contains(&members[0].0);
+        let is_outvoted = missing * 2 + usize::from(loses_tie) > members.len();
         for id in down.into_iter().filter(|_| has_majority) {
             let is_leaving = roster.state(id) == NodeState::Leaving;
             if is_outvoted && !is_leaving {
