@@ -12,6 +12,7 @@ use growler_store::bugs::Bugs;
 use growler_store::engine::{Engine, EngineOptions};
 use growler_store::item::{AttributeValue, Extras, Item, Number};
 use growler_store::leader::command::Command;
+use growler_store::leader::group::Role;
 use growler_store::leader::member::LeaderMember;
 use growler_store::leader::options::Options;
 use growler_store::leader::transaction::Token;
@@ -22,7 +23,7 @@ use growler_store::world::{Clock, Crash, InlineSpawn, ManualClock, Net, SimDisk}
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, split};
 
 use crate::clusters::cluster::followed::{FOLLOWED, followed, followed_item};
-use crate::clusters::cluster::leader::{LeaderCluster, defaults, get};
+use crate::clusters::cluster::leader::{LeaderCluster, defaults, get, put};
 use crate::clusters::cluster::quorum::{QuorumCluster, bare};
 use crate::clusters::cluster::{Simulation, item, primary, things};
 
@@ -39,8 +40,10 @@ async fn overwrite(simulation: &Simulation, node: &dyn Backend) {
         let mut large = item(&key, number);
         large.insert(String::from("padding"), AttributeValue::S("x".repeat(300_000)));
         let (table, action) = (String::from("things"), Action::Put(large));
-        let put = Mutation { table, key: primary(&key), action, condition: None };
-        simulation.eventually("a write", async || node.write(put.clone(), &Ask::default()).await.ok()).await;
+        let write = Mutation { table, key: primary(&key), action, condition: None };
+        simulation
+            .eventually("a write", async || node.write(write.clone(), &Ask::default()).await.ok())
+            .await;
         simulation.time.sleep(Duration::from_millis(10)).await;
     }
 }
@@ -114,12 +117,23 @@ async fn a_slow_follower_does_not_retain_the_log_of_its_leader() {
         let world = simulation.world(name, simulation.time.of_another_node(), disk.clone());
         nodes.push((LeaderMember::start(plan, world).await.unwrap(), disk));
     }
-    let leader = nodes[0].0.backend();
-    simulation.eventually("a table", async || leader.create_table(things()).await.ok()).await;
+    let client = nodes[0].0.backend();
+    simulation.eventually("a table", async || client.create_table(things()).await.ok()).await;
+    simulation.eventually("a write", async || put(&*client, "mark", 1).await.ok()).await;
+    let leads = |node: &(LeaderMember, SimDisk)| node.0.groups()[1].status().role == Role::Leader;
+    let leader = nodes[..2].iter().position(leads).unwrap_or_else(|| panic!("neither n1 nor n2 leads"));
     // Twice, so that the follower falls behind by much more than the limit.
-    overwrite(&simulation, &*leader).await;
-    overwrite(&simulation, &*leader).await;
-    assert_short_log(&nodes[0].1, "n1");
+    overwrite(&simulation, &*client).await;
+    overwrite(&simulation, &*client).await;
+    simulation.eventually("the last write", async || put(&*client, "mark", 2).await.ok()).await;
+    assert!(leads(&nodes[leader]), "the leader has changed");
+    assert_short_log(&nodes[leader].1, &names[leader]);
+
+    // The measurement has cut the leader's power, so the other node takes over.
+    simulation.net.kill(&names[leader]);
+    let follower = nodes[2].0.backend();
+    let has_it = async || (get(&*follower, "mark", Consistency::Eventual).await == Ok(Some(2))).then_some(());
+    simulation.eventually("the follower to catch up", has_it).await;
 }
 
 #[tokio::test]
