@@ -56,8 +56,8 @@ pub struct Merged {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Catalogue {
     by_name: BTreeMap<String, TableEntry>,
-    /// The tables that are known to have lost their names to later ones.
-    replaced: BTreeSet<TableId>,
+    /// The tables that are known to be deleted, or to have lost their names to later ones.
+    dropped: BTreeSet<TableId>,
 }
 
 impl Catalogue {
@@ -72,7 +72,8 @@ impl Catalogue {
                 (wins, Some(if wins { known.id } else { entry.id }))
             }
         };
-        self.replaced.extend(loser);
+        self.dropped.extend(loser);
+        self.dropped.extend(entry.deleted.then_some(entry.id));
         if !wins {
             return Merged { changed: None, dropped: loser };
         }
@@ -83,7 +84,7 @@ impl Catalogue {
 
     /// Restores the knowledge that a table is gone, which its entry may no longer show.
     pub(crate) fn note_dropped(&mut self, id: TableId) {
-        self.replaced.insert(id);
+        self.dropped.insert(id);
     }
 
     /// The table of a name, unless it was deleted.
@@ -101,7 +102,7 @@ impl Catalogue {
     /// Whether this table's rows are to be kept. Those of a table that is still unknown are.
     #[must_use]
     pub fn keeps(&self, id: TableId) -> bool {
-        !self.replaced.contains(&id) && self.by_name.values().all(|entry| entry.id != id || !entry.deleted)
+        !self.dropped.contains(&id)
     }
 
     /// All entries, in the order of names, deleted ones too.

@@ -22,10 +22,6 @@ pub(crate) struct Cluster {
     retired: Mutex<Vec<Weak<View>>>,
     /// Whether this node has been removed. The others' failure detectors ignore it then.
     is_removed: AtomicBool,
-    /// Whether this may be a founder that lost its disk, and with it its votes on tables.
-    may_have_lost_votes: AtomicBool,
-    /// Whether it has copied the votes of all its peers since its start.
-    has_copied_votes: AtomicBool,
     quorum: Quorum,
     pub(crate) membership: Membership,
     pub(crate) peers: Arc<Peers>,
@@ -41,19 +37,7 @@ impl Cluster {
         peers: Arc<Peers>,
     ) -> Self {
         let (view, retired, is_removed) = (RwLock::new(Arc::new(view)), Mutex::default(), false.into());
-        let (may_have_lost_votes, has_copied_votes) = (true.into(), false.into());
-        Self {
-            me: me.to_owned(),
-            ring,
-            view,
-            retired,
-            is_removed,
-            may_have_lost_votes,
-            has_copied_votes,
-            quorum,
-            membership,
-            peers,
-        }
+        Self { me: me.to_owned(), ring, view, retired, is_removed, quorum, membership, peers }
     }
 
     /// This node's id.
@@ -81,18 +65,6 @@ impl Cluster {
 
     pub(crate) fn set_removed(&self, is_removed: bool) {
         self.is_removed.store(is_removed, Ordering::Relaxed);
-    }
-
-    pub(crate) fn set_may_have_lost_votes(&self, may_have: bool) {
-        self.may_have_lost_votes.store(may_have, Ordering::Release);
-    }
-
-    pub(crate) fn note_votes_copied(&self) {
-        self.has_copied_votes.store(true, Ordering::Release);
-    }
-
-    pub(crate) fn may_vote(&self) -> bool {
-        !self.may_have_lost_votes.load(Ordering::Acquire) || self.has_copied_votes.load(Ordering::Acquire)
     }
 
     /// The names of the nodes with a full replica of a place in the hash space.

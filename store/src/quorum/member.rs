@@ -68,11 +68,12 @@ impl QuorumMember {
 
     fn start_background(&self, reconciler: Reconciler) {
         let Self { node, foundation, .. } = self;
-        let [applying, probing, gossiping, collecting, handing, comparing] =
+        let [applying, probing, gossiping, recovering, collecting, handing, comparing] =
             std::array::from_fn(|_| node.clone());
         foundation.background(async move { applying.replica.keep_tables().await });
         foundation.background(async move { probing.cluster.membership.knock().await });
         foundation.background(async move { gossiping.gossip_tables().await });
+        foundation.background(async move { recovering.run_vote_recovery().await });
         foundation.background(async move { collecting.collect_tombstones().await });
         if node.options.hints {
             foundation.background(async move { handing.run_handoff().await });
@@ -111,6 +112,13 @@ impl Member for QuorumMember {
         let replica = Replica::open(&plan.name, rules, ring.clone(), engine, world.clone()).await?;
         // Reserves epochs, so that the first writes need not wait for that.
         replica.draw_epoch()?.1.wait().await?;
+        // The earliest releases stored tables, but no roster.
+        let is_empty =
+            !Stored::exists(&foundation.engine)? && replica.tables(|tables| tables.entries().count() == 0);
+        if is_empty && foundation.nonce.is_none() {
+            // This founder may have voted with a disk that it has lost. A node that joins has a new id.
+            replica.set_abstains(true).await?;
+        }
         let stored = Stored::open(&foundation, &deployment, (&ring, options.n as usize), &world).await?;
         let peers = Arc::new(Peers::new(foundation.connector.clone()));
         let membership = watch(&options, &world, &stored, &peers, &foundation);

@@ -132,6 +132,7 @@ struct Live {
     index: Index,
     /// By table name.
     acceptors: BTreeMap<String, Acceptor>,
+    abstains: bool,
 }
 
 impl Replica {
@@ -181,7 +182,7 @@ impl Replica {
 
     /// Merges another node's state of a key into its row.
     pub fn merge(&self, table: TableId, key: &[u8], theirs: &State) -> io::Result<(State, Durable)> {
-        self.inner.merge_into(table, key, theirs, true)
+        self.inner.merge_into(table, key, theirs, table)
     }
 
     /// Merges a read repair into a key's row.
@@ -195,16 +196,16 @@ impl Replica {
     /// Merges a state into the hint for `node`.
     pub fn hint(&self, node: &str, table: TableId, key: &[u8], state: &State) -> io::Result<Durable> {
         let hint = HintKey { node: node.to_owned(), table, key: key.to_vec() };
-        if !self.inner.tables.read().keeps(table) || self.inner.rules.bugs.has(Bug::HintDropped) {
+        if self.inner.rules.bugs.has(Bug::HintDropped) {
             return Ok(Durable::Now);
         }
-        let (_, durable) = self.inner.merge_into(HINTS, &hint.to_bytes(), state, false)?;
+        let (_, durable) = self.inner.merge_into(HINTS, &hint.to_bytes(), state, table)?;
         Ok(durable)
     }
 
     /// Atomically merges `seen`, the state read from other replicas, into a key and applies the result of `decide`. A new
-    /// version also becomes a hint for the nodes in `hint_for`, in the same log entry. After a failed read of the tables
-    /// nothing has changed.
+    /// version also becomes a hint for the nodes in `hint_for`, in the same log entry. It fails if the table has been
+    /// deleted. Then, and after a failed read of the tables, nothing has changed.
     pub fn update<T>(
         &self,
         table: TableId,
@@ -215,6 +216,9 @@ impl Replica {
     ) -> io::Result<Updated<T>> {
         let inner = &self.inner;
         let mut live = inner.live.lock();
+        if !inner.tables.read().keeps(table) {
+            return Err(io::Error::other("the table has been deleted"));
+        }
         let found = inner.latest(&live, table, key)?;
         let before =
             found.as_deref().cloned().unwrap_or_else(|| live.index.buried_row(inner.rules, table, key));
@@ -344,17 +348,19 @@ impl Inner {
         self.commit(&mut live, vec![Change::put(table, key.to_vec(), Row { own, state: theirs.clone() })])
     }
 
+    /// Does nothing if `item_table`, which differs from `table` for a hint, has been deleted.
     fn merge_into(
         self: &Arc<Self>,
         table: TableId,
         key: &[u8],
         theirs: &State,
-        is_row: bool,
+        item_table: TableId,
     ) -> io::Result<(State, Durable)> {
-        if theirs.is_empty() || (is_row && !self.tables.read().keeps(table)) {
+        // A table is dropped under this lock, so no row can follow the drop.
+        let mut live = self.live.lock();
+        if theirs.is_empty() || !self.tables.read().keeps(item_table) {
             return Ok((State::default(), Durable::Now));
         }
-        let mut live = self.live.lock();
         let found = self.latest(&live, table, key)?;
         let known = found.is_some();
         let before =

@@ -64,9 +64,6 @@ impl QuorumNode {
         let mut rng = self.world.rng.stream("tables");
         loop {
             self.world.clock.sleep(EVERY).await;
-            if let Err(error) = self.recover_votes().await {
-                tracing::debug!(%error, "this node does not vote on tables yet");
-            }
             let all = self.cluster.peers.names();
             if !all.is_empty() {
                 self.exchange_tables(&all[rng.random_range(0..all.len())]).await;

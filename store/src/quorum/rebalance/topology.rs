@@ -111,6 +111,12 @@ impl Stored {
         Ok(stored)
     }
 
+    /// Whether the node has stored its state before.
+    pub(crate) fn exists(engine: &Engine) -> io::Result<bool> {
+        let found = engine.read(OWN_GROUP).meta(ROSTER)?;
+        Ok(found.is_some())
+    }
+
     /// Greater than at any earlier start of this node, also on another directory.
     pub(crate) fn life(&self) -> u64 {
         self.disk + self.starts
@@ -248,7 +254,6 @@ impl Topology {
         cluster.membership.follow(&cluster.peers.names());
         cluster.set_removed(stored.roster.state(me) > NodeState::Leaving);
         let has_lost_disk = stored.roster.nodes.get(me).is_some_and(|record| record.disks.len() > 1);
-        cluster.set_may_have_lost_votes(has_lost_disk || !stored.is_confirmed);
         let has_joined = name_of(me) != me;
         let may_have_minted = has_joined || has_lost_disk || !stored.is_confirmed;
         self.node.replica.avoid_earlier_epochs(may_have_minted.then_some(stored.disk));
@@ -273,7 +278,12 @@ impl Topology {
                 encode(self.merge(theirs).await.map(|stored| stored.roster.clone()))
             }
             Ok(Message::Join(id, record)) => encode(self.admit(id, record).await),
-            Ok(Message::Roots) => encode(Ok(self.node.replica.roots())),
+            Ok(Message::Roots) => {
+                // Data of an earlier release may have rows of a deleted table, which cannot be fetched.
+                let mut roots = self.node.replica.roots();
+                self.node.replica.tables(|tables| roots.retain(|(table, _), _| tables.keeps(*table)));
+                encode(Ok(roots))
+            }
             Ok(Message::Vote { shape, name, step }) => encode(self.node.vote(shape, &name, &step).await),
             Ok(Message::TableRecords) => encode(Ok(self.node.replica.table_records())),
             Err(error) => encode::<()>(Err(io::Error::other(error))),

@@ -24,6 +24,20 @@ impl Replica {
         Ok(Vote { is_granted, acceptor, entry })
     }
 
+    /// Whether this node may have lost votes, and has not yet copied those of all its peers.
+    pub(crate) fn abstains(&self) -> bool {
+        self.inner.live.lock().abstains
+    }
+
+    /// Returns once the change is on disk.
+    pub(crate) async fn set_abstains(&self, abstains: bool) -> io::Result<()> {
+        let durable = {
+            let mut live = self.inner.live.lock();
+            self.inner.commit(&mut live, vec![Change::Abstains(abstains)])?
+        };
+        durable.wait().await
+    }
+
     /// The highest ballot that this node has promised for a name.
     pub(crate) fn promised(&self, name: &str) -> u64 {
         self.inner.live.lock().acceptors.get(name).map_or(0, |acceptor| acceptor.promised)

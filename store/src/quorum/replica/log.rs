@@ -36,6 +36,8 @@ const RESERVE: u64 = 1000;
 
 /// Metadata: an [`Acceptor`]; the name of its table follows.
 const ACCEPTOR: &str = "acceptor/";
+/// Metadata: present while this node must not vote on tables.
+const ABSTAINS: &str = "abstains";
 /// Metadata: the first epoch that this node has not reserved.
 const NEXT_EPOCH: &str = "next-epoch";
 /// Metadata: a table of the catalogue; its name follows.
@@ -54,6 +56,7 @@ pub(super) enum Change {
     Drop { table: TableId },
     Seen(TableId),
     Acceptor(String, Acceptor),
+    Abstains(bool),
 }
 
 impl Change {
@@ -180,6 +183,10 @@ impl Inner {
                 live.acceptors.insert(name.clone(), acceptor.clone());
                 return Ok(());
             }
+            Change::Abstains(abstains) => {
+                live.abstains = *abstains;
+                return Ok(());
+            }
             Change::Table(_) | Change::Seen(_) => return Ok(()),
         };
         let before = self.latest(live, table, key)?;
@@ -235,7 +242,11 @@ impl Inner {
 fn touched(change: &Change) -> Option<(TableId, &Key)> {
     match change {
         Change::Put { table, key, .. } | Change::Remove { table, key } => Some((*table, key)),
-        Change::Table(_) | Change::Drop { .. } | Change::Seen(_) | Change::Acceptor(..) => None,
+        Change::Table(_)
+        | Change::Drop { .. }
+        | Change::Seen(_)
+        | Change::Acceptor(..)
+        | Change::Abstains(_) => None,
     }
 }
 
@@ -252,6 +263,8 @@ fn apply_entries(rows: &mut GroupWrite<'_>, batch: &[(u64, Entry)]) -> io::Resul
                 Change::Table(entry) => {
                     rows.set_meta(&format!("{TABLE}{}", entry.schema.name), Some(&encode(entry)?))?;
                 }
+                Change::Abstains(true) => rows.set_meta(ABSTAINS, Some(&[]))?,
+                Change::Abstains(false) => rows.set_meta(ABSTAINS, None)?,
                 Change::Seen(table) => rows.set_meta(&format!("{SEEN}{table:x}"), Some(&[]))?,
                 Change::Acceptor(name, acceptor) => {
                     rows.set_meta(&format!("{ACCEPTOR}{name}"), Some(&encode(acceptor)?))?;
@@ -375,6 +388,7 @@ fn load(engine: &Engine, ring: &Ring, world: &World) -> io::Result<(Catalogue, L
         seen,
         index,
         acceptors,
+        abstains: rows.meta(ABSTAINS)?.is_some(),
     };
     Ok((tables, live))
 }

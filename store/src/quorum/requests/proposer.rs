@@ -66,18 +66,28 @@ impl QuorumNode {
     }
 
     /// Succeeds if this node may vote: it has lost no votes, or has copied those of all its peers since.
-    pub(crate) async fn recover_votes(&self) -> Outcome {
-        if self.cluster.may_vote() { Ok(()) } else { self.copy_votes().await }
+    async fn recover_votes(&self) -> Outcome {
+        if self.replica.abstains() { self.copy_votes().await } else { Ok(()) }
+    }
+
+    /// Retries until this node may vote.
+    pub(crate) async fn run_vote_recovery(&self) {
+        while let Err(error) = self.recover_votes().await {
+            tracing::debug!(%error, "this node does not vote on tables yet");
+            self.world.clock.sleep(self.options.gossip_every).await;
+        }
     }
 
     /// Merges the catalogues and the votes of all peers.
     pub(crate) async fn copy_votes(&self) -> Outcome {
         for node in self.cluster.peers.names() {
-            let link = self.cluster.peers.link(&node, |links| &links.bulk)?;
+            let link = self.cluster.peers.link(&node, |links| &links.main)?;
             let records = send(&link, &Message::TableRecords).await?;
             self.replica.merge_table_records(records).await?;
         }
-        self.cluster.note_votes_copied();
+        if self.replica.abstains() {
+            self.replica.set_abstains(false).await?;
+        }
         Ok(())
     }
 }

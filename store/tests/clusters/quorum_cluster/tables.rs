@@ -1,15 +1,21 @@
 //! Tables are created and deleted at nodes that are stale, cut off, new, or have wrong clocks.
 
+use std::ops::ControlFlow;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
 use growler_store::admin::AdminRequest;
 use growler_store::api::backend::BackendError;
+use growler_store::engine::{Direction, Engine, EngineOptions, GroupRows, KeyRange};
 use growler_store::item::{Billing, TableSchema};
 use growler_store::quorum::options::{Options, Quorum};
+use growler_store::quorum::replica::Decision;
+use growler_store::quorum::version::State;
+use growler_store::world::InlineSpawn;
 
 use crate::clusters::cluster::quorum::{QuorumCluster, bare, get, put};
-use crate::clusters::cluster::things;
+use crate::clusters::cluster::{item, primary, things};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -218,4 +224,90 @@ async fn a_founder_that_lost_its_disk_unnoticed_votes_only_once_it_has_caught_up
     assert_kept(&cluster, id).await;
     cluster.kill("n1");
     assert_eq!(create(&cluster, "n3").await, in_use());
+}
+
+#[tokio::test]
+async fn two_founders_that_lost_their_disks_do_not_outvote_the_third() {
+    let mut cluster = start(3).await;
+    let id = create_and_write(&cluster, "n1").await;
+    cluster.sleep(SECOND * 2).await;
+    for name in ["n1", "n2", "n3"] {
+        cluster.kill(name);
+    }
+    for name in ["n1", "n2"] {
+        cluster.wipe(name);
+        cluster.begin(name).await;
+    }
+    for name in ["n1", "n2"] {
+        cluster.sleep(SECOND * 2).await;
+        assert!(matches!(create(&cluster, name).await, Err(BackendError::Unavailable(_))), "{name}");
+        cluster.kill(name);
+        cluster.begin(name).await;
+    }
+    cluster.begin("n3").await;
+    assert_kept(&cluster, id).await;
+
+    // They have caught up, and remember that after a restart.
+    cluster.kill("n3");
+    cluster.kill("n1");
+    cluster.begin("n1").await;
+    cluster.sleep(SECOND * 2).await;
+    assert_eq!(create(&cluster, "n1").await, in_use());
+}
+
+#[tokio::test]
+async fn a_write_that_a_deletion_overtakes_leaves_no_row() {
+    let cluster = QuorumCluster::start(3, bare()).await;
+    let replica = cluster.member("n1").replica();
+    let table = replica.tables(|tables| tables.live("things").unwrap().id);
+    cluster.node("n1").delete_table("things").await.unwrap();
+    let decide = |_: &State| Decision::Put { context: None, value: Some(item("key", 1)), told: () };
+    assert!(replica.update(table, &primary("key").storage_key(), &State::default(), &[], decide).is_err());
+    assert!(replica.roots().is_empty());
+}
+
+/// Stops a node, and opens its data.
+async fn open_data(cluster: &mut QuorumCluster, node: &str) -> Engine {
+    cluster.end(node).await;
+    let disk = Arc::new(cluster.disk(node).clone());
+    Engine::open(disk, Arc::new(InlineSpawn), node, EngineOptions::default()).unwrap()
+}
+
+#[tokio::test]
+async fn leftover_rows_of_a_deleted_table_do_not_block_a_move() {
+    let mut cluster = QuorumCluster::start(3, bare()).await;
+    let table = cluster.member("n1").replica().tables(|tables| tables.live("things").unwrap().id);
+    for number in 0..20 {
+        put(cluster.node("n1"), &format!("key{number}"), number).await.unwrap();
+    }
+    cluster.sleep(SECOND).await;
+    let (engine, mut leftovers) = (open_data(&mut cluster, "n1").await, Vec::new());
+    let mut collect = |key: &[u8], row: &[u8]| {
+        leftovers.push((key.to_vec(), row.to_vec()));
+        ControlFlow::Continue(())
+    };
+    engine.read(1).scan(table, KeyRange::ALL, Direction::Forward, &mut collect).unwrap();
+    drop(engine);
+    cluster.begin("n1").await;
+    cluster.sleep(SECOND * 2).await;
+    cluster.node("n1").delete_table("things").await.unwrap();
+    cluster.sleep(SECOND).await;
+
+    // As an earlier release could leave them.
+    let engine = open_data(&mut cluster, "n1").await;
+    for (key, row) in &leftovers {
+        engine.write(1, |rows| rows.put(table, key, row)).await.unwrap();
+    }
+    engine.checkpoint().await.unwrap();
+    drop(engine);
+    cluster.begin("n1").await;
+    assert_eq!(cluster.member("n1").replica().keys(), 20);
+
+    cluster.join("n4").await;
+    let has_moved = async || {
+        cluster.sleep(SECOND).await;
+        let map = cluster.administer("n4", AdminRequest::Map).await.ok()?;
+        (map.is_settled && map.nodes.len() == 4).then_some(())
+    };
+    cluster.eventually("the move", has_moved).await;
 }
