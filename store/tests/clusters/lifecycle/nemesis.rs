@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::{join_all, join3};
 use growler_store::admin::{AdminRequest, ClusterView};
 use growler_store::world::{Clock, Crash};
 use rand::RngExt;
@@ -12,7 +12,7 @@ use rand::seq::{IndexedRandom, IteratorRandom};
 use super::history::{Ms, Violation, region_of};
 use super::run::{END, Run};
 use super::scenario::{Deck, Mode};
-use super::testbed::Status;
+use super::testbed::{PARTITIONS, Status};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
@@ -48,8 +48,23 @@ pub(super) fn kinds() -> Vec<String> {
 /// Returns when all faults are healed and the cluster has its last shape.
 pub(super) async fn disturb(run: &Run) {
     let families = join_all(FAMILIES.map(|(faults, calm)| inject_all(run, faults, calm)));
-    if let (_, Err(violation)) = join(families, reshape(run)).await {
-        run.report(violation);
+    let (_, splits, moves) = join3(families, split(run), change_members(run)).await;
+    if let Err(violation) = splits.and(moves) {
+        return run.report(violation);
+    }
+    run.sleep(END.saturating_sub(run.now())).await;
+    for region in run.scenario.regions {
+        let settled = async || {
+            let map = administer(run, "operator", *region, AdminRequest::Map).await?;
+            if map.is_settled { Ok(map) } else { Err(format!("{map:?}")) }
+        };
+        match run.eventually("cluster-unsettled", "", settled).await {
+            Ok(map) if !run.scenario.is_quorum() && map.partitions.len() > PARTITIONS as usize => {
+                run.count(Change::Split)
+            }
+            Ok(_) => {}
+            Err(violation) => run.report(violation),
+        }
     }
 }
 
@@ -136,53 +151,49 @@ async fn inject(run: &Run, fault: Fault, duration: Ms, rng: &mut ChaCha8Rng) {
     }
 }
 
-async fn administer(run: &Run, region: char, request: AdminRequest) -> Result<ClusterView, String> {
-    let call = run.testbed.borrow().administer("operator", run.node_in(region), request);
+async fn administer(
+    run: &Run,
+    caller: &str,
+    region: char,
+    request: AdminRequest,
+) -> Result<ClusterView, String> {
+    let call = run.testbed.borrow().administer(caller, run.node_in(region), request);
     call.await
 }
 
-/// Changes the cluster's shape. Splits and the moves after a join are not awaited, so they overlap.
-async fn reshape(run: &Run) -> Result<(), Violation> {
-    let (mut rng, scenario) = (run.scenario.rng("shape"), run.scenario);
-    let (splits, moves) = (usize::from(!scenario.is_quorum()), usize::from(scenario.mode != Mode::Regions));
-    let (mut deck, mut last) = (Deck::new([(Change::Split, splits), (Change::Join, moves)]), scenario.nodes);
+/// Splits at most one partition, since every further Raft group slows a run down.
+async fn split(run: &Run) -> Result<(), Violation> {
+    let mut rng = run.scenario.rng("split");
+    if run.scenario.is_quorum() || rng.random_ratio(1, 3) {
+        return Ok(());
+    }
+    run.sleep(rng.random_range(0..END)).await;
+    let region = *run.scenario.regions.choose(&mut rng).unwrap();
+    let request = async || administer(run, "splitter", region, AdminRequest::Split { partition: None }).await;
+    run.eventually("split-refused", "", request).await?;
+    run.log("", format!("Split in {region}"));
+    Ok(())
+}
+
+/// Adds and removes nodes. The moves after a join are not awaited, so a leave may overlap them.
+async fn change_members(run: &Run) -> Result<(), Violation> {
+    let (mut rng, founders) = (run.scenario.rng("members"), run.scenario.nodes);
+    let mut last = founders;
     loop {
         let pause = rng.random_range(500..6000);
-        if run.now() + pause >= END {
-            break;
+        if run.scenario.mode == Mode::Regions || run.now() + pause >= END {
+            return Ok(());
         }
         run.sleep(pause).await;
-        match deck.draw(&mut rng) {
-            Change::Split => {
-                let region = *scenario.regions.choose(&mut rng).unwrap();
-                let result = administer(run, region, AdminRequest::Split { partition: None }).await;
-                run.log("", format!("Split in {region}: {:?}", result.map(drop)));
-            }
-            _ if run.nodes().len() > scenario.nodes => {
-                leave(run, &run.nodes().into_iter().choose(&mut rng).unwrap()).await?;
-            }
-            _ => {
-                last += 1;
-                admit(run, &format!("a{last}")).await?;
-                if rng.random() {
-                    leave(run, &run.nodes().into_iter().choose(&mut rng).unwrap()).await?;
-                }
-            }
+        let has_spare = run.nodes().len() > founders;
+        if !has_spare {
+            last += 1;
+            admit(run, &format!("a{last}")).await?;
+        }
+        if has_spare || rng.random() {
+            leave(run, &run.nodes().into_iter().choose(&mut rng).unwrap()).await?;
         }
     }
-    run.sleep(END.saturating_sub(run.now())).await;
-    for region in scenario.regions {
-        let settled = async || {
-            let map = administer(run, *region, AdminRequest::Map).await?;
-            if map.is_settled { Ok(map) } else { Err(format!("{map:?}")) }
-        };
-        let map = run.eventually("cluster-unsettled", "", settled).await?;
-        map.partitions
-            .iter()
-            .filter(|partition| partition.state == "closed")
-            .for_each(|_| run.count(Change::Split));
-    }
-    Ok(())
 }
 
 async fn admit(run: &Run, node: &str) -> Result<(), Violation> {
@@ -194,7 +205,7 @@ async fn admit(run: &Run, node: &str) -> Result<(), Violation> {
             run.crash(node, Crash::Clean);
             run.testbed.borrow_mut().start(node);
         }
-        let map = administer(run, 'a', AdminRequest::Map).await?;
+        let map = administer(run, "operator", 'a', AdminRequest::Map).await?;
         let is_member = status == Status::Serving && map.nodes.iter().any(|member| member.name == node);
         if is_member { Ok(()) } else { Err(format!("{node} is {status:?}: {map:?}")) }
     };
@@ -210,7 +221,7 @@ async fn leave(run: &Run, node: &str) -> Result<(), Violation> {
     let mut is_accepted = false;
     let has_left = async || {
         if !is_accepted {
-            administer(run, 'a', AdminRequest::Remove { node: node.to_owned() }).await?;
+            administer(run, "operator", 'a', AdminRequest::Remove { node: node.to_owned() }).await?;
             is_accepted = true;
         }
         // A node that is behind may not know of the one that leaves yet.

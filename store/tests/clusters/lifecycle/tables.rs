@@ -79,6 +79,8 @@ pub(super) async fn own(run: &Run, number: usize) -> Result<(), Violation> {
             run.sleep(owner.rng.random_range(0..600)).await;
         }
         if run.now() >= END {
+            // So that the final reads have replicas to compare.
+            owner.set_replica(true).await;
             return Ok(());
         }
         let step = deck.draw(&mut owner.rng);

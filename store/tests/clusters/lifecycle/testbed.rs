@@ -23,6 +23,9 @@ use super::scenario::{Mode, Scenario};
 use crate::clusters::cluster::process::Process;
 use crate::clusters::cluster::{Simulation, clients_of, leader, quorum};
 
+/// How many partitions a cluster in leader mode begins with.
+pub(super) const PARTITIONS: u32 = 2;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Status {
     Down,
@@ -127,7 +130,8 @@ impl Testbed {
         // Heartbeats are most of an idle cluster's work.
         let timing = Timing { election: ms(600), heartbeat: ms(200) };
         let snapshot_entries = self.scenario.snapshot_entries;
-        let options = LeaderOptions { partitions: 2, timing, snapshot_entries, ..leader::defaults() };
+        let options =
+            LeaderOptions { partitions: PARTITIONS, timing, snapshot_entries, ..leader::defaults() };
         self.spawn::<LeaderMember>(name, options, deployment);
     }
 
