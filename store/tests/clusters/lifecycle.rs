@@ -29,7 +29,7 @@ use self::history::History;
 use self::run::Run;
 use self::scenario::Scenario;
 
-const GATE_SEEDS: &str = "1-8";
+const GATE_SEEDS: &str = "1-9";
 
 /// How many owners change tables at once.
 const OWNERS: usize = 3;
