@@ -311,7 +311,9 @@ impl Replica {
         let merged = self.inner.tables.write().merge(entry);
         let mut changes = Vec::new();
         changes.extend(merged.changed.clone().map(Change::Table));
-        if let Some(dropped) = merged.dropped {
+        // An entry may both replace a table and be deleted itself.
+        let deleted = merged.changed.as_ref().filter(|entry| entry.deleted).map(|entry| entry.id);
+        for dropped in merged.dropped.into_iter().chain(deleted.filter(|id| merged.dropped != Some(*id))) {
             let hints = live.index.hints.of_table(dropped);
             changes.extend(hints.iter().map(|hint| Change::Remove { table: HINTS, key: hint.to_bytes() }));
             changes.push(Change::Drop { table: dropped });

@@ -55,7 +55,7 @@ async fn remove(cluster: &QuorumCluster, via: &str, node: &str) -> Result<Cluste
 }
 
 /// Waits until all these nodes report one settled map of exactly themselves.
-async fn settled(cluster: &QuorumCluster, nodes: &[&str]) -> ClusterView {
+pub(super) async fn settled(cluster: &QuorumCluster, nodes: &[&str]) -> ClusterView {
     let agreed = async || {
         cluster.sleep(SECOND / 5).await;
         let first = cluster.administer(nodes[0], AdminRequest::Map).await.ok()?;

@@ -51,7 +51,7 @@ pub(crate) enum Message {
     Roots,
     /// Vote on a table's name, if the roster has this shape. The response is the vote.
     Vote { shape: u64, name: String, step: Step },
-    /// The response is the receiver's catalogue and votes.
+    /// The response is the shape of the receiver's roster, with its catalogue and votes.
     TableRecords,
 }
 
@@ -285,7 +285,9 @@ impl Topology {
                 encode(Ok(roots))
             }
             Ok(Message::Vote { shape, name, step }) => encode(self.node.vote(shape, &name, &step).await),
-            Ok(Message::TableRecords) => encode(Ok(self.node.replica.table_records())),
+            Ok(Message::TableRecords) => {
+                encode(Ok((self.node.cluster.view().shape, self.node.replica.table_records())))
+            }
             Err(error) => encode::<()>(Err(io::Error::other(error))),
         }
     }

@@ -80,12 +80,17 @@ impl QuorumNode {
 
     /// Merges the catalogues and the votes of all peers.
     pub(crate) async fn copy_votes(&self) -> Outcome {
+        let (own_shape, abstains) = (self.cluster.view().shape, self.replica.abstains());
         for node in self.cluster.peers.names() {
             let link = self.cluster.peers.link(&node, |links| &links.main)?;
-            let records = send(&link, &Message::TableRecords).await?;
+            let (shape, records): (u64, _) = send(&link, &Message::TableRecords).await?;
+            // A founder with an empty disk knows only the founders, and the ring may have grown since.
+            if abstains && shape != own_shape {
+                return Err(io::Error::other("a peer has another ring").into());
+            }
             self.replica.merge_table_records(records).await?;
         }
-        if self.replica.abstains() {
+        if abstains {
             self.replica.set_abstains(false).await?;
         }
         Ok(())

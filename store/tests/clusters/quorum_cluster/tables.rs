@@ -16,6 +16,7 @@ use growler_store::world::InlineSpawn;
 
 use crate::clusters::cluster::quorum::{QuorumCluster, bare, get, put};
 use crate::clusters::cluster::{item, primary, things};
+use crate::clusters::quorum_ring::settled;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -224,6 +225,27 @@ async fn a_founder_that_lost_its_disk_unnoticed_votes_only_once_it_has_caught_up
     assert_kept(&cluster, id).await;
     cluster.kill("n1");
     assert_eq!(create(&cluster, "n3").await, in_use());
+}
+
+#[tokio::test]
+async fn a_founder_that_lost_its_disk_also_needs_the_votes_of_nodes_that_joined() {
+    let mut cluster = start(3).await;
+    for name in ["n4", "n5"] {
+        cluster.join(name).await;
+    }
+    settled(&cluster, &["n1", "n2", "n3", "n4", "n5"]).await;
+    cluster.isolate(&["n2", "n3"]);
+    let id = create_and_write(&cluster, "n1").await;
+    cluster.kill("n1");
+    cluster.wipe("n1");
+    cluster.isolate(&["n1"]);
+    cluster.begin("n1").await;
+    cluster.heal();
+    cluster.isolate(&["n4", "n5"]);
+    cluster.sleep(SECOND * 2).await;
+    assert!(matches!(create(&cluster, "n2").await, Err(BackendError::Unavailable(_))));
+    cluster.heal();
+    assert_kept(&cluster, id).await;
 }
 
 #[tokio::test]
