@@ -5,8 +5,6 @@
 
 use std::time::Duration;
 
-use super::archive::ArchiveError;
-use super::archive::manifest::Manifest;
 use super::archive::selection::{Point, select};
 use super::archiver::Archiver;
 use crate::api::BackendError;
@@ -87,17 +85,22 @@ impl Archiver {
         if last.is_final || last.lacks_snapshot() {
             return Ok(last.is_final);
         }
-        let next = match select(&self.archive, &last, Point::Latest).await {
-            Ok(_) => Manifest { is_final: true, ..last },
-            Err(error @ ArchiveError::Io(..)) => return Err(error.into()),
-            Err(error) => {
-                tracing::warn!(
-                    "table {} gets a new snapshot before its deletion: {error}",
-                    entry.schema.name
-                );
-                Manifest { gap: (last.next - 1, last.ends_ms), ..last }
+        let is_whole = select(&self.archive, &last, Point::Latest).await.inspect_err(|error| {
+            tracing::warn!("table {} gets a new snapshot before its deletion: {error}", entry.schema.name);
+        });
+        // That may take long, and other requests may add empty cuts meanwhile.
+        loop {
+            let mut next = self.manifest(entry, series).await?;
+            if next.is_final || (next.gap, next.snapshots.last()) != (last.gap, last.snapshots.last()) {
+                return Ok(next.is_final);
             }
-        };
-        Ok(self.archive.commit(next, None).await?.is_some_and(|committed| committed.is_final))
+            match is_whole {
+                Ok(_) => next.is_final = true,
+                Err(_) => next.gap = (next.next - 1, next.ends_ms),
+            }
+            if let Some(committed) = self.archive.commit(next, None).await? {
+                return Ok(committed.is_final);
+            }
+        }
     }
 }

@@ -167,7 +167,7 @@ async fn a_damaged_snapshot_is_replaced_before_its_table_goes() {
 }
 
 #[tokio::test]
-async fn a_time_that_was_reported_as_restorable_outlives_the_cluster() {
+async fn asking_for_the_restorable_times_brings_an_idle_series_up_to_date() {
     let mut store = with_recovery(1, 1).await;
     store.clocks["a1"].jump(600_000_000_000);
     let (_, latest) = restorable(&store).await;
