@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::history::{NEVER, Outcome, Write};
 use super::run::{END, Response, Run, value_of};
 use super::scenario::Deck;
+use super::scenario::Mode;
 
 /// The mean time between two requests.
 const INTERVAL_MS: u64 = 25;
@@ -154,6 +155,8 @@ impl Builder<'_> {
         let part = |(position, key): (usize, String)| {
             let action = match *PARTS.choose(&mut self.rng).unwrap() {
                 _ if position == 0 => Action::PutItem,
+                // In a global table that is a write like any other, and may win against a concurrent one.
+                Action::PutEqualItem if self.run.scenario.mode == Mode::Regions => Action::ConditionCheck,
                 Action::PutEqualItem if self.expected(&key).is_none() => Action::DeleteItem,
                 action => action,
             };

@@ -65,8 +65,11 @@ impl Oracle {
         let has_conflicts = self.scenario.is_quorum() || !self.table.has_replica.is_empty();
         let slack = if has_conflicts { 2 * self.scenario.clock_error } else { 0 };
         // In quorum mode an item beats a tombstone whose coordinator had not seen it.
-        let is_sibling =
-            self.scenario.is_quorum() && value.is_some() && earlier().any(|(_, value)| value.is_none());
+        let puts = earlier().filter(|(write, value)| value.is_some() && self.must_see(read, write));
+        let last_put = puts.map(|(write, _)| write.start).max().unwrap_or(0);
+        let is_sibling = self.scenario.is_quorum()
+            && value.is_some()
+            && earlier().any(|(write, value)| value.is_none() && write.end.saturating_add(slack) >= last_put);
         let is_current = |write: &Write| {
             is_sibling || settled.is_none_or(|(last, _)| write.end.saturating_add(slack) >= last.start)
         };
