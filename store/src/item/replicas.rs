@@ -44,7 +44,7 @@ impl ReplicaChange {
         if global.mode == Mode::Strong && counts != if others == 0 { (2, 0) } else { (0, others) } {
             return Err(String::from(
                 "A table with MultiRegionConsistency STRONG has exactly three regions: create two replicas in one \
-                 request, or delete both",
+                 request, or delete all other replicas in one",
             ));
         }
         for region in &self.create {

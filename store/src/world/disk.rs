@@ -22,7 +22,7 @@ pub enum OpenMode {
 
 /// The data directory of one node.
 pub trait Disk: Debug + Send + Sync + 'static {
-    /// Opens a file for reading and writing.
+    /// Opens a file for reading and writing. An existing file that is read-only may open too, and then writes to it fail.
     ///
     /// # Errors
     /// As `mode` says (`NotFound`, `AlreadyExists`), or I/O failed.

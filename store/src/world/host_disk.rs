@@ -40,6 +40,14 @@ impl HostDisk {
 struct HostFile {
     file: File,
     fsync: bool,
+    /// Why it could be opened only for reading.
+    unwritable: Option<io::ErrorKind>,
+}
+
+impl HostFile {
+    fn writable(&self) -> io::Result<&File> {
+        self.unwritable.map_or(Ok(&self.file), |why| Err(why.into()))
+    }
 }
 
 impl Disk for HostDisk {
@@ -51,7 +59,15 @@ impl Disk for HostDisk {
             OpenMode::New => drop(options.create_new(true)),
             OpenMode::Create => drop(options.create(true).truncate(false)),
         }
-        Ok(Arc::new(HostFile { file: options.open(self.root.join(path))?, fsync: self.fsync }))
+        let path = self.root.join(path);
+        let (file, unwritable) = match options.open(&path) {
+            // A read-only archive must still restore.
+            Err(error) if mode == OpenMode::Existing && is_read_only(&error) => {
+                (File::open(&path)?, Some(error.kind()))
+            }
+            opened => (opened?, None),
+        };
+        Ok(Arc::new(HostFile { file, fsync: self.fsync, unwritable }))
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
@@ -99,6 +115,10 @@ impl Disk for HostDisk {
     }
 }
 
+fn is_read_only(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem)
+}
+
 /// Closing the file gives the lock back.
 impl DiskLock for File {}
 
@@ -112,14 +132,40 @@ impl DiskFile for HostFile {
     }
 
     fn write_at(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.file.write_all_at(data, offset)
+        self.writable()?.write_all_at(data, offset)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.file.set_len(len)
+        self.writable()?.set_len(len)
     }
 
     fn sync(&self) -> io::Result<()> {
         if self.fsync { self.file.sync_data() } else { Ok(()) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use nix::unistd::{Uid, setfsuid};
+
+    use super::*;
+
+    #[test]
+    fn a_read_only_file_can_be_read_and_reports_why_it_cannot_be_written() {
+        let directory = tempfile::tempdir().unwrap();
+        let (disk, name) = (HostDisk::open(directory.path()).unwrap(), Path::new("file"));
+        disk.open(name, OpenMode::New).unwrap().write_at(0, b"kept").unwrap();
+        for (path, mode) in [(directory.path().to_owned(), 0o755), (directory.path().join(name), 0o444)] {
+            fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
+        }
+        // Root ignores permissions. This affects only the current thread, and does nothing for another user.
+        let own = setfsuid(Uid::from_raw(65534));
+        let file = disk.open(name, OpenMode::Existing);
+        setfsuid(own);
+        let file = file.unwrap();
+        assert_eq!(file.read_all().unwrap(), b"kept");
+        assert_eq!(file.write_at(0, b"lost").unwrap_err().kind(), io::ErrorKind::PermissionDenied);
     }
 }

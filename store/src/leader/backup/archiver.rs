@@ -25,14 +25,13 @@ use crate::leader::backup::archive::manifest::{
     DAY_MS, Header, Items, Kind, Manifest, Segment, beginning_of, part_name, segment_name,
 };
 use crate::leader::backup::archive::{Archive, ArchiveError};
-use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::row_format::{Row, decode};
 use crate::leader::protocol::table::Table;
 use crate::leader::protocol::wire::CATALOGUE;
 use crate::leader::route::partitions::rows;
 use crate::leader::route::{Router, unavailable, unreadable};
 use crate::leader::tables::Tables;
-use crate::world::World;
+use crate::world::{Seldom, World};
 
 /// How often the log is archived, unless `archive-interval` says otherwise.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -268,25 +267,28 @@ impl Archiver {
                 }
             }
         };
+        let trouble = &Seldom::default();
         let step = |(table, series)| async move {
-            let outcome = self.step(table, series).await;
-            if outcome.is_err() {
+            let Some(entry) = self.tables.copy().get(&table).cloned() else { return Ok(()) };
+            if let Err(error) = self.step(&entry, series).await {
+                if trouble.is_due() {
+                    tracing::warn!("table {} cannot be archived for now: {error}", entry.schema.name);
+                }
                 self.router.clock.sleep(RETRY).await;
             }
-            outcome
+            Ok(())
         };
         join(supervise(&self.router, find, step), sweep).await;
     }
 
-    async fn step(&self, table: TableId, series: String) -> Result<(), BackendError> {
-        let Some(entry) = self.tables.copy().get(&table).cloned() else { return Ok(()) };
+    async fn step(&self, entry: &Table, series: String) -> Result<(), BackendError> {
         let continuous = entry.settings().archiving.continuous.clone().filter(|(known, _)| *known == series);
-        let manifest = match (self.manifest(&entry, &series).await, continuous) {
+        let manifest = match (self.manifest(entry, &series).await, continuous) {
             (Err(error @ ArchiveError::Io(..)), _) => return Err(error.into()),
             (Ok(manifest), _) if manifest.is_final => return Ok(()),
             (Ok(manifest), _) if manifest.snapshots.is_empty() => manifest,
             (Ok(manifest), Some(_)) => manifest,
-            (Err(lost), Some((_, days))) => return self.replace(&entry, (&series, days), &lost).await,
+            (Err(lost), Some((_, days))) => return self.replace(entry, (&series, days), &lost).await,
             // The backup is complete, or can never be.
             (outcome, None) => {
                 if let Err(lost) = outcome {
@@ -296,16 +298,16 @@ impl Archiver {
                     archiving.backups.remove(&series);
                     Ok(())
                 };
-                return self.change(&entry, finish).await.map(drop);
+                return self.change(entry, finish).await.map(drop);
             }
         };
-        let Some(manifest) = self.append(&entry, manifest, HEARTBEAT).await? else { return Ok(()) };
+        let Some(manifest) = self.append(entry, manifest, HEARTBEAT).await? else { return Ok(()) };
         let is_outgrown = manifest.snapshots.last().is_some_and(|last| {
             manifest.log_bytes > last.bytes.max(PART_BYTES)
                 || manifest.ends_ms.saturating_sub(last.since_ms) > DAY_MS
         });
         if manifest.lacks_snapshot() || is_outgrown {
-            return self.snapshot(&entry, &manifest).await;
+            return self.snapshot(entry, &manifest).await;
         }
         self.trim(manifest).await?;
         self.router.clock.sleep(self.interval.saturating_sub(POLL)).await;

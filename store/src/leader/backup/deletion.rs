@@ -25,11 +25,14 @@ impl Archiver {
                 Ok(_) => {}
                 // It was completed and deleted, or is lost already.
                 Err(BackendError::Validation(_)) if archiving.backups.contains(series) => {}
-                Err(error) => {
-                    return Err(unavailable(&format!(
-                        "the table's last changes cannot be archived: {error}"
-                    )));
+                Err(
+                    BackendError::Unavailable(why)
+                    | BackendError::Unknown(why)
+                    | BackendError::Validation(why),
+                ) => {
+                    return Err(unavailable(&format!("the table's last changes cannot be archived: {why}")));
                 }
+                Err(error) => return Err(error),
             }
         }
         Ok(())
@@ -96,7 +99,7 @@ impl Archiver {
             }
             match is_whole {
                 Ok(_) => next.is_final = true,
-                Err(_) => next.gap = (next.next - 1, next.ends_ms),
+                Err(_) => next = next.wanting_snapshot(),
             }
             if let Some(committed) = self.archive.commit(next, None).await? {
                 return Ok(committed.is_final);

@@ -10,6 +10,7 @@ use crate::api::exception::Exception;
 use crate::api::features::{Backup, BackupType, Backups, Recovery, Source, Target};
 use crate::item::archiving::{Archiving, Restored, Restoring};
 use crate::item::definition::TableDefinition;
+use crate::leader::backup::archive::ArchiveError;
 use crate::leader::backup::archive::manifest::{Kind, Manifest, is_series};
 use crate::leader::backup::archive::selection::{Point, gap_around, select};
 use crate::leader::protocol::table::Table;
@@ -112,7 +113,13 @@ impl Backups for Archiver {
 
     async fn list(&self) -> Result<Vec<Backup>, StoreError> {
         let (manifests, unreadable) = self.archive.manifests().await?;
-        unreadable.iter().for_each(|series| tracing::warn!("{}", series.error));
+        for series in unreadable {
+            match series.error {
+                // The backup may be intact, so a list without it would mislead.
+                error @ ArchiveError::Io(..) => return Err(error.into()),
+                error => tracing::warn!("{error}"),
+            }
+        }
         Ok(manifests.iter().filter_map(backup_of).collect())
     }
 
@@ -172,7 +179,11 @@ impl Backups for Archiver {
         };
         let mut table = TableDefinition::of(&manifest.schema)?;
         target(&mut table)?;
-        let Some(selection) = select(&self.archive, &manifest, point).await? else {
+        let selected = select(&self.archive, &manifest, point).await;
+        if let (Err(error), Source::Table(..)) = (&selected, source) {
+            self.repair(&manifest, at_ms, error).await;
+        }
+        let Some(selection) = selected? else {
             return Err(in_gap(at_ms, gap_around(&self.archive, &manifest, at_ms).await));
         };
         let backup = matches!(source, Source::Backup(_)).then_some(manifest.series);

@@ -111,6 +111,21 @@ impl Archiver {
         }
     }
 
+    /// Asks for a new snapshot of a live table, if a restore has found that its latest state needs an unusable file.
+    pub(super) async fn repair(&self, manifest: &Manifest, at_ms: u64, error: &ArchiveError) {
+        let is_recent = manifest.snapshots.last().is_some_and(|last| last.since_ms <= at_ms);
+        if is_recent
+            && !manifest.is_final
+            && !matches!(error, ArchiveError::Io(..))
+            && matches!(self.users_of(&manifest.series).await, Ok((true, _)))
+            && let Ok(Some(stored)) = self.archive.manifest(&manifest.series).await
+            && stored.snapshots == manifest.snapshots
+            && let Ok(Some(_)) = self.archive.commit(stored.wanting_snapshot(), None).await
+        {
+            tracing::warn!("table {} gets a new snapshot: {error}", manifest.schema.name);
+        }
+    }
+
     /// Rejects a time that none of these series spans.
     fn outside(&self, at_ms: u64, series: &[Manifest]) -> StoreError {
         let now = self.router.wall_ms();

@@ -154,6 +154,17 @@ async fn removed_files_are_followed_by_a_new_snapshot() {
 }
 
 #[tokio::test]
+async fn a_restore_that_meets_a_damaged_segment_brings_a_new_snapshot() {
+    let store = with_recovery(1, 1).await;
+    archive(&store, "first").await;
+    let (disk, data) = (&store.archives["a"], Path::new("data"));
+    let newest = disk.list(data).unwrap().into_iter().rfind(|name| name.ends_with(".log")).unwrap();
+    disk.open(&data.join(&newest), OpenMode::Existing).unwrap().set_len(30).unwrap();
+    store.rejects("a1", "RestoreTableToPointInTime", to_latest("copy"), &newest).await;
+    assert_latest_is_whole(&store).await;
+}
+
+#[tokio::test]
 async fn a_damaged_snapshot_is_replaced_before_its_table_goes() {
     let store = with_recovery(1, 1).await;
     let disk = &store.archives["a"];

@@ -127,6 +127,11 @@ impl Manifest {
         self.snapshots.last().is_none_or(|snapshot| snapshot.first <= self.gap.0)
     }
 
+    /// Makes the archiver take a snapshot that needs none of the present files.
+    pub(crate) fn wanting_snapshot(self) -> Self {
+        Self { gap: (self.next - 1, self.ends_ms), ..self }
+    }
+
     /// Whether it is a continuous series of a table with this name.
     pub(crate) fn is_recovery_of(&self, table: &str) -> bool {
         self.schema.name == table && matches!(self.kind, Kind::Continuous { .. })
