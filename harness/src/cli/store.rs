@@ -206,7 +206,7 @@ fn report_lost_data(data: &Path, roster: &[StoreNode]) {
     let (intact, lost): (Vec<_>, Vec<_>) = running.partition(|node| has_data(&data.join(&node.name)));
     for node in lost.into_iter().filter(|node| node.state == NodeState::Member) {
         let outcome = if intact.iter().any(|other| other.cluster() == node.cluster()) {
-            String::from("it joins as a new node, and the others refill it")
+            String::from("it joins as a new node, and is refilled if enough of the others have their data")
         } else {
             format!(
                 "nor has any other node of {}, which starts empty",

@@ -112,7 +112,8 @@ impl LocalCluster {
     pub(super) async fn ready(&self) -> Result<(), String> {
         if let Some(host) = self.running().iter().find(|host| self.processes.must_join(&host.node.name)) {
             return Err(format!(
-                "node {} has no data, and its cluster has not admitted it; too few nodes may have their data",
+                "node {} has no data, and its cluster has not admitted it; if too few nodes have theirs, put their directories back, or \
+                 remove those of all nodes to start empty",
                 host.node.name
             ));
         }
