@@ -27,6 +27,17 @@ pub(crate) fn region() -> Arc<str> {
     SCOPE.try_with(|scope| scope.region.clone()).ok().flatten().unwrap_or_else(|| Arc::from(DEFAULT_REGION))
 }
 
+/// A `TableId`: a table's number as a version 4 UUID, which overwrites six of its bits.
+///
+/// Each region numbers its own tables, so the first 32 bits tell regions apart. They are zero in the default region.
+pub(crate) fn table_id(number: u128) -> String {
+    let region = crc32fast::hash(region().as_bytes()) ^ crc32fast::hash(DEFAULT_REGION.as_bytes());
+    let id = number ^ (u128::from(region) << 96);
+    let marked = (id & !((0xf << 76) | (0b11 << 62))) | (4 << 76) | (0b10 << 62);
+    let hex = format!("{marked:032x}");
+    format!("{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])
+}
+
 /// Whether an ARN with this region is of this node. A store without regions is also in whichever region its client signs for.
 fn is_local(region: &str) -> bool {
     let is_in = |scope: &Scope| match &scope.region {

@@ -46,6 +46,9 @@ async fn a_new_replica_gets_items_tombstones_and_indexes() {
     let table = regions.active("c1", "things").await;
     assert!(table["TableArn"].as_str().unwrap().starts_with("arn:aws:dynamodb:c:"), "{table}");
     assert_eq!(table["Replicas"].as_array().unwrap().len(), 2);
+    // The regions differ in the first 32 bits, so two tables with one number have different ids.
+    let other = regions.active("a1", "things").await;
+    assert_ne!(table["TableId"].as_str().unwrap()[..8], other["TableId"].as_str().unwrap()[..8]);
     assert_eq!(regions.converged(&ALL).await, (1..30).map(|n| (format!("old{n}"), n)).collect::<Values>());
 }
 

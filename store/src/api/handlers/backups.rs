@@ -15,7 +15,7 @@ use crate::api::request::constraint::Constraints;
 use crate::api::request::definition::{KeySchemaElement, ProjectionDefinition};
 use crate::api::request::serialization::read;
 use crate::api::request::unsupported::read_supported;
-use crate::api::response::description::{Description, seconds, uuid_text};
+use crate::api::response::description::{Description, seconds};
 use crate::api::response::reply::{Reply, reply, reply_member};
 use crate::item::definition::TableDefinition;
 use crate::item::{Billing, Index};
@@ -291,7 +291,7 @@ fn source_table(backup: &Backup) -> Value {
     };
     json!({
         "TableName": schema.name,
-        "TableId": uuid_text(backup.table_id.into()),
+        "TableId": arn::table_id(backup.table_id.into()),
         "TableArn": arn::of_table(&schema.name),
         "TableSizeBytes": bytes,
         "KeySchema": KeySchemaElement::all(schema.key_attributes()),

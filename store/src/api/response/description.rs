@@ -165,7 +165,7 @@ impl Description {
             table_size_bytes: table.size_bytes,
             item_count: table.item_count,
             table_arn: arn::of_table(&schema.name),
-            table_id: uuid_text(table.id),
+            table_id: arn::table_id(table.id),
             local_secondary_indexes: extras
                 .local
                 .iter()
@@ -273,11 +273,4 @@ pub(crate) fn view_name(view: View) -> &'static str {
         View::Old => "OLD_IMAGE",
         View::Both => "NEW_AND_OLD_IMAGES",
     }
-}
-
-/// Formats 128 bits as a version 4 UUID, which overwrites six of them.
-pub(crate) fn uuid_text(id: u128) -> String {
-    let marked = (id & !((0xf << 76) | (0b11 << 62))) | (4 << 76) | (0b10 << 62);
-    let hex = format!("{marked:032x}");
-    format!("{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])
 }
