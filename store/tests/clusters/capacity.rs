@@ -302,7 +302,7 @@ async fn reads_of_a_provisioned_table_are_throttled_with_their_reason() {
 #[tokio::test]
 async fn a_repeated_transaction_is_throttled_as_a_read() {
     let options = Options { partitions: 1, ..defaults() };
-    let fixed = Options { capacity: Some(1), ..options.clone() };
+    let fixed = Options { capacity: Some(1), ..options };
     for (options, settings) in [(options, &[ENFORCED][..]), (fixed, &[])] {
         let cluster = start_with(options, settings, Bugs::NONE).await;
         let billing = Billing::Provisioned { read: 1, write: 1 };

@@ -107,7 +107,7 @@ pub(crate) fn replica_change(
         let field = |name: &str| format!("replicaUpdates.{place}.member.{name}");
         match (&update.create, &update.update, &update.delete) {
             (Some(creation), None, None) => {
-                creation.add_to(&mut change, &field("create"), &mut constraints)?
+                creation.add_to(&mut change, &field("create"), &mut constraints)?;
             }
             (None, None, Some(Deletion { region_name })) => {
                 constraints.required(&field("delete.regionName"), region_name.as_ref());

@@ -6,6 +6,7 @@ use std::pin::pin;
 
 use tokio::sync::MutexGuard;
 
+use super::group::GroupLog;
 use super::{GroupWal, Shared};
 
 /// Above this many bytes, the groups purge their logs to half of it.
@@ -16,7 +17,7 @@ const HARD_LIMIT: usize = 4 * SOFT_LIMIT;
 
 impl Shared {
     fn bytes(&self) -> usize {
-        self.groups.values().map(|log| log.bytes()).sum()
+        self.groups.values().map(GroupLog::bytes).sum()
     }
 
     pub(super) fn is_over_soft_limit(&self) -> bool {

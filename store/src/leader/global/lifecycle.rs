@@ -233,7 +233,7 @@ impl GlobalTables {
                 }
                 // Of the replica that was announced: an earlier response may have named a newer one.
                 Ok(None) => {
-                    entry = self.change(entry, |own| note_absent(own, region, global.id_of(region))).await?
+                    entry = self.change(entry, |own| note_absent(own, region, global.id_of(region))).await?;
                 }
                 Err(error) => outcome = Err(error),
             }

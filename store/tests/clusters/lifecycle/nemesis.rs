@@ -60,7 +60,7 @@ pub(super) async fn disturb(run: &Run) {
         };
         match run.eventually("cluster-unsettled", "", settled).await {
             Ok(map) if !run.scenario.is_quorum() && map.partitions.len() > PARTITIONS as usize => {
-                run.count(Change::Split)
+                run.count(Change::Split);
             }
             Ok(_) => {}
             Err(violation) => run.report(violation),
@@ -101,7 +101,7 @@ async fn inject(run: &Run, fault: Fault, duration: Ms, rng: &mut ChaCha8Rng) {
         _ => vec![node.clone()],
     };
     let log = |detail: String| {
-        run.log("", format!("{fault:?} of {victims:?} until {}{detail}", run.now() + duration))
+        run.log("", format!("{fault:?} of {victims:?} until {}{detail}", run.now() + duration));
     };
     let (process, clock, net, archive) = {
         let testbed = run.testbed.borrow();
