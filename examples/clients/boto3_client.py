@@ -16,7 +16,7 @@ seconds = init["timeout_ms"] / 1000
 config = Config(retries={"total_max_attempts": 1}, connect_timeout=seconds / 2, read_timeout=seconds)
 db = boto3.resource("dynamodb", endpoint_url=init["endpoint"], config=config).meta.client
 TABLE = {"TableName": init["name"]}
-REJECTED = {"TransactionCanceledException", "TransactionConflictException", "ThrottlingException", "ResourceNotFoundException"}
+REJECTED = {"TransactionCanceledException", "ThrottlingException", "ResourceNotFoundException"}
 
 
 def item(key: str) -> dict[str, Any]:
@@ -88,7 +88,10 @@ def respond(f: str, key: str, value: Any) -> dict[str, Any]:
         code = error.response["Error"].get("Code", "")
         reasons = [reason["Code"] for reason in error.response.get("CancellationReasons", [])]
         if code == "ConditionalCheckFailedException" or "ConditionalCheckFailed" in reasons:
-            return {"type": "fail", "error": "condition-failed"}
+            # A txn's only condition is that nobody else has changed its snapshot.
+            return {"type": "fail", "error": "conflict" if f == "txn" else "condition-failed"}
+        if code == "TransactionConflictException" or set(reasons) - {"None"} == {"TransactionConflict"}:
+            return {"type": "fail", "error": "conflict"}
         return {"type": "fail" if code in REJECTED else "info", "error": f"{code}: {error}"}
     except BotoCoreError as error:
         return {"type": "fail" if isinstance(error, EndpointConnectionError) else "info", "error": f"{type(error).__name__}: {error}"}

@@ -76,5 +76,6 @@ for request in map(json.loads, sys.stdin):
         aborted = error.sqlstate in ("40001", "40P01")
         if db is not None and not aborted:
             db.close()
-        response = {"type": "info" if committing and not aborted else "fail", "error": f"{type(error).__name__} {error}"}
+        reason = f"{type(error).__name__} {error}"
+        response = {"type": "info" if committing and not aborted else "fail", "error": f"conflict {reason}" if aborted else reason}
     print(json.dumps({"id": request["id"], **response}), flush=True)

@@ -14,6 +14,7 @@ mod disk_faults;
 mod endpoints;
 mod existing_table;
 mod external_clients;
+mod external_load;
 mod fail_fast;
 mod faults;
 mod findings;

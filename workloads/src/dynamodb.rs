@@ -15,6 +15,7 @@ mod error;
 #[doc(hidden)]
 pub mod exchange;
 mod extension;
+pub(crate) mod fault_proxy;
 #[doc(hidden)]
 pub mod mishaps;
 mod normalization;

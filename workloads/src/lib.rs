@@ -62,6 +62,7 @@ pub mod internal {
     pub use crate::builtin::WORKLOADS;
     pub use crate::descriptor::cost::{Cost, Load, Spending, spending};
     pub use crate::descriptor::{Descriptor, TableKind, Unrecorded};
+    pub use crate::dynamodb::fault_proxy::{FaultProxy, Upstream};
     pub use crate::registry::{DynamoDbWorkload, descriptor, table_kind};
     pub use crate::set_up::error::PrepareError;
 }

@@ -135,6 +135,12 @@ pub trait Executor: Send + Sync {
 
     /// Whether a fault duplicates the operation that has just ended. It must then be invoked again, as another operation.
     fn arrives_again(&self, op: &Invocation) -> bool;
+
+    /// Identifies the session that served the last operation, if the system has sessions.
+    #[doc(hidden)]
+    fn session(&self) -> Option<u64> {
+        None
+    }
 }
 
 #[async_trait]
@@ -153,6 +159,10 @@ impl Executor for Box<dyn Executor> {
 
     fn arrives_again(&self, op: &Invocation) -> bool {
         (**self).arrives_again(op)
+    }
+
+    fn session(&self) -> Option<u64> {
+        (**self).session()
     }
 }
 

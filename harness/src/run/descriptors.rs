@@ -11,12 +11,13 @@ use std::time::Duration;
 use anyhow::anyhow;
 use growler_nemesis::Plan;
 use growler_nemesis::internal::Property;
+use growler_nemesis::stage::Capability;
 use growler_store::node::besides_clients;
 use growler_workloads::probe::KEYS_TRIED;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
 use super::load::burst;
-use crate::spec::TestSpec;
+use crate::spec::{TestSpec, needs};
 
 /// Standard streams, the runtime's own, signals, the history, the scratch folder's lock, a file being written.
 const OF_A_PROCESS: u64 = 32;
@@ -74,6 +75,8 @@ struct Load {
     bundled: bool,
     proxied: bool,
     external: bool,
+    /// Whether external clients connect through the proxies of request faults.
+    intercepted: bool,
     /// Whether the nodes' logs and leaders are sampled.
     sampled: bool,
     /// Keys that a probe asks for.
@@ -84,6 +87,8 @@ struct Load {
     burst: u64,
     /// The clients of surges and noise.
     extra: u64,
+    /// The read-only clients, each of which stays with its node.
+    readers: u64,
 }
 
 impl Load {
@@ -98,11 +103,14 @@ impl Load {
             bundled: store.is_some(),
             proxied: store.is_some() || !spec.faults.kinds.is_empty(),
             external: spec.client.is_some(),
+            intercepted: spec.client.is_some()
+                && spec.faults.kinds.iter().any(|kind| needs(kind).contains(&Capability::Requests)),
             sampled: spec.target.endpoints().is_none(),
             probed: partitions.min(KEYS_TRIED as u64),
             given_up: longest_hold(plan).as_millis().div_ceil(timeout) as u64,
             burst: burst::Settings::of(spec).clients as u64,
             extra: burst::Settings::of(spec).others as u64,
+            readers: burst::Settings::of(spec).readers as u64,
         }
     }
 
@@ -114,7 +122,7 @@ impl Load {
     /// What growler itself may have open, and what for.
     fn harness(self) -> Vec<(String, u64)> {
         let Self { clients, nodes, probed, .. } = self;
-        let sides = 1 + if self.proxied { PER_PROXIED } else { 0 };
+        let sides = 1 + PER_PROXIED * (u64::from(self.proxied) + u64::from(self.intercepted));
         let links = if self.bundled { nodes * nodes } else { nodes };
         let mut parts = vec![
             (format!("{clients} clients of {nodes} nodes"), clients * nodes * sides),
@@ -126,6 +134,9 @@ impl Load {
         if self.extra > 0 {
             parts.push(("surges and noise".to_owned(), self.extra * nodes * sides));
         }
+        if self.readers > 0 {
+            parts.push(("read-only clients".to_owned(), self.readers * sides));
+        }
         if self.proxied {
             let between = if self.bundled { nodes * (nodes - 1) * PER_PEER * PER_PROXIED } else { 0 };
             let held = clients * self.given_up * PER_PROXIED;
@@ -134,7 +145,7 @@ impl Load {
         if self.external {
             parts.push((
                 "client processes".to_owned(),
-                (clients + nodes * (1 + self.burst)) * PER_CLIENT_PROCESS,
+                (clients + self.readers + nodes * (1 + self.burst)) * PER_CLIENT_PROCESS,
             ));
         }
         let sampling = if self.sampled { nodes * PER_SAMPLED } else { 0 };
@@ -175,11 +186,13 @@ mod tests {
         bundled: true,
         proxied: true,
         external: false,
+        intercepted: false,
         sampled: true,
         probed: 3,
         given_up: 2,
         burst: 32,
         extra: 0,
+        readers: 0,
     };
 
     #[test]

@@ -67,6 +67,16 @@ pub(crate) trait Driver: Criteria {
     /// Opens an executor whose home is `node`.
     fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>>;
 
+    /// Opens an executor of `node` whose connection no other executor uses, so that it never waits for a write.
+    fn reader(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
+        self.executor(node)
+    }
+
+    /// Whether the executors report sessions. Known after the set-up.
+    fn has_sessions(&self) -> bool {
+        false
+    }
+
     /// Asks `node` for one service, once, outside the history. The error is the name of the failure.
     async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), String>;
 

@@ -19,6 +19,7 @@ use growler_results::visible::without_secrets;
 use growler_workloads::dynamodb::outcome::is_refusal;
 
 use super::driver::Criteria;
+use super::load::readers;
 use super::overload::Refusals;
 use super::{FINAL_READS, Run, SET_UP, fail_fast};
 use crate::clock::nanoseconds;
@@ -151,6 +152,10 @@ fn end(run: &mut Run, history: &History<'_>, evaluation: &Evaluation) -> RunEnd 
         run.notes.warnings.extend(refusals.of_load(history.operations().len() as u64));
     }
     run.notes.warnings.extend(untested(&run.spec));
+    if let Some(faults) = run.notes.plan.as_ref().filter(|_| readers::clients(&run.spec) > 0) {
+        let unread = readers::unread_nodes(faults, &plan(run), history.operations());
+        run.notes.warnings.extend(unread);
+    }
     if run.spec.client.is_some() {
         // Only then may an endpoint's URL hold a password, and messages about the target quote it.
         run.notes.environment.iter_mut().for_each(|why| *why = without_secrets(why));

@@ -13,6 +13,8 @@ pub(crate) mod members;
 pub(crate) mod noise;
 pub(crate) mod outages;
 pub(crate) mod process_ids;
+pub(crate) mod readers;
+pub(crate) mod recording;
 pub(crate) mod rerouting;
 pub(crate) mod scheduled_events;
 pub(crate) mod scheduler_lag;
@@ -27,7 +29,7 @@ use growler_checker::history::{Event, EventType, Name, Number, Observation, Proc
 use growler_nemesis::run::Outage;
 use growler_nemesis::stage::FaultId;
 use growler_results::history::Recorder;
-use growler_workloads::dynamodb::exchange::{self, Exchange};
+use growler_workloads::dynamodb::exchange;
 use growler_workloads::workload::{BACK_OFF, Completion, Context, Executor, Generator, Invocation, Next};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
@@ -88,6 +90,8 @@ pub struct Load {
     completed: Notify,
     feed: Option<Arc<EventFeed>>,
     exchanges: Option<ExchangeRecorder>,
+    /// What each new session adds to a client's number. None if the clients report no sessions.
+    session_step: Option<u64>,
     /// The requests that the workers have sent.
     sent: AtomicU64,
     is_surging: AtomicBool,
@@ -124,6 +128,7 @@ impl Load {
             completed: Notify::new(),
             feed: None,
             exchanges: None,
+            session_step: None,
             sent: AtomicU64::default(),
             is_surging: AtomicBool::default(),
             counters: Counters::default(),
@@ -140,6 +145,12 @@ impl Load {
     #[must_use]
     pub(crate) fn logging_to(self, exchanges: ExchangeRecorder) -> Self {
         Self { exchanges: Some(exchanges), ..self }
+    }
+
+    /// With a step, gives each session that an executor reports its own `process` and `client`.
+    #[must_use]
+    pub(crate) fn numbering_sessions(self, session_step: Option<u64>) -> Self {
+        Self { session_step, ..self }
     }
 
     /// Keeps each operation in the region of its node. `regions` has one for each node.
@@ -251,7 +262,7 @@ impl Load {
     ) -> bool {
         let completion = self.execute(&op, executor).await;
         let is_at_work = completion.is_at_work();
-        self.end(invoked, completion, exchange::take(), processes);
+        self.end(invoked, completion, executor.session(), processes);
         if executor.arrives_again(&op) {
             self.repeat(&op, client, processes, executor).await;
         }
@@ -279,7 +290,7 @@ impl Load {
             versioning: None,
             ..ended
         };
-        self.end(vec![copy], unheard, exchange::take(), processes);
+        self.end(vec![copy], unheard, executor.session(), processes);
     }
 
     /// Takes the next operation from the generator, and records the invocations of its request.
@@ -347,53 +358,34 @@ impl Load {
         (op, begun)
     }
 
-    /// Records the completions of one request.
+    /// Records the completions of one request, which this session served.
     fn end(
         &self,
         begun: Vec<Event>,
         completion: Completion,
-        mut exchanges: Vec<Exchange>,
+        session: Option<u64>,
         processes: &mut Processes,
     ) {
-        let ops = begun.iter().map(|event| event.index).collect();
+        let (ops, mut exchanges): (Vec<_>, _) =
+            (begun.iter().map(|event| event.index).collect(), exchange::take());
         let observation = self.exchanges.as_ref().and_then(|recorder| recorder.observe(&mut exchanges));
         let events = completions(begun, completion, observation);
+        let is_new_session = self.session_step.is_some() && processes.enter(session);
         let mut source = self.source.lock();
-        for event in events {
-            let (counter, process) = match (event.kind, event.process) {
-                (EventType::Ok, process) => (&self.counters.ok, Some(process)),
-                (EventType::Fail, process) => (&self.counters.fail, Some(process)),
-                (EventType::Info | EventType::Invoke, _) => (&self.counters.info, None),
+        for (&invocation, event) in ops.iter().zip(events) {
+            let counter = match event.kind {
+                EventType::Ok => &self.counters.ok,
+                EventType::Fail => &self.counters.fail,
+                EventType::Info | EventType::Invoke => &self.counters.info,
             };
             counter.fetch_add(1, Ordering::Relaxed);
-            if let Some(Process::Client(number)) = process {
-                processes.give_back(number);
-            }
-            self.record(&mut source, event);
+            self.record_completion(&mut source, (invocation, event), processes, is_new_session);
         }
         drop(source);
         self.completed.notify_waiters();
         if let Some(log) = &self.exchanges {
             log.record(ops, exchanges);
         }
-    }
-
-    /// Records an event, after the scheduled events that are due.
-    fn record(&self, source: &mut Source, event: Event) -> Event {
-        while let Some(event) = source.scheduled.take(|| self.clock.elapsed()) {
-            self.append(&mut *source.generator, event);
-        }
-        self.append(&mut *source.generator, event)
-    }
-
-    /// Appends an event to the history, and passes it to the generator and the online monitor.
-    fn append(&self, generator: &mut dyn Generator, event: Event) -> Event {
-        let recorded = self.recorder.record(event);
-        generator.update(&recorded);
-        if let Some(feed) = &self.feed {
-            feed.send(recorded.clone());
-        }
-        recorded
     }
 
     async fn next_arrival(&self, mode: &mut watch::Receiver<Mode>) -> Arrival {

@@ -8,7 +8,7 @@ use growler_checker::history::{Event, EventType, Process};
 use growler_nemesis::cluster::NemesisEvent;
 use growler_nemesis::internal::Property;
 use growler_nemesis::{Nemesis, NemesisReport, Plan};
-use growler_results::test_file::{Recovery, StoppedEarly};
+use growler_results::test_file::{Pacing, Recovery, StoppedEarly};
 use growler_results::verdict::Crash;
 use growler_workloads::internal::{TableKind, table_kind};
 use growler_workloads::workload::Description;
@@ -22,7 +22,7 @@ use super::load::burst::{self, Bursts};
 use super::load::process_ids::Processes;
 use super::load::surge::{self, Surges};
 use super::load::{Crowd, Load, Member, Mode, Purpose};
-use super::load::{noise, scheduler_lag};
+use super::load::{noise, readers, recording, scheduler_lag};
 use super::recording::marks::Marks;
 use super::recovery::{self, Probes};
 use super::{FINAL_READS, NOTABLE_WAIT, Run, faults};
@@ -97,7 +97,7 @@ impl Run {
         let nemesis = tokio::spawn(nemesis.run(control.faults_end()));
         let main = async { going && self.until(main_end, scene, &control).await };
         let (mut going, pacing) = scheduler_lag::measure(&load, main).await;
-        self.test.pacing = Some(pacing);
+        self.note_pacing(pacing, scene);
         control.tell_workers(if going { Mode::Hold } else { Mode::Stop });
         control.end_faults();
         // The remaining time is unknown from here on.
@@ -213,6 +213,19 @@ impl Run {
         }
     }
 
+    fn note_pacing(&mut self, mut pacing: Pacing, scene: &Scene<'_>) {
+        (pacing.first_reader, pacing.session_step) = self.numbering(scene);
+        self.test.pacing = Some(pacing);
+    }
+
+    /// The number of the first read-only client, and the step between a client's sessions, where the run has those.
+    fn numbering(&self, scene: &Scene<'_>) -> (Option<u64>, Option<u64>) {
+        let extra = burst::Settings::of(&self.spec);
+        let clients = self.spec.load.concurrency + 1 + extra.all(scene.probes.nodes.len());
+        let first_reader = (extra.readers > 0).then_some((clients - extra.readers) as u64);
+        (first_reader, scene.driver.has_sessions().then(|| recording::session_step(clients as u64)))
+    }
+
     fn new_load(&self, scene: &Scene<'_>, control: &Control) -> Load {
         let seed = self.spec.seeds.stream("arrivals");
         let load = Load::new(
@@ -229,11 +242,11 @@ impl Run {
         if let Some(feed) = &feed {
             scene.before.iter().for_each(|event| feed.send(event.clone()));
         }
-        let load = load.watched_by(feed);
+        let load = load.watched_by(feed).numbering_sessions(self.numbering(scene).1);
         if self.spec.client.is_some() { load } else { load.logging_to(self.exchanges.clone()) }
     }
 
-    /// Adds the idle clients of bursts and surges to `workers`. If the workload has noise, a task of `tasks` schedules it.
+    /// Adds the readers, and the idle clients of bursts and surges, to `workers`. A task of `tasks` schedules any noise.
     fn start_extra_clients(
         &mut self,
         load: &Arc<Load>,
@@ -245,12 +258,18 @@ impl Run {
         let (spec, nodes, settings) = (&self.spec, load.nodes().len(), burst::Settings::of(&self.spec));
         let bursts =
             Bursts::start(load, settings, &scene.before, workers, |node| scene.driver.executor(node))?;
-        let (first, all) = (nodes * settings.clients, nodes * settings.clients + settings.others);
-        let member = |extra: usize| -> anyhow::Result<Member> {
+        let (first, all) = (nodes * settings.clients, settings.all(nodes));
+        let member = |extra: usize, executor| -> Member {
             let processes = Processes::of_extra(extra as u64, all as u64, load.concurrency(), &scene.before);
-            Ok((load.concurrency() + 1 + extra as u64, processes, scene.driver.executor(extra % nodes)?))
+            (load.concurrency() + 1 + extra as u64, processes, executor)
         };
-        let mut surging = (first..all).map(member).collect::<anyhow::Result<Vec<_>>>()?;
+        let first_reader = all - settings.readers;
+        let reading =
+            (0..settings.readers).map(|node| Ok(member(first_reader + node, scene.driver.reader(node)?)));
+        readers::start(load, spec.seeds.stream("readers"), reading.collect::<anyhow::Result<_>>()?, workers);
+        let surging =
+            (first..first_reader).map(|extra| Ok(member(extra, scene.driver.executor(extra % nodes)?)));
+        let mut surging = surging.collect::<anyhow::Result<Vec<_>>>()?;
         let noisy = surging.split_off(surge::clients(spec));
         if !noisy.is_empty() {
             let crowd = Crowd::start(load, Purpose::Noise, spec.seeds.stream("noise"), noisy, workers);

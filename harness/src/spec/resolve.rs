@@ -267,9 +267,9 @@ fn possible(
         ))
     };
     let missing = |kind: &str| match target {
-        _ if has_client && needs(kind).contains(&Capability::Requests) => {
-            Some(format!("the fault {kind} needs growler's own client, not an external one"))
-        }
+        _ if has_client && needs(kind).contains(&Capability::Requests) && !is_plain_http(target) => Some(
+            format!("the fault {kind} needs growler's own client, or a DynamoDB endpoint at an http:// URL"),
+        ),
         Target::Bundled(store) => {
             let needed = needs(kind).iter().find_map(|need| store_lacks(*need, store))?;
             Some(format!("the fault {kind} needs {needed}"))
@@ -297,6 +297,16 @@ fn possible(
         skipped.push(format!("{why}: it was skipped (--skip-impossible)"));
     }
     Ok((can, skipped))
+}
+
+/// Whether a proxy can read the requests of an external client.
+fn is_plain_http(target: &Target) -> bool {
+    let urls = match target {
+        Target::Bundled(_) => Vec::new(),
+        Target::Cluster(file) => file.urls(),
+        Target::Endpoints(endpoints) => endpoints.urls.clone(),
+    };
+    urls.iter().all(|url| url.starts_with("http://"))
 }
 
 /// What the bundled store, as it is configured, needs to have this capability.

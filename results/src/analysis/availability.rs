@@ -15,7 +15,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use growler_checker::history::Key;
+use growler_checker::history::{Event, EventType, Key};
 use serde_json::Value;
 
 use crate::files::test_file::Timings;
@@ -156,7 +156,9 @@ pub(crate) fn is_available(op: &Operation<'_>) -> bool {
         Some(words) if error[0] == NORMAL[0] => words.iter().all(is_normal),
         _ => is_normal(error.get(0).unwrap_or(error)),
     });
-    op.is_served() || ended_normally
+    // An external client's word counts only if the transaction was certainly aborted.
+    let is_abort = |end: &Event| end.kind == EventType::Fail && end.error_name() == Some("client:conflict");
+    op.is_served() || ended_normally || op.completion.is_some_and(is_abort)
 }
 
 fn partitions_of_keys<'a>(operations: &[Operation<'a>]) -> HashMap<&'a Key, &'a str> {
@@ -241,7 +243,7 @@ pub(crate) fn overlaps(windows: &[(u64, u64)], from: u64, to: u64) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use growler_checker::history::{Event, EventType, Name, Process};
+    use growler_checker::history::{Name, Process};
     use serde_json::{Value, json};
 
     use super::*;

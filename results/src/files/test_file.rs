@@ -107,7 +107,8 @@ impl Neighbours {
     }
 }
 
-/// The facts of the load that are not in the history: growler's own delays, and arrivals (`--rate`) that were never sent.
+/// The facts of the load that are not in the history: growler's own delays, arrivals (`--rate`) that were never sent, and
+/// the numbering of clients.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -126,6 +127,12 @@ pub struct Pacing {
     /// As `delays_ns`, outside surges. Empty if there was none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     calm_delays_ns: BTreeMap<String, u64>,
+    /// The clients from this number on are the nodes' read-only clients, which are in no figure.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first_reader: Option<u64>,
+    /// What each new session adds to a client's number, if the client reports sessions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub session_step: Option<u64>,
 }
 
 impl Pacing {

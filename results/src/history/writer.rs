@@ -4,9 +4,12 @@
 //! is in real-time order. A separate thread swaps the buffer and appends it to the file, so workers never wait for the disk.
 //! Bytes that reached the kernel survive a `kill -9` of the harness, which loses at most the last [`FLUSH_EVERY`].
 //!
+//! An event whose process is not known yet is [held](Recorder::hold) in memory, with all later ones, until it is released.
+//!
 //! After a write error, such as a full disk, the file is truncated to its last complete line, nothing more is written, and
 //! [`Recorder::failure`] reports the error. No event may follow a lost one, because a history with a gap proves nothing.
 
+use std::collections::VecDeque;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -100,6 +103,8 @@ struct Shared {
 struct State {
     /// Complete lines that are not yet written.
     buffer: Vec<u8>,
+    /// The events from the first held one on, each with whether it is held.
+    queue: VecDeque<(Event, bool)>,
     next_index: u64,
     last_time: u64,
     ended: bool,
@@ -151,7 +156,30 @@ impl Recorder {
     ///
     /// Call it before the first byte of a request is sent, and after the last byte of the response is read. It does not wait
     /// for the disk. After a failure the event is numbered but not stored: see [`Self::failure`].
-    pub fn record(&self, mut event: Event) -> Event {
+    pub fn record(&self, event: Event) -> Event {
+        self.add(event, false)
+    }
+
+    /// As [`Self::record`], but neither this event nor a later one is written before [`Self::release`] or the end.
+    #[doc(hidden)]
+    pub fn hold(&self, event: Event) -> Event {
+        self.add(event, true)
+    }
+
+    /// Amends the held event with this index, and returns the events that are written as a result, in order.
+    #[doc(hidden)]
+    pub fn release(&self, index: u64, amend: impl FnOnce(&mut Event)) -> Vec<Event> {
+        let mut state = self.shared.lock();
+        if let Ok(place) = state.queue.binary_search_by_key(&index, |(event, _)| event.index) {
+            let (event, is_held) = &mut state.queue[place];
+            amend(event);
+            *is_held = false;
+        }
+        let ready = state.queue.iter().take_while(|(_, is_held)| !is_held).count();
+        self.shared.dequeue(&mut state, ready)
+    }
+
+    fn add(&self, mut event: Event, is_held: bool) -> Event {
         let mut state = self.shared.lock();
         event.index = state.next_index;
         event.time = (self.shared.clock)().max(state.last_time);
@@ -164,17 +192,10 @@ impl Recorder {
             self.shared.fail(&mut state, RecordError::Late);
             return event;
         }
-        let before = state.buffer.len();
-        if let Err(e) = serde_json::to_writer(&mut state.buffer, &event) {
-            state.buffer.truncate(before);
-            self.shared.fail(&mut state, RecordError::Event(e.to_string()));
-            return event;
-        }
-        state.buffer.push(b'\n');
-        let full = before < WAKE_BYTES && state.buffer.len() >= WAKE_BYTES;
-        drop(state);
-        if full {
-            self.shared.wake.notify_one();
+        if is_held || !state.queue.is_empty() {
+            state.queue.push_back((event.clone(), is_held));
+        } else {
+            self.shared.serialise(&mut state, &event);
         }
         event
     }
@@ -219,6 +240,28 @@ impl Shared {
     fn fail(&self, state: &mut State, error: RecordError) {
         state.failure.get_or_insert(error);
         self.failed.store(true, Ordering::Release);
+    }
+
+    fn serialise(&self, state: &mut State, event: &Event) {
+        if state.failure.is_some() {
+            return;
+        }
+        let before = state.buffer.len();
+        if let Err(e) = serde_json::to_writer(&mut state.buffer, event) {
+            state.buffer.truncate(before);
+            return self.fail(state, RecordError::Event(e.to_string()));
+        }
+        state.buffer.push(b'\n');
+        if before < WAKE_BYTES && state.buffer.len() >= WAKE_BYTES {
+            self.wake.notify_one();
+        }
+    }
+
+    /// Moves the first `count` events of the queue to the buffer.
+    fn dequeue(&self, state: &mut State, count: usize) -> Vec<Event> {
+        let events: Vec<_> = state.queue.drain(..count).map(|(event, _)| event).collect();
+        events.iter().for_each(|event| self.serialise(state, event));
+        events
     }
 
     /// The writing thread: appends the buffer until the recording ends or a write fails.
@@ -288,7 +331,11 @@ fn cut_back(sink: &mut dyn Sink, written: &mut Written, appended: &[u8], e: io::
 
 impl WriterThread {
     fn end(&self) {
-        self.shared.lock().ended = true;
+        let mut state = self.shared.lock();
+        let all = state.queue.len();
+        self.shared.dequeue(&mut state, all);
+        state.ended = true;
+        drop(state);
         self.shared.wake.notify_all();
         let handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(handle) = handle

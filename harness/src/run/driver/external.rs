@@ -10,6 +10,8 @@ mod linked;
 mod log;
 mod pool;
 mod process;
+mod request_faults;
+mod session;
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
@@ -21,6 +23,7 @@ use async_trait::async_trait;
 use futures_util::future::{join_all, try_join_all};
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::verdict::Check;
+use growler_nemesis::cluster::Cluster;
 use growler_results::test_file::Recovery;
 use growler_workloads::dynamodb::Endpoint;
 use growler_workloads::external::protocol::{Call, Reply};
@@ -35,6 +38,8 @@ use tokio::time::Instant;
 use self::binding::Binding;
 use self::client::{Client, ClientError, Launcher, Trouble};
 use self::pool::{Pool, Shared, Worker};
+use self::request_faults::RequestFaults;
+use super::fault_target::WithClients;
 use super::{Criteria, Driver, Prepared, SetUpFailure};
 use crate::clock::RunClock;
 use crate::run::Run;
@@ -58,7 +63,10 @@ const SECOND_NS: u64 = 1_000_000_000;
 pub(crate) struct External {
     pool: Arc<Pool>,
     endpoints: Vec<Endpoint>,
+    request_faults: RequestFaults,
     concurrency: usize,
+    /// Whether the promise is about sessions that end with their client process, even if that reports none.
+    orders_sessions: bool,
     /// The indexes of the nodes that set-up and tear-down may use.
     members: Mutex<Vec<usize>>,
     /// The clients that the set-up started, with their nodes and whether an executor has taken them.
@@ -74,7 +82,8 @@ pub(crate) struct External {
 impl External {
     /// The driver of this run. Nothing is started yet.
     pub(crate) fn new(run: &Run, system: &System, source: &UserClient) -> anyhow::Result<Self> {
-        let (spec, endpoints) = (&run.spec, system.endpoints());
+        let (spec, mut endpoints) = (&run.spec, system.endpoints());
+        let request_faults = RequestFaults::start(spec, &mut endpoints)?;
         let texts = endpoints.iter().map(|endpoint| endpoint.url.as_str()).chain(source.command());
         let launcher = Arc::new(Launcher {
             source: source.clone(),
@@ -88,6 +97,7 @@ impl External {
             secrets: Arc::new(Secrets::of(texts)),
             clients: AtomicU64::new(0),
             troubles: Mutex::default(),
+            sessions: session::Sessions::default(),
         });
         let prober = |node| Arc::new(tokio::sync::Mutex::new(Client::new(&launcher, node)));
         let shape = shape(spec, Tables::own(""));
@@ -105,7 +115,9 @@ impl External {
             pool: Arc::new(pool),
             members: Mutex::new((0..endpoints.len()).collect()),
             endpoints,
+            request_faults,
             concurrency: spec.load.concurrency,
+            orders_sessions: spec.promise == "sequential",
             started: Mutex::default(),
             is_set_up: false,
             probes: AtomicU64::new(0),
@@ -242,7 +254,17 @@ impl Driver for External {
                 }
                 None => self.pool.add(node),
             };
-        Ok(Box::new(Worker { pool: Arc::clone(&self.pool), home: node, client }))
+        Ok(Box::new(Worker::new(&self.pool, node, client)))
+    }
+
+    fn reader(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
+        // Outside the pool, where nobody can borrow it.
+        let client = Arc::new(tokio::sync::Mutex::new(Client::new(&self.pool.launcher, node)));
+        Ok(Box::new(Worker::new(&self.pool, node, client)))
+    }
+
+    fn has_sessions(&self) -> bool {
+        self.orders_sessions || self.pool.launcher.sessions.are_reported()
     }
 
     async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), String> {
@@ -277,6 +299,10 @@ impl Driver for External {
         let clients = self.pool.probers.iter().chain(started.iter().map(|(_, client, _)| client));
         join_all(clients.map(|client| async { client.lock().await.close().await })).await;
         notes
+    }
+
+    fn with_faults(&self, cluster: Arc<dyn Cluster>) -> Arc<dyn Cluster> {
+        Arc::new(WithClients { cluster, clients: Arc::clone(&self.request_faults.mishaps) })
     }
 
     fn avoid(&self, absent: &[usize]) {

@@ -1,4 +1,4 @@
-//! The nemesis' view of a run: the cluster, and the requests of growler's own clients.
+//! The nemesis' view of a run: the cluster, and the requests of its DynamoDB clients.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,12 +11,29 @@ use growler_nemesis::cluster::{
 };
 use growler_workloads::dynamodb::{ClientFactory, mishaps};
 
-pub(crate) struct WithClients {
-    pub(crate) cluster: Arc<dyn Cluster>,
-    pub(crate) clients: ClientFactory,
+/// What injects request faults: growler's own clients, or the proxies of external ones.
+pub(crate) trait Injector: Send + Sync {
+    fn mishaps(&self) -> &mishaps::Mishaps;
 }
 
-impl Cluster for WithClients {
+impl Injector for ClientFactory {
+    fn mishaps(&self) -> &mishaps::Mishaps {
+        Self::mishaps(self)
+    }
+}
+
+impl Injector for Arc<mishaps::Mishaps> {
+    fn mishaps(&self) -> &mishaps::Mishaps {
+        self
+    }
+}
+
+pub(crate) struct WithClients<C> {
+    pub(crate) cluster: Arc<dyn Cluster>,
+    pub(crate) clients: C,
+}
+
+impl<C: Injector> Cluster for WithClients<C> {
     fn nodes(&self) -> Vec<NodeName> {
         self.cluster.nodes()
     }
@@ -79,7 +96,7 @@ impl Cluster for WithClients {
 }
 
 #[async_trait]
-impl Requests for WithClients {
+impl<C: Injector> Requests for WithClients<C> {
     async fn set_mishaps(&self, all: Vec<Mishaps>) -> Result<(), ClusterError> {
         let nodes = self.nodes();
         let rule = |of: &Mishaps| mishaps::Rule {

@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 
 use super::Load;
 use super::process_ids::Processes;
-use super::{noise, surge};
+use super::{noise, readers, surge};
 use crate::spec::TestSpec;
 
 /// The most clients of a burst.
@@ -47,6 +47,8 @@ pub(crate) struct Settings {
     pub(crate) clients: usize,
     /// The extra clients of surges and noise, which are numbered after those of bursts.
     pub(crate) others: usize,
+    /// The read-only clients, which are numbered last.
+    pub(crate) readers: usize,
     notice: Duration,
     seed: u64,
 }
@@ -60,9 +62,15 @@ impl Settings {
         Self {
             clients: if spec.faults.kinds.is_empty() { 0 } else { clients },
             others: surge::clients(spec) + noise::clients(spec),
+            readers: readers::clients(spec),
             notice: NOTICE.min(spec.load.timeout / 4),
             seed: spec.seeds.stream("bursts"),
         }
+    }
+
+    /// All extra clients of a system with so many nodes.
+    pub(crate) fn all(self, nodes: usize) -> usize {
+        nodes * self.clients + self.others + self.readers
     }
 }
 
@@ -99,7 +107,7 @@ impl Bursts {
         executor: impl Fn(usize) -> anyhow::Result<Box<dyn Executor>>,
     ) -> anyhow::Result<Arc<Self>> {
         let mut seeds = ChaCha8Rng::seed_from_u64(settings.seed);
-        let all = (load.nodes().len() * settings.clients + settings.others) as u64;
+        let all = settings.all(load.nodes().len()) as u64;
         let mut nodes = Vec::new();
         for index in 0..load.nodes().len() {
             let node = Node { orders: watch::Sender::default(), open: Arc::default() };

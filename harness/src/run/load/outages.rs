@@ -34,6 +34,11 @@ impl Outages {
         nodes.iter().copied().filter(|node| !is_held(*node)).collect()
     }
 
+    /// Whether requests cannot arrive at this node.
+    pub(crate) fn is_unreachable(&self, node: usize) -> bool {
+        self.of(node).any(|(_, outage)| outage == Outage::Unreachable)
+    }
+
     /// Where this client sends an operation that is meant for `node`.
     pub(crate) fn route(&self, client: usize, node: usize, nodes: usize) -> usize {
         // The first client of each node never leaves: evidence of a fault and the availability report need its requests.

@@ -1,7 +1,8 @@
 //! Assigns the process numbers of a client's operations.
 //!
 //! A process has one operation open at a time, and none after an indeterminate one. So a client needs a new number after
-//! each of those, and several at once for a request about several objects. Two clients never share a number.
+//! each of those, and several at once for a request about several objects. Two clients never share a number, and
+//! neither do two sessions of a client.
 
 use growler_checker::history::{Event, Process};
 
@@ -11,12 +12,16 @@ pub(crate) struct Processes {
     next: u64,
     /// The step between fresh numbers. One number of each round belongs to the client that probes before the load.
     clients: u64,
+    /// The executor's session at the last operation.
+    session: Option<u64>,
+    /// How often that has changed.
+    pub(super) earlier_sessions: u64,
 }
 
 impl Processes {
     /// The numbers of one of `concurrency` workers.
     pub(crate) fn new(client: u64, concurrency: u64) -> Self {
-        Self { free: Vec::new(), next: client, clients: concurrency + 1 }
+        Self::counting(client, concurrency + 1)
     }
 
     /// The numbers of one of `all` extra clients. They divide up those that the probing client left unused `before` the
@@ -28,7 +33,21 @@ impl Processes {
             Process::Nemesis => 0,
         };
         let used = before.iter().map(rounds).max().unwrap_or(0);
-        Self { free: Vec::new(), next: concurrency + (used + extra) * round, clients: all * round }
+        Self::counting(concurrency + (used + extra) * round, all * round)
+    }
+
+    fn counting(next: u64, clients: u64) -> Self {
+        Self { free: Vec::new(), next, clients, session: None, earlier_sessions: 0 }
+    }
+
+    /// Notes the session that served an operation. True if it replaces another, whose numbers are then never used again.
+    pub(super) fn enter(&mut self, session: Option<u64>) -> bool {
+        let is_new = session.is_some_and(|now| self.session.replace(now).is_some_and(|old| old != now));
+        if is_new {
+            self.free.clear();
+            self.earlier_sessions += 1;
+        }
+        is_new
     }
 
     /// A number with no open operation.

@@ -134,8 +134,14 @@ impl<'a> Load<'a> {
         let mut kinds: BTreeMap<&str, usize> = BTreeMap::new();
         // By client: the position of its last request's completion, and that request's index.
         let mut last: HashMap<u64, (usize, usize)> = HashMap::new();
+        let session_step = self.pacing.and_then(|pacing| pacing.session_step).unwrap_or(0);
+        let first_reader = self.pacing.and_then(|pacing| pacing.first_reader);
         for op in operations.iter().filter(|op| is_request(op)) {
-            let client = op.invocation.client.map(Number::get);
+            let in_first_session = |client: u64| client.checked_rem(session_step).unwrap_or(client);
+            let client = op.invocation.client.map(Number::get).map(in_first_session);
+            if client.zip(first_reader).is_some_and(|(client, first)| client >= first) {
+                continue;
+            }
             let open = client.and_then(|client| last.get(&client)).filter(|(ret, _)| op.call < *ret);
             if let Some(&(_, place)) = open {
                 self.requests[place].is_served |= is_available(op);

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use super::linked::LinkedConnection;
 use super::log::Log;
 use super::process::{Breach, Process};
+use super::session::{Session, Sessions};
 use crate::spec::{Secrets, UserClient};
 
 /// The first pause before a restart, which doubles while the client keeps failing, and the longest.
@@ -75,6 +76,7 @@ pub(super) struct Launcher {
     pub(super) clients: AtomicU64,
     /// How often each trouble occurred, with its first report.
     pub(super) troubles: Mutex<BTreeMap<Trouble, (u64, String)>>,
+    pub(super) sessions: Sessions,
 }
 
 impl Launcher {
@@ -108,6 +110,8 @@ pub(super) struct Client {
     /// What it said that it offers.
     functions: Vec<String>,
     last_id: u64,
+    /// The session of its last call.
+    pub(super) session: Session,
     back_off: Duration,
     /// No process is started before then.
     pub(super) rests_until: Instant,
@@ -131,6 +135,7 @@ impl Client {
             }),
             functions: Vec::new(),
             last_id: 0,
+            session: launcher.sessions.fresh(),
             back_off: BACK_OFF.0,
             rests_until: Instant::now(),
         }
@@ -157,7 +162,7 @@ impl Client {
             Ok(line) => match self.greet(&line) {
                 Err(refusal) => refusal,
                 Ok(()) => {
-                    self.process = Some(process);
+                    (self.process, self.session) = (Some(process), launcher.sessions.fresh());
                     return Ok(());
                 }
             },
@@ -216,12 +221,19 @@ impl Client {
         let mut process = self.process.take().expect("it was started");
         self.last_id += 1;
         let reply = process.exchange(&call.line(self.last_id), within).await.and_then(|line| {
-            let reply = call.reply(self.last_id, &line);
+            let reply = call.reply(self.last_id, &line).and_then(|reply| {
+                if !matches!(call.function(), "set-up" | "tear-down") {
+                    self.launcher.sessions.follow(&mut self.session, &line, matches!(reply, Reply::Ok(_)))?;
+                }
+                Ok(reply)
+            });
             reply.map_err(|why| (Breach::Garbage, format!("sent {} ({why})", self.quote(&line))))
         });
         let reply = match reply {
             Ok(reply) => reply,
             Err((breach, what)) => {
+                // The call may have opened a session that it never reported.
+                self.session = self.launcher.sessions.fresh();
                 process.kill().await;
                 return Err(self.failed(Trouble::Breach(breach), format!("{what} at `{}`", call.function())));
             }

@@ -63,9 +63,17 @@ impl Pool {
 
 /// The executor of one worker.
 pub(super) struct Worker {
-    pub(super) pool: Arc<Pool>,
-    pub(super) home: usize,
-    pub(super) client: Shared,
+    pool: Arc<Pool>,
+    home: usize,
+    client: Shared,
+    /// The session of its last call, which may be that of a borrowed client.
+    session: parking_lot::Mutex<Option<u64>>,
+}
+
+impl Worker {
+    pub(super) fn new(pool: &Arc<Pool>, home: usize, client: Shared) -> Self {
+        Self { pool: Arc::clone(pool), home, client, session: parking_lot::Mutex::default() }
+    }
 }
 
 #[async_trait]
@@ -101,7 +109,9 @@ impl Executor for Worker {
         if !client.is_running() && Instant::now() < client.rests_until {
             return unsent(Trouble::NotRunning.name());
         }
-        match client.call(&call, launcher.deadline()).await {
+        let reply = client.call(&call, launcher.deadline()).await;
+        *self.session.lock() = Some(client.session.number);
+        match reply {
             Ok(reply) => workload.completion(op, reply),
             Err(e) => {
                 let was_sent = matches!(e.trouble, Trouble::Breach(_) | Trouble::Bug);
@@ -117,5 +127,9 @@ impl Executor for Worker {
 
     fn arrives_again(&self, _op: &Invocation) -> bool {
         false
+    }
+
+    fn session(&self) -> Option<u64> {
+        *self.session.lock()
     }
 }

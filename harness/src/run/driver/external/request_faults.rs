@@ -1,0 +1,47 @@
+//! Puts a proxy that injects `request` faults between external clients and each node.
+
+use std::sync::Arc;
+
+use anyhow::Context;
+use growler_nemesis::stage::Capability;
+use growler_workloads::dynamodb::Endpoint;
+use growler_workloads::dynamodb::mishaps::Mishaps;
+use growler_workloads::internal::{FaultProxy, Upstream};
+use reqwest::Url;
+
+use crate::spec::{TestSpec, needs};
+
+/// The proxies of a run, and their faults.
+#[derive(Default)]
+pub(super) struct RequestFaults {
+    pub(super) mishaps: Arc<Mishaps>,
+    proxies: Vec<FaultProxy>,
+}
+
+impl RequestFaults {
+    /// Starts the proxies if the run has request faults, and leads `endpoints` through them.
+    pub(super) fn start(spec: &TestSpec, endpoints: &mut [Endpoint]) -> anyhow::Result<Self> {
+        let mut faults = Self::default();
+        if !spec.faults.kinds.iter().any(|kind| needs(kind).contains(&Capability::Requests)) {
+            return Ok(faults);
+        }
+        for (node, endpoint) in endpoints.iter_mut().enumerate() {
+            let failure = format!("cannot start the proxy for the request faults of {}", endpoint.name);
+            let address = address(endpoint).with_context(|| format!("{failure}: its URL has no host"))?;
+            let (mishaps, timeout) = (Arc::clone(&faults.mishaps), spec.load.timeout);
+            let proxy = FaultProxy::start(Upstream { node, address, mishaps, timeout }).context(failure)?;
+            endpoint.connect_to = Some(proxy.address);
+            faults.proxies.push(proxy);
+        }
+        Ok(faults)
+    }
+}
+
+/// Where connections to a node go: to its link's proxy, if it has one, so that network faults apply too.
+fn address(endpoint: &Endpoint) -> Option<String> {
+    if let Some(link) = endpoint.connect_to {
+        return Some(link.to_string());
+    }
+    let url = Url::parse(&endpoint.url).ok()?;
+    Some(format!("{}:{}", url.host_str()?, url.port_or_known_default()?))
+}

@@ -1,0 +1,56 @@
+//! The sessions that clients report in the field `session` of their responses.
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use serde::Deserialize;
+use serde_json::Value;
+
+/// Numbers the sessions of a run. An ID counts only within its process: every process may call its first session 1.
+#[derive(Default)]
+pub(super) struct Sessions {
+    /// Decided by the first successful operation, which is one of the set-up.
+    are_reported: OnceLock<bool>,
+    count: AtomicU64,
+}
+
+/// The current session of one client process.
+pub(super) struct Session {
+    /// Null until the process has named one.
+    id: Value,
+    /// Unique in the run.
+    pub(super) number: u64,
+}
+
+#[derive(Deserialize)]
+struct Response {
+    #[serde(default)]
+    session: Value,
+}
+
+impl Sessions {
+    pub(super) fn are_reported(&self) -> bool {
+        self.are_reported.get() == Some(&true)
+    }
+
+    /// A session that is not any other.
+    pub(super) fn fresh(&self) -> Session {
+        Session { id: Value::Null, number: self.count.fetch_add(1, Ordering::Relaxed) }
+    }
+
+    /// Updates `current` from the response to an operation.
+    ///
+    /// # Errors
+    /// What is wrong with the response. A session that went unnoticed would cause a false alarm.
+    pub(super) fn follow(&self, current: &mut Session, line: &[u8], is_ok: bool) -> Result<(), String> {
+        let id = serde_json::from_slice::<Response>(line).map_err(|e| e.to_string())?.session;
+        let is_named = !id.is_null();
+        if is_ok && *self.are_reported.get_or_init(|| is_named) != is_named {
+            return Err("either every `ok` has a `session`, or none".to_owned());
+        }
+        if is_named && id != current.id {
+            *current = Session { id, ..self.fresh() };
+        }
+        Ok(())
+    }
+}

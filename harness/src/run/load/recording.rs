@@ -1,0 +1,69 @@
+//! Records the load's events, and passes them to the generator and the online monitor.
+//!
+//! If the client reports sessions, only a response tells which session, and so which `process` and `client`, an operation
+//! belongs to. The recorder then holds each invocation until its completion. The generator knows only workers: it sees the
+//! events at once, and with their worker's number.
+
+use growler_checker::history::{Event, EventType, Number, Process};
+use growler_workloads::workload::Generator;
+
+use super::process_ids::Processes;
+use super::{Load, Source};
+
+/// The step between the `client` numbers of one client's sessions: a power of ten, so that the last digits name the client.
+pub(crate) fn session_step(clients: u64) -> u64 {
+    10_u64.pow(clients.max(100).ilog10() + 1)
+}
+
+impl Load {
+    /// Records an event, after the scheduled events that are due.
+    pub(super) fn record(&self, source: &mut Source, event: Event) -> Event {
+        while let Some(event) = source.scheduled.take(|| self.clock.elapsed()) {
+            let scheduled = self.append(&mut *source.generator, event);
+            self.release(scheduled.index, |_| ());
+        }
+        self.append(&mut *source.generator, event)
+    }
+
+    /// Records the completion of the invocation with this index, and frees its process number unless it is indeterminate.
+    pub(super) fn record_completion(
+        &self,
+        source: &mut Source,
+        (invocation, event): (u64, Event),
+        processes: &mut Processes,
+        is_new_session: bool,
+    ) {
+        let process = if is_new_session { Process::Client(processes.take()) } else { event.process };
+        if let (EventType::Ok | EventType::Fail, Process::Client(number)) = (event.kind, process) {
+            processes.give_back(number);
+        }
+        let added = processes.earlier_sessions * self.session_step.unwrap_or(0);
+        let client = event.client.and_then(|client| Number::new(client.get() + added));
+        for index in [invocation, self.record(source, event).index] {
+            self.release(index, |event| (event.process, event.client) = (process, client));
+        }
+    }
+
+    fn append(&self, generator: &mut dyn Generator, event: Event) -> Event {
+        let is_held = self.session_step.is_some();
+        let recorded = if is_held { self.recorder.hold(event) } else { self.recorder.record(event) };
+        generator.update(&recorded);
+        if let Some(feed) = self.feed.as_ref().filter(|_| !is_held) {
+            feed.send(recorded.clone());
+        }
+        recorded
+    }
+
+    fn release(&self, index: u64, amend: impl FnOnce(&mut Event)) {
+        if self.session_step.is_none() {
+            return;
+        }
+        let written = self.recorder.release(index, amend);
+        if let Some(feed) = &self.feed {
+            written
+                .into_iter()
+                .filter(|event| event.process != Process::Nemesis)
+                .for_each(|event| feed.send(event));
+        }
+    }
+}
