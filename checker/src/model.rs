@@ -39,6 +39,7 @@ pub(crate) mod descriptor;
 mod global_table;
 mod inference;
 pub mod kv;
+mod log;
 pub mod multi_register;
 pub mod mutex;
 pub mod queue;
@@ -68,6 +69,7 @@ pub(crate) static MODELS: &[Descriptor] = &[
     cart::DESCRIPTOR,
     queue::DESCRIPTOR,
     unordered_queue::DESCRIPTOR,
+    log::DESCRIPTOR,
     kv::DESCRIPTOR,
     bank::DESCRIPTOR,
     mutex::DESCRIPTOR,

@@ -108,6 +108,10 @@ const CATALOGUE: &[Info] = &[
          monotonic writes, writes follow reads",
     ),
     promise("causal", "session guarantees, and no effect is visible before its causes"),
+    promise(
+        "append-only",
+        "a log keeps each record at one offset, in real-time order; polls may lag, but skip nothing",
+    ),
 ];
 
 /// The catalogue's entry of this name.
@@ -337,7 +341,7 @@ mod tests {
             for promise in *promises {
                 let checks = checks_for(model, promise).unwrap();
                 // These checks cover provenance themselves.
-                let complete = ["isolation", "stream", "global-table", "restore"];
+                let complete = ["isolation", "stream", "global-table", "restore", "log"];
                 let traces =
                     |check: &dyn Check| check.name() == "provenance" || complete.contains(&check.name());
                 if ["api", "api-concurrent"].contains(model) {

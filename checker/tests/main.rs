@@ -10,6 +10,7 @@ mod eventual;
 mod evidence;
 mod isolation;
 mod items;
+mod log;
 mod models;
 mod mutations;
 mod objects;

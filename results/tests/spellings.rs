@@ -132,6 +132,11 @@ fn step(model: &str, held: &mut Vec<i64>, n: i64, is_read: bool) -> (&'static st
             return ("dequeue", Value::Null, Value::Null);
         }
         ("queue" | "unordered-queue", true) => return ("dequeue", Value::Null, name(held.remove(0))),
+        ("log", true) => return ("poll", 0.into(), held.iter().map(|n| json!([n, name(n)])).collect()),
+        ("log", false) => {
+            held.push(n);
+            return ("append", name(n), json!([n, name(n)]));
+        }
         ("list-append", true) => return txn(all),
         ("multi-register" | "rw-register", true) => return txn(last),
         ("stream", _) if n == LAST => {
@@ -265,6 +270,7 @@ fn malformed(model: &str) -> Vec<(&'static str, Value, Value, bool)> {
         "api" | "api-concurrent" => {
             vec![argument("PutItem", json!(1)), argument("GetItem", json!({"request": {"call": "get"}}))]
         }
+        "log" => vec![result("poll", json!([1])), argument("poll", json!(-1))],
         "queue" => vec![argument("replica-read", Value::Null)],
         "unordered-queue" => vec![result("drain", json!(1))],
         "global-table" => vec![argument("write", json!(1))],

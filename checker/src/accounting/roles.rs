@@ -53,6 +53,9 @@ pub(super) fn of(check: &str) -> fn(&Operation<'_>, Access) -> Role {
             _ if op.outcome() == Outcome::Fail => FAILED,
             _ => Context,
         },
+        "log" => {
+            |op, access| if op.outcome() == Outcome::Ok { Examined } else { with_failed_writes(op, access) }
+        }
         // A poll that failed still lists records.
         "stream" => |op, _| if op.f() == POLL && op.result().is_some() { Examined } else { Context },
         "restore" => |op, _| match (op.f(), op.outcome()) {

@@ -10,6 +10,7 @@ pub mod diagnosis;
 pub mod dynamodb;
 pub mod eventual;
 pub mod isolation;
+pub mod log;
 pub mod object;
 pub mod provenance;
 pub mod register;
@@ -71,6 +72,7 @@ families! {
     Dynamodb(dynamodb::DynamodbFacts),
     Eventual(eventual::EventualFacts),
     Isolation(isolation::IsolationFacts),
+    Log(log::LogFacts),
     Object(object::ObjectFacts),
     Provenance(provenance::ProvenanceFacts),
     Register(register::RegisterFacts),

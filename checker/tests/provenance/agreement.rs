@@ -32,10 +32,9 @@ fn pairs() -> Vec<(&'static str, &'static str, Box<dyn Check>)> {
         for promise in promises() {
             let Ok(checks) = checks_for(model.name, promise.name) else { continue };
             // Who judges transactions looks at their values, too, and is compared with an oracle of his own.
-            if checks
-                .iter()
-                .any(|check| ["isolation", "stream", "global-table", "restore"].contains(&check.name()))
-            {
+            if checks.iter().any(|check| {
+                ["isolation", "stream", "global-table", "restore", "log"].contains(&check.name())
+            }) {
                 continue;
             }
             let mut own: Vec<_> = checks.into_iter().filter(|check| check.name() == "provenance").collect();

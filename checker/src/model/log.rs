@@ -1,0 +1,108 @@
+//! The model `log`: append-only logs whose records have offsets (`docs/checks/logs-queues-and-locks.md#logs`).
+//!
+//! Responses state the order, so nothing is searched: the check takes O(n log n) for n records in all responses.
+
+mod misses;
+mod records;
+mod rules;
+
+use super::descriptor::{Access, Descriptor, Function, Initial, Shape, Staleness, one};
+use crate::history::{History, POLL};
+use crate::verdict::collector::Findings;
+use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
+use records::{APPEND, Log, acknowledged_offset, record};
+
+const NAME: &str = "log";
+const PROMISE: &str = "append-only";
+
+const VALUE: Shape =
+    Shape { expected: "a value in its invocation", fits: |append, _| !append.invocation.value.is_null() };
+const ACKNOWLEDGEMENT: Shape = Shape {
+    expected: "[offset, value], where the offset is a non-negative integer or null",
+    fits: |append, value| {
+        value.is_null()
+            || *value == *append.invocation.value
+            || acknowledged_offset(append).is_some()
+            || value.get(0).is_some_and(serde_json::Value::is_null)
+    },
+};
+const OFFSET: Shape =
+    Shape { expected: "a non-negative integer or null", fits: |_, value| value.is_u64() || value.is_null() };
+const RECORDS: Shape = Shape {
+    expected: "a list of [offset, value], where each offset is a non-negative integer",
+    fits: |_, value| value.as_array().is_some_and(|list| list.iter().all(|pair| record(pair).is_some())),
+};
+
+pub(super) const DESCRIPTOR: Descriptor = Descriptor {
+    name: NAME,
+    about: "an append-only log: `append` v returns [offset, v], `poll` from an offset returns [[offset, v], …]",
+    functions: &[
+        Function { name: APPEND, access: Access::Write, argument: VALUE, result: ACKNOWLEDGEMENT },
+        Function { name: POLL, access: Access::Read, argument: OFFSET, result: RECORDS },
+    ],
+    single_key: None,
+    is_inferred: |used| used.contains(APPEND) && used.contains(POLL),
+    initial: Initial::Empty,
+    validate: |_| Ok(()),
+    promises: &[PROMISE],
+    default_promise: PROMISE,
+    checks: |_| one(AppendOnly),
+    replicated: None,
+    provenance: None,
+    staleness: Staleness::Undefined("only the final polls of a log must be up to date"),
+    why_vacuous: |_| None,
+    test_needs: "appends, and polls that return records",
+};
+
+struct AppendOnly;
+
+impl Check for AppendOnly {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    judge_by_examining!();
+
+    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+        let mut findings = Findings::new();
+        let (mut logs, mut records, mut polled, mut unpolled, mut unfinished) = (0, 0, 0, 0, 0);
+        for (key, operations) in history.by_key() {
+            let log = match Log::new(key, &operations) {
+                Ok(log) => log,
+                Err(why) => {
+                    findings.undecided(why);
+                    continue;
+                }
+            };
+            rules::check(&log, &mut findings);
+            logs += 1;
+            records += log.records.len();
+            polled += log.polls.iter().map(|poll| poll.records.len()).sum::<usize>();
+            unpolled += log.values.iter().filter(|value| value.is_unpolled()).count();
+            if log.values.iter().any(|value| value.last_seen.is_some()) && !misses::is_read_to_end(&log) {
+                unfinished += 1;
+                if let Some(last) = operations.iter().rfind(|op| op.f() == POLL && op.is_marked_final()) {
+                    findings.undecided(format!(
+                        "event {}: the final polls did not read this log from offset 0 to its end",
+                        last.index
+                    ));
+                }
+            }
+        }
+        if unfinished > 0 {
+            findings.blind_spot(&format!(
+                "logs that no final polls read to their end may have lost their last records: {unfinished}"
+            ));
+        }
+        findings.stat("logs", logs);
+        findings.stat("logs_unfinished", unfinished);
+        findings.stat("records", records);
+        findings.stat("records_polled", polled);
+        findings.stat("appends_unpolled", unpolled);
+        let mut report = findings.report();
+        if polled == 0 && report.valid == Validity::Valid {
+            report.unchecked = Some("no poll returned a record".to_owned());
+        }
+        report
+    }
+}

@@ -1,0 +1,227 @@
+//! The rules of an append-only log, and the name of each violation.
+
+use super::misses::{Ends, first_unread, passed_over};
+use super::records::{Log, Poll, end};
+use crate::anomaly::{
+    ABORTED_READ, CONFLICTING_OFFSETS, DUPLICATE_RECORD, FUTURE_READ, LOST_RECORD, PHANTOM_VALUE,
+    REORDERED_RECORD, REWOUND_POLL, SKIPPED_RECORD,
+};
+use crate::finding::facts::log::{LogFacts, Miss, Sighting};
+use crate::finding::{Facts, Finding, Op};
+use crate::verdict::collector::Findings;
+
+pub(super) fn check(log: &Log<'_>, findings: &mut Findings) {
+    let mut rules = Rules { log, misses: passed_over(log), findings };
+    rules.values_were_appended();
+    rules.polls_are_in_order();
+    rules.values_have_one_offset();
+    let is_shared = rules.offsets_have_one_value();
+    let is_lost = rules.nothing_is_lost();
+    rules.nothing_is_skipped(&is_lost, &is_shared);
+    rules.appends_go_to_the_end(&is_lost);
+}
+
+struct Rules<'l, 'h> {
+    log: &'l Log<'h>,
+    misses: Vec<Vec<&'l Poll<'h>>>,
+    findings: &'l mut Findings,
+}
+
+/// How a poll missed the record at this offset.
+fn miss(log: &Log<'_>, poll: &Poll<'_>, offset: u64) -> Miss {
+    let offset_of = |record: &usize| log.records[*record].offset;
+    let next =
+        poll.records.iter().copied().filter(|record| offset_of(record) >= offset).min_by_key(offset_of);
+    Miss {
+        poll: poll.op.into(),
+        from: poll.from.or_else(|| Some(log.span(poll)?.0)).unwrap_or(0),
+        instead: next.map(|record| log.sighting(record, poll.op)),
+    }
+}
+
+impl Rules<'_, '_> {
+    /// Adds a finding whose proof is the operations that its facts cite.
+    fn report(&mut self, name: &str, facts: impl FnOnce() -> LogFacts) {
+        let key = self.log.key;
+        self.findings.add_with(name, || {
+            let mut ops = Vec::new();
+            let mut cited = Finding::new(name, key, Vec::new(), Facts::from(facts()));
+            cited.each_cited(&mut |op: &mut Op| ops.extend(op.index()));
+            Finding::new(name, key, ops, cited.facts)
+        });
+    }
+
+    fn values_were_appended(&mut self) {
+        let log = self.log;
+        for value in &log.values {
+            let Some((poll, record)) = value.first_poll else { continue };
+            let record = || log.sighting(record, poll);
+            match (value.append, value.failed.filter(|failed| failed.call < end(poll))) {
+                (Some(append), _) if append.call < end(poll) => {}
+                (_, Some(failed)) => self.report(ABORTED_READ, || LogFacts::FailedAppendPolled {
+                    append: failed.into(),
+                    record: record(),
+                }),
+                (Some(append), None) => self.report(FUTURE_READ, || LogFacts::PolledBeforeAppend {
+                    record: record(),
+                    append: append.into(),
+                }),
+                (None, None) => self.report(PHANTOM_VALUE, || LogFacts::NeverAppended { record: record() }),
+            }
+        }
+    }
+
+    /// Reports each rule at most once for a poll.
+    fn polls_are_in_order(&mut self) {
+        let log = self.log;
+        // For each value, the last poll that returned it, and as which record.
+        let mut returned = vec![(usize::MAX, 0); log.values.len()];
+        for (at, poll) in log.polls.iter().enumerate() {
+            let seen = |record| log.sighting(record, poll.op);
+            let offset = |record: usize| log.records[record].offset;
+            if let Some(from) = poll.from
+                && let Some(&record) = poll.records.iter().find(|&&record| offset(record) < from)
+            {
+                self.report(REWOUND_POLL, || LogFacts::Rewound { record: seen(record), from });
+            }
+            let (mut previous, mut repeated, mut decreasing) = (None, None, None);
+            for &record in &poll.records {
+                if std::mem::replace(&mut returned[log.records[record].value], (at, record)) == (at, record) {
+                    repeated.get_or_insert(record);
+                } else if let Some(first) =
+                    previous.replace(record).filter(|&first| offset(first) > offset(record))
+                {
+                    decreasing.get_or_insert((first, record));
+                }
+            }
+            if let Some(record) = repeated {
+                self.report(DUPLICATE_RECORD, || LogFacts::Duplicated {
+                    first: seen(record),
+                    second: seen(record),
+                });
+            }
+            if let Some((first, second)) = decreasing {
+                self.report(REORDERED_RECORD, || LogFacts::DecreasingOffsets {
+                    first: seen(first),
+                    second: seen(second),
+                });
+            }
+        }
+    }
+
+    /// A value at two offsets has moved if a poll lacks it at one of them. Otherwise the log holds it twice.
+    fn values_have_one_offset(&mut self) {
+        let log = self.log;
+        for (other, record) in log.records.iter().enumerate() {
+            let Some(one) = log.values[record.value].record.filter(|&one| one != other) else { continue };
+            let orders = [(one, other), (other, one)].into_iter();
+            let mut missed =
+                orders.filter_map(|(first, second)| Some((first, second, *self.misses[first].first()?)));
+            match missed.next() {
+                Some((first, second, poll)) => self.report(CONFLICTING_OFFSETS, || LogFacts::Moved {
+                    first: log.first_sighting(first),
+                    second: log.first_sighting(second),
+                    missed_by: miss(log, poll, log.records[first].offset),
+                }),
+                None => self.report(DUPLICATE_RECORD, || LogFacts::Duplicated {
+                    first: log.first_sighting(one),
+                    second: log.first_sighting(other),
+                }),
+            }
+        }
+    }
+
+    /// Returns for each record whether another has its offset.
+    fn offsets_have_one_value(&mut self) -> Vec<bool> {
+        let log = self.log;
+        let mut is_shared = vec![false; log.records.len()];
+        let mut by_offset: Vec<(u64, usize)> =
+            log.records.iter().map(|record| record.offset).zip(0..).collect();
+        by_offset.sort_unstable();
+        for group in by_offset.chunk_by(|one, other| one.0 == other.0) {
+            let &[(_, first), (_, second), ..] = group else { continue };
+            group.iter().for_each(|&(_, record)| is_shared[record] = true);
+            self.report(CONFLICTING_OFFSETS, || LogFacts::SharedOffset {
+                first: log.first_sighting(first),
+                second: log.first_sighting(second),
+            });
+        }
+        is_shared
+    }
+
+    /// Returns for each value whether it is lost.
+    fn nothing_is_lost(&mut self) -> Vec<bool> {
+        let log = self.log;
+        let ends = Ends::new(log);
+        // An acknowledged value without an offset can only be where no poll looked.
+        let unread = first_unread(log, log.polls.iter());
+        let mut is_lost = vec![false; log.values.len()];
+        for (id, value) in log.values.iter().enumerate() {
+            let Some((seen, seen_at)) = value.last_seen.filter(|_| !value.is_in_final_poll) else { continue };
+            let record = seen_at.map_or(value.record, |offset| log.record_at(id, offset));
+            let offset = record.map_or(unread, |record| log.records[record].offset);
+            let passed = record.map_or(&[][..], |record| &self.misses[record]);
+            let later =
+                passed.iter().copied().chain(ends.denying(offset)).filter(|poll| poll.op.call > end(seen));
+            let mut later: Vec<_> = later.collect();
+            later.reverse();
+            match later.iter().find(|poll| poll.op.is_marked_final()) {
+                Some(&last) => later = vec![last],
+                None if later.len() < 2 => continue,
+                None => {}
+            }
+            is_lost[id] = true;
+            self.report(LOST_RECORD, || LogFacts::Lost {
+                record: Sighting { op: seen.into(), offset: seen_at, value: value.value.clone() },
+                missed_by: later.iter().map(|poll| miss(log, poll, offset)).collect(),
+            });
+        }
+        is_lost
+    }
+
+    /// Leaves out the misses that another finding explains.
+    fn nothing_is_skipped(&mut self, is_lost: &[bool], is_shared: &[bool]) {
+        let log = self.log;
+        for (id, record) in log.records.iter().enumerate() {
+            let value = &log.values[record.value];
+            if is_lost[record.value] || is_shared[id] || value.has_several_offsets {
+                continue;
+            }
+            // A poll that ended before the append began shows a reordering instead.
+            let could_see = |poll: &&&Poll<'_>| value.append.is_none_or(|append| append.call < end(poll.op));
+            if let Some(&poll) = self.misses[id].iter().find(could_see) {
+                self.report(SKIPPED_RECORD, || LogFacts::Skipped {
+                    record: log.first_sighting(id),
+                    missed_by: miss(log, poll, record.offset),
+                });
+            }
+        }
+    }
+
+    /// Lost records are left out: a log that lost its end gives their offsets to later appends, which are in order.
+    fn appends_go_to_the_end(&mut self, is_lost: &[bool]) {
+        let log = self.log;
+        let kept = log.records.iter().enumerate().filter(|(_, record)| !is_lost[record.value]);
+        let mut highest: Vec<(usize, usize)> =
+            kept.map(|(id, record)| (end(record.first_seen), id)).collect();
+        highest.sort_unstable();
+        for at in 1..highest.len() {
+            if log.records[highest[at - 1].1].offset > log.records[highest[at].1].offset {
+                highest[at].1 = highest[at - 1].1;
+            }
+        }
+        for (id, record) in log.records.iter().enumerate() {
+            let Some(append) = log.values[record.value].append else { continue };
+            let before = &highest[..highest.partition_point(|&(seen, _)| seen < append.call)];
+            if let Some(&(_, earlier)) =
+                before.last().filter(|(_, top)| log.records[*top].offset > record.offset)
+            {
+                self.report(REORDERED_RECORD, || LogFacts::InsertedBefore {
+                    earlier: log.first_sighting(earlier),
+                    append: append.into(),
+                    later: log.first_sighting(id),
+                });
+            }
+        }
+    }
+}
