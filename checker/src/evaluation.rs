@@ -186,7 +186,8 @@ impl Plan {
         // `History` is invariant in its lifetime, so the given one is paired again beside the other.
         match History::new(&initial.events).and_then(|checked| Ok((checked, History::new(history.events())?)))
         {
-            Ok((checked, given)) => {
+            Ok((mut checked, given)) => {
+                checked.initial_process = initial.has_process().then_some(initial.process);
                 run(&Histories { checked: &checked, given: &given, initial: Some(initial) }, progress);
             }
             Err(error) => self.checks.iter().for_each(|check| {

@@ -64,6 +64,7 @@ pub mod internal {
     pub use crate::finding::{Op, facts};
     pub use crate::history::json_line::numbers::{as_given, unmarked};
     pub use crate::history::payload::CustomCall;
+    pub use crate::invariants::transfers::serial::{BANK_PROMISES, check_of_transfers};
     pub use crate::model::descriptor::instead_of_staleness;
     pub use crate::verdict::Report;
 }

@@ -114,7 +114,7 @@ impl Linearizable {
         }))
     }
 
-    fn objects<'h>(&self, history: &History<'h>) -> Result<Vec<Object<'h>>, HistoryError> {
+    pub(crate) fn objects<'h>(&self, history: &History<'h>) -> Result<Vec<Object<'h>>, HistoryError> {
         let objects =
             in_parallel(history.by_key().into_iter(), |(key, ops)| Object::new(self.model, key, ops));
         Ok(objects.into_iter().collect::<Result<_, InputError>>()?)

@@ -51,6 +51,10 @@ pub fn catalogue() -> &'static [Info] {
 const CATALOGUE: &[Info] = &[
     promise("linearizable", "each operation takes effect atomically between invocation and response"),
     promise(
+        "sequential",
+        "all operations on all keys take effect in one order that respects each process's order",
+    ),
+    promise(
         "dynamodb-region",
         "DynamoDB's single-region guarantees: each item is linearizable for writes and strongly \
          consistent reads, transactions are serializable, and eventually consistent reads return only \

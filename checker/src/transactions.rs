@@ -42,6 +42,7 @@ mod observations;
 pub mod online;
 mod phenomena;
 mod sensitivity;
+pub(crate) mod sequential;
 mod subhistory;
 mod versions;
 mod witness;

@@ -17,6 +17,7 @@ mod objects;
 mod oracle;
 mod provenance;
 mod scale;
+mod sequential;
 mod simulated;
 #[path = "../../bench/src/simulation_replicas.rs"]
 #[allow(dead_code, unreachable_pub, reason = "the simulation is a module of another crate")]

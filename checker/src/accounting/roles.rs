@@ -34,7 +34,7 @@ pub(super) fn of(check: &str) -> fn(&Operation<'_>, Access) -> Role {
             Examined if access == Access::BlindWrite => Context,
             role => role,
         },
-        "transfers" => strong,
+        "transfers" | "sequential" => strong,
         "bank" | "sessions" | "causal" => {
             |op, access| if op.is_replica_read() { REPLICA } else { data(op, access) }
         }

@@ -11,6 +11,10 @@ anomalies! {
         about: "no sequential order consistent with real time explains the responses",
         parent: None, severity: Inconsistent, cause: General(LostWrites), outdated: false,
         formerly: &[], script: Replay, expected: Some(ATOMIC_REQUESTS);
+    NONSEQUENTIAL = "nonsequential",
+        about: "no single order of all operations that respects each process's order explains the responses",
+        parent: Some(NONLINEARIZABLE), severity: Inconsistent, cause: Certain(Other), outdated: false,
+        formerly: &[], script: Replay, expected: None;
     STALE_READ = "stale-read",
         about: "a read returned an overwritten value; the newer write is not known to be lost, because it was \
             observed then or later, was overwritten, or was missed by only this read",

@@ -12,6 +12,7 @@ pub mod eventual;
 pub mod isolation;
 pub mod log;
 pub mod object;
+pub mod order;
 pub mod provenance;
 pub mod register;
 pub mod run;
@@ -74,6 +75,7 @@ families! {
     Isolation(isolation::IsolationFacts),
     Log(log::LogFacts),
     Object(object::ObjectFacts),
+    Order(order::OrderFacts),
     Provenance(provenance::ProvenanceFacts),
     Register(register::RegisterFacts),
     Run(run::RunFacts),

@@ -19,6 +19,8 @@ pub struct History<'h> {
     indexes: [OnceLock<VersionIndex<'h>>; 4],
     /// A model that all operations were validated against. Cached because every check needs it and validation is slow.
     pub(crate) understood: OnceLock<&'static str>,
+    /// The process whose operations only state initial values.
+    pub(crate) initial_process: Option<u64>,
 }
 
 impl<'h> History<'h> {

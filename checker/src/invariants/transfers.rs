@@ -21,6 +21,8 @@ mod bounds;
 mod causes;
 mod problem;
 mod search;
+pub(crate) mod serial;
+mod serial_search;
 mod state;
 mod subsets;
 mod suspects;

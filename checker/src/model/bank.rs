@@ -6,8 +6,8 @@ use super::descriptor::{
     ANY, Access, Descriptor, Function, Initial, READS_AND_WRITES, Shape, Staleness, one, replica_read,
 };
 use crate::history::{Event, EventType, History, Process, key_name};
-use crate::invariants::bank::{Bank, Transfer, malformed};
-use crate::invariants::transfers::Transfers;
+use crate::invariants::bank::{Balances, Bank, Transfer, malformed};
+use crate::invariants::transfers::serial::{BANK_PROMISES, check_of_transfers};
 use crate::linearizability::HistoryError;
 use crate::linearizability::modelled::VocabularyError;
 use crate::provenance::ObjectKind;
@@ -31,7 +31,7 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     is_inferred: |_| true,
     initial: Initial::Snapshot(initial_balances),
     validate,
-    promises: &["conservation", "dynamodb-region"],
+    promises: BANK_PROMISES,
     default_promise: "dynamodb-region",
     checks,
     replicated: None,
@@ -41,12 +41,9 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     test_needs: READS_AND_WRITES,
 };
 
-/// Under `dynamodb-region`, strong reads must also include every completed transfer.
 fn checks(promise: &str) -> Vec<Box<dyn Check>> {
     let mut checks = one(Bank::from_history());
-    if promise == "dynamodb-region" {
-        checks.push(Box::new(Transfers::default()));
-    }
+    checks.extend(check_of_transfers(promise, Balances::new()));
     checks
 }
 
@@ -68,7 +65,7 @@ fn initial_balances(initial: &Value, events: &[Event]) -> Result<Value, &'static
             ("read", EventType::Ok) if initial.is_number() => {
                 event.value.as_object().into_iter().flat_map(Map::keys).cloned().collect()
             }
-            ("transfer", EventType::Ok) => {
+            ("transfer", EventType::Ok | EventType::Info) => {
                 let sides = ["from", "to"].into_iter().filter_map(|side| event.value.get(side));
                 sides.map(key_name).collect()
             }

@@ -13,6 +13,8 @@ use crate::history::{Event, INDEX_READ, INDEX_STATUS};
 use crate::linearizability::Linearizable;
 use crate::provenance::ObjectKind;
 pub use crate::specification::register::{ABSENT, Need, Register, RegisterOp, Symbol};
+use crate::transactions::sequential::Sequential;
+use crate::verdict::Check;
 
 const PAIR: Shape =
     Shape { expected: "[old, new]", fits: |_, value| value.as_array().is_some_and(|pair| pair.len() == 2) };
@@ -26,7 +28,8 @@ const READ_INDEX: Function =
 const DESCRIBE_INDEX: Function =
     Function { name: INDEX_STATUS, access: Access::Read, argument: ANY, result: ANY };
 
-const PROMISES: &[&str] = &["linearizable", "dynamodb-region", "eventual", "sessions", "causal"];
+const PROMISES: &[&str] =
+    &["linearizable", "dynamodb-region", "sequential", "eventual", "sessions", "causal"];
 
 pub(super) const REGISTER: Descriptor = Descriptor {
     name: "register",
@@ -41,7 +44,7 @@ pub(super) const REGISTER: Descriptor = Descriptor {
     validate: |history| Linearizable::register().validate(history),
     promises: PROMISES,
     default_promise: "linearizable",
-    checks: |_| one(Linearizable::register()),
+    checks: |promise| checks(Linearizable::register(), promise),
     replicated: Some(Replicated::Register),
     provenance: Some(ObjectKind::Register),
     staleness: Staleness::Checked,
@@ -62,13 +65,17 @@ pub(super) const CAS_REGISTER: Descriptor = Descriptor {
     validate: |history| Linearizable::cas_register().validate(history),
     promises: PROMISES,
     default_promise: "linearizable",
-    checks: |_| one(Linearizable::cas_register()),
+    checks: |promise| checks(Linearizable::cas_register(), promise),
     replicated: Some(Replicated::Register),
     provenance: Some(ObjectKind::Register),
     staleness: Staleness::Checked,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };
+
+fn checks(linearizable: Linearizable, promise: &str) -> Vec<Box<dyn Check>> {
+    if promise == "sequential" { one(Sequential(linearizable)) } else { one(linearizable) }
+}
 
 fn mentions(event: &Event, has_cas: bool) -> Vec<Mention<'_>> {
     let values: Vec<(&Value, bool)> = match (event.f.as_str(), event.value.as_array().map(Vec::as_slice)) {

@@ -84,7 +84,7 @@ pub(crate) fn check(spec: &TestSpec) -> anyhow::Result<()> {
     if !spec.fail_fast {
         return Ok(());
     }
-    if EVENTUAL.contains(&spec.promise.as_str()) {
+    if EVENTUAL.contains(&spec.promise.as_str()) || spec.promise == "sequential" {
         bail!(
             "--fail-fast: `{}` can be checked only at the end of the run; omit the option, or choose a \
              stronger --promise",

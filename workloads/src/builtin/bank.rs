@@ -8,8 +8,8 @@
 
 mod transfers;
 
+use growler_checker::internal::{BANK_PROMISES, check_of_transfers};
 use growler_checker::invariants::bank::{Balances, Bank as Conservation};
-use growler_checker::invariants::transfers::Transfers;
 use growler_checker::provenance::Provenance;
 use growler_checker::verdict::Check;
 use serde::Serialize;
@@ -30,7 +30,7 @@ pub(crate) static BANK: Descriptor = Descriptor {
         about: "Transfers between accounts by transactions of two items, totals by transaction and by Query",
         stores: &["leader"],
         model: "bank",
-        promises: &["dynamodb-region", "conservation"],
+        promises: BANK_PROMISES,
         needs: table_and!["PutItem", "Query", "TransactWriteItems", "TransactGetItems"],
         lags: false,
     },
@@ -50,7 +50,7 @@ pub(crate) static BANK: Descriptor = Descriptor {
         position: 4,
         object: Object::Accounts(initial_balances),
         needs: &["write", "transfer", "balances"],
-        promises: &["dynamodb-region", "conservation"],
+        promises: BANK_PROMISES,
         generator: |shape| Box::new(BankGenerator::new(accounts(shape), shape.seed)),
     }),
 };
@@ -59,9 +59,7 @@ fn checks(_: &Description, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> 
     let initial: Balances = initial_balances(shape).into_iter().collect();
     let mut checks: Vec<Box<dyn Check>> =
         vec![Box::new(Conservation::new(initial.clone())), Box::new(Provenance::of_bank(initial.clone()))];
-    if promise != "conservation" {
-        checks.push(Box::new(Transfers::new(initial)));
-    }
+    checks.extend(check_of_transfers(promise, initial));
     checks
 }
 

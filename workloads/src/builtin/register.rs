@@ -68,7 +68,7 @@ pub(crate) static CAS_REGISTER: Descriptor = Descriptor {
         about: "Registers with compare-and-set, put-if-absent and conditional delete beside plain writes",
         stores: &["leader"],
         model: "cas-register",
-        promises: &["linearizable", "dynamodb-region"],
+        promises: &["linearizable", "dynamodb-region", "sequential"],
         needs: table_and!["GetItem", "PutItem", "DeleteItem", "UpdateItem"],
         lags: false,
     },
@@ -88,7 +88,7 @@ pub(crate) static CAS_REGISTER: Descriptor = Descriptor {
         position: 1,
         object: Object::Register,
         needs: &["read", "write", "cas"],
-        promises: &["linearizable", "dynamodb-region"],
+        promises: &["linearizable", "dynamodb-region", "sequential"],
         generator: |shape| Pattern::Conditional.generator(shape, Through::Reads, true),
     }),
 };
@@ -135,7 +135,8 @@ pub(crate) static LWW: Descriptor = Descriptor {
     external: None,
 };
 
-const REGISTER_PROMISES: &[&str] = &["linearizable", "dynamodb-region", "causal", "sessions", "eventual"];
+const REGISTER_PROMISES: &[&str] =
+    &["linearizable", "dynamodb-region", "sequential", "causal", "sessions", "eventual"];
 
 const CAUSAL: Row = promised::quorum(
     &[When::Set("quorum", "strict"), When::ReadsAll, When::Set("resolve", "lww"), When::No("clock")],

@@ -66,6 +66,10 @@ impl Clauses {
         self.assignments[literal as usize / 2].level
     }
 
+    pub(crate) fn is_true(&self, literal: Literal) -> bool {
+        self.assignments[literal as usize / 2].literal == literal
+    }
+
     pub(crate) fn literals(&self, clause: u32) -> &[Literal] {
         &self.clauses[clause as usize].literals
     }
@@ -153,12 +157,18 @@ impl Clauses {
                 self.watches[watched as usize].push(self.clauses.len() as u32);
             }
         }
-        for undone in self.trail.drain(self.decisions[level]..) {
+        self.backtrack(level);
+        let learned = self.add(Clause { literals, premises });
+        self.assign(forced, learned);
+    }
+
+    /// Undoes all but the first `level` decisions.
+    pub(crate) fn backtrack(&mut self, level: usize) {
+        let Some(&first) = self.decisions.get(level) else { return };
+        for undone in self.trail.drain(first..) {
             self.assignments[undone as usize / 2].literal = NONE;
         }
         self.decisions.truncate(level);
-        let learned = self.add(Clause { literals, premises });
-        self.assign(forced, learned);
     }
 
     /// The axioms that contradict each other, given a clause that is false without any decision.

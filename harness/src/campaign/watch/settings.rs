@@ -125,7 +125,8 @@ fn check(options: &WatchOptions, spec: &TestSpec) -> anyhow::Result<()> {
             "the {workload} workload needs a table of its own, but a watch's windows share one; use `growler test`"
         );
     };
-    if options.carried_keys > 0 && !(carries_keys && Mode::of(&spec.promise) == Mode::Strong) {
+    let is_current = Mode::of(&spec.promise) == Mode::Strong && spec.promise != "sequential";
+    if options.carried_keys > 0 && !(carries_keys && is_current) {
         let carrying = WORKLOADS.iter().filter(|one| one.tables == TableKind::Plain { carries_keys: true });
         bail!(
             "keys can be carried across windows only by the {} workloads with strong reads, not by {workload} \

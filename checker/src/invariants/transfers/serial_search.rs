@@ -1,0 +1,252 @@
+//! Searches for a serial order of a bank's transfers and snapshots, one transfer at a time.
+//!
+//! A snapshot is placed as soon as the balances match it, which can never be wrong. Most databases commit in real time even
+//! if their snapshots lag, so such orders are tried first, with only the most promising states of each length. Only a search
+//! that left nothing out proves that there is no order. Without real time, that is feasible only for short histories.
+
+use std::cmp::Reverse;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::problem::{BalanceVector, Problem, Sides, gained};
+use crate::finding::facts::order::Respects;
+use crate::history::Operation;
+use crate::verdict::Budget;
+
+/// The states of each length that successive attempts keep.
+const WIDTHS: [usize; 5] = [8, 64, 512, 4096, usize::MAX];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Answer {
+    Ordered,
+    Impossible,
+    Unknown,
+}
+
+/// Searches within the budget, and deducts the steps from it. `operations` are those of the problem's history.
+pub(super) fn search(
+    problem: &Problem<'_>,
+    operations: &[Operation<'_>],
+    respects: Respects,
+    budget: &mut Budget,
+) -> Answer {
+    let search = Search::new(problem, operations, respects);
+    for width in WIDTHS {
+        match search.attempt(true, width, budget) {
+            Answer::Unknown => {}
+            Answer::Impossible if respects != Respects::RealTime => {
+                return search.attempt(false, usize::MAX, budget);
+            }
+            answer => return answer,
+        }
+    }
+    Answer::Unknown
+}
+
+/// A transfer or a snapshot.
+struct Job {
+    call: usize,
+    ret: usize,
+    is_certain: bool,
+    /// What a transfer does.
+    sides: Option<Sides>,
+    /// What a snapshot shows.
+    balances: Option<BalanceVector>,
+    session: Option<u64>,
+    /// The jobs that its session puts before it.
+    after: Vec<usize>,
+}
+
+/// A set of numbers that holds most of the small ones.
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+struct Done {
+    /// The number of full words that are not stored.
+    skipped: usize,
+    words: Vec<u64>,
+}
+
+impl Done {
+    fn has(&self, at: usize) -> bool {
+        let Some(word) = (at / 64).checked_sub(self.skipped) else { return true };
+        self.words.get(word).is_some_and(|word| word >> (at % 64) & 1 == 1)
+    }
+
+    fn add(&mut self, at: usize) {
+        let word = at / 64 - self.skipped;
+        self.words.resize(self.words.len().max(word + 1), 0);
+        self.words[word] |= 1 << (at % 64);
+        let full = self.words.iter().take_while(|&&word| word == u64::MAX).count();
+        self.skipped += self.words.drain(..full).count();
+    }
+
+    fn first_missing(&self) -> usize {
+        64 * self.skipped + self.words.first().map_or(0, |word| word.trailing_ones() as usize)
+    }
+}
+
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+struct State {
+    /// The jobs in the order: certain ones, and indeterminate ones.
+    done: [Done; 2],
+    /// None until a snapshot shows them, if the initial balances are unknown.
+    balances: Option<BalanceVector>,
+    snapshots: usize,
+}
+
+struct Search<'p> {
+    /// The certain jobs by completion, and then the indeterminate ones by invocation.
+    jobs: Vec<Job>,
+    certain: usize,
+    /// For each certain job, the earliest invocation among it and the later ones.
+    earliest: Vec<usize>,
+    snapshots: FxHashMap<BalanceVector, Vec<usize>>,
+    problem: &'p Problem<'p>,
+    respects: Respects,
+}
+
+impl<'p> Search<'p> {
+    fn new(problem: &'p Problem<'p>, operations: &[Operation<'_>], respects: Respects) -> Self {
+        let job = |call: usize, ret| {
+            let operation = &operations[operations.partition_point(|operation| operation.call < call)];
+            let session = operation.session().filter(|_| respects == Respects::Sessions);
+            Job { call, ret, is_certain: true, sides: None, balances: None, session, after: Vec::new() }
+        };
+        let moves = problem.moves.iter();
+        let moves = moves.map(|it| Job {
+            is_certain: it.doubt.is_none(),
+            sides: Some(it.sides),
+            ..job(it.call, it.ret)
+        });
+        let reads = problem.reads.iter();
+        let reads =
+            reads.map(|it| Job { balances: Some(it.balances.clone()), ..job(it.operation.call, it.ret) });
+        let mut jobs: Vec<Job> = moves.chain(reads).collect();
+        jobs.sort_by_key(|job| (!job.is_certain, if job.is_certain { job.ret } else { job.call }));
+        order_sessions(&mut jobs);
+        let certain = jobs.partition_point(|job| job.is_certain);
+        let mut earliest: Vec<usize> = jobs[..certain].iter().map(|job| job.call).collect();
+        (1..certain).rev().for_each(|at| earliest[at - 1] = earliest[at - 1].min(earliest[at]));
+        let mut snapshots = FxHashMap::<_, Vec<usize>>::default();
+        for (at, job) in jobs.iter().enumerate() {
+            job.balances.iter().for_each(|balances| snapshots.entry(balances.clone()).or_default().push(at));
+        }
+        Self { jobs, certain, earliest, snapshots, problem, respects }
+    }
+
+    /// Tries the orders, or with `is_timed` those in which no transfer overtakes what completed before it.
+    fn attempt(&self, is_timed: bool, width: usize, budget: &mut Budget) -> Answer {
+        let mut start = State { balances: self.problem.initial.clone(), ..State::default() };
+        self.place_snapshots(&mut start);
+        // Each state has the sum of the delays of its indeterminate transfers: most take effect soon or never.
+        let (mut states, mut is_complete) = (vec![(start, 0)], true);
+        while !states.is_empty() {
+            let (mut next, mut seen, mut bytes) = (Vec::new(), FxHashSet::default(), 0);
+            for (state, delay) in &states {
+                if state.snapshots == self.problem.reads.len() {
+                    return Answer::Ordered;
+                }
+                let deadline = if is_timed { self.deadline(state) } else { usize::MAX };
+                let certain = (state.done[0].first_missing()..self.certain)
+                    .take_while(|&at| self.earliest[at] < deadline);
+                let doubtful =
+                    (self.certain..self.jobs.len()).take_while(|&at| self.jobs[at].call < deadline);
+                for at in certain.chain(doubtful) {
+                    let mut work = 1;
+                    if let Some((after, looked)) = self.after(state, at, deadline) {
+                        let words = after.done[0].words.len() + after.done[1].words.len();
+                        let size = words + 2 * after.balances.as_ref().map_or(0, |balances| balances.len());
+                        work += 8 + (size + looked) as u64 / 4;
+                        let job = &self.jobs[at];
+                        let late =
+                            if job.is_certain { 0 } else { 1 + self.deadline(state).saturating_sub(job.ret) };
+                        if seen.insert(after.clone()) {
+                            bytes += 512 + 16 * size as u64;
+                            next.push((after, delay + late));
+                        }
+                    }
+                    budget.steps = budget.steps.saturating_sub(work);
+                    if budget.steps == 0 || 2 * bytes > budget.bytes {
+                        return Answer::Unknown;
+                    }
+                }
+            }
+            next.sort_by_key(|(state, delay)| {
+                (Reverse(state.snapshots), *delay, Reverse(state.done[0].first_missing()))
+            });
+            is_complete &= next.len() <= width;
+            next.truncate(width);
+            states = next;
+        }
+        if is_complete { Answer::Impossible } else { Answer::Unknown }
+    }
+
+    /// The first completion of a certain job that is not in the order yet.
+    fn deadline(&self, state: &State) -> usize {
+        self.jobs[..self.certain].get(state.done[0].first_missing()).map_or(usize::MAX, |job| job.ret)
+    }
+
+    /// Which set of [`State::done`] has a job, and under which number.
+    fn slot(&self, at: usize) -> (usize, usize) {
+        at.checked_sub(self.certain).map_or((0, at), |at| (1, at))
+    }
+
+    fn may_follow(&self, state: &State, at: usize, deadline: usize) -> bool {
+        let (job, (set, number)) = (&self.jobs[at], self.slot(at));
+        job.call < deadline
+            && !state.done[set].has(number)
+            && job.after.iter().all(|&at| state.done[0].has(at))
+    }
+
+    /// The state after one more transfer, or after the first snapshot, and how many snapshots were looked at.
+    fn after(&self, state: &State, at: usize, deadline: usize) -> Option<(State, usize)> {
+        let job = &self.jobs[at];
+        if (job.sides.is_none() && state.balances.is_some()) || !self.may_follow(state, at, deadline) {
+            return None;
+        }
+        let mut next = state.clone();
+        if let Some(sides) = job.sides {
+            let (set, number) = self.slot(at);
+            next.done[set].add(number);
+            next.balances = state.balances.as_ref().map(|held| gained(held, sides));
+        } else {
+            next.balances.clone_from(&job.balances);
+        }
+        let looked = self.place_snapshots(&mut next);
+        Some((next, looked))
+    }
+
+    /// Places the snapshots that show the state's balances and may come next. Returns how many it looked at.
+    fn place_snapshots(&self, state: &mut State) -> usize {
+        let Some(equal) = state.balances.as_ref().and_then(|balances| self.snapshots.get(balances)) else {
+            return 0;
+        };
+        let open = &equal[equal.partition_point(|&at| at < state.done[0].first_missing())..];
+        for &at in open {
+            let deadline =
+                if self.respects == Respects::RealTime { self.deadline(state) } else { usize::MAX };
+            if self.may_follow(state, at, deadline) {
+                state.done[0].add(at);
+                state.snapshots += 1;
+            }
+        }
+        open.len()
+    }
+}
+
+/// Puts each job after the certain jobs of its session that completed before it began.
+fn order_sessions(jobs: &mut [Job]) {
+    let mut by_call: Vec<usize> = (0..jobs.len()).collect();
+    by_call.sort_by_key(|&at| jobs[at].call);
+    let mut latest = FxHashMap::<u64, Vec<usize>>::default();
+    for at in by_call {
+        let Some(session) = jobs[at].session else { continue };
+        let latest = latest.entry(session).or_default();
+        let is_over = |other: &usize| jobs[*other].ret < jobs[at].call;
+        // What precedes one of these precedes this job too.
+        let implied = latest.iter().copied().filter(is_over).map(|other| jobs[other].call).max();
+        latest.retain(|&other| Some(jobs[other].ret) > implied);
+        let after = latest.iter().copied().filter(is_over).collect();
+        latest.extend(jobs[at].is_certain.then_some(at));
+        jobs[at].after = after;
+    }
+}

@@ -1,0 +1,84 @@
+//! Checks that registers are sequentially consistent (Lamport 1979): one order of all operations, on all keys, respects the
+//! order of each process and explains every response. Real time plays no part, so a stale read is legal.
+//!
+//! Unlike linearizability, this cannot be checked key by key. Example: process 0 writes x and then finds y absent, and
+//! process 1 writes y and then finds x absent. Each key has an order, and both together have none.
+//!
+//! 1. A linearizable history is sequentially consistent, and that is cheaper to show.
+//! 2. Otherwise [`steps`] turns the operations into preconditions and effects, and [`solver`] searches for an order. It
+//!    shares its graph and its clause learning with the search for a version order of transactions. It is separate because
+//!    register histories repeat values and have failed conditions, and because a session is a process here, not a client.
+//! 3. If there is none, [`counterexample`] minimises and names the operations that contradict each other. The last
+//!    observation among them is excluded and the rest is checked again, so that allowing one anomaly hides no other.
+//!
+//! An indeterminate write is the last operation of its process. It takes effect anywhere after the others, or never.
+
+mod counterexample;
+mod solver;
+mod steps;
+
+use solver::Answer;
+use steps::Steps;
+
+use crate::history::History;
+use crate::linearizability::Linearizable;
+use crate::verdict::collector::Findings;
+use crate::verdict::{Budget, Check, Report, judge_by_examining};
+
+/// The most violations that are searched for.
+const MOST: usize = 10;
+
+/// The attempt to linearize, and all minimising together, each get the step budget divided by this.
+const PART: u64 = 4;
+
+/// Checks that all registers together are sequentially consistent. Its name in verdicts is `sequential`.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Sequential(pub(crate) Linearizable);
+
+impl Check for Sequential {
+    fn name(&self) -> &'static str {
+        "sequential"
+    }
+
+    judge_by_examining!();
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+        let objects = match self.0.objects(history) {
+            Ok(objects) => objects,
+            Err(error) => return Report::undecided(error.to_string()),
+        };
+        let mut findings = Findings::new();
+        findings.stat("keys", objects.len());
+        let mut minimising = Budget { steps: budget.steps / PART, ..*budget };
+        if self.0.orders(history, &minimising).is_ok_and(|keys| keys.iter().all(|key| key.order.is_some())) {
+            return findings.report();
+        }
+        let (mut steps, mut left) = (Steps::new(&objects, history.initial_process), *budget);
+        for found in 0.. {
+            match solver::solve(&steps.all, &steps.initial, &mut left) {
+                Answer::Ordered => {
+                    findings.blind_spot(
+                        "sequential consistency ignores real time, so it accepts a stale read, and a lost write that \
+                         no process depends on; `growler check --promise linearizable` looks for both",
+                    );
+                    break;
+                }
+                Answer::Contradiction(core) if found < MOST => {
+                    findings.list(counterexample::exclude(&objects, &mut steps, core, &mut minimising));
+                }
+                Answer::Contradiction(_) => {
+                    findings
+                        .undecided(format!("there are more than {MOST} violations; the rest have no names"));
+                    break;
+                }
+                Answer::Unknown => {
+                    findings
+                        .undecided("the search for one order of all keys ran out of its budget".to_owned());
+                    break;
+                }
+            }
+        }
+        findings.stat("steps", budget.steps - left.steps);
+        findings.report()
+    }
+}

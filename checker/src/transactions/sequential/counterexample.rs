@@ -1,0 +1,108 @@
+//! Minimises and names a set of steps that has no order.
+
+use super::solver::{Answer, solve};
+use super::steps::{Step, Steps, Writers};
+use crate::anomaly::{
+    ABORTED_READ, CONDITION_ACCEPTED, CONDITION_REFUSED, LOST_UPDATE, MONOTONIC_READS_VIOLATED,
+    NONSEQUENTIAL, PHANTOM_VALUE, READ_YOUR_WRITES_VIOLATED,
+};
+use crate::finding::facts::order::OrderFacts;
+use crate::finding::{Finding, Op};
+use crate::linearizability::register::object::{Action, Object};
+use crate::specification::register::Need;
+use crate::verdict::Budget;
+
+/// The most writes that a finding shows beside its proof.
+const CONTEXT: usize = 8;
+
+/// Makes a finding of a contradiction, and removes the precondition of its last step that has one.
+pub(super) fn exclude(
+    objects: &[Object<'_>],
+    steps: &mut Steps,
+    core: Vec<u32>,
+    budget: &mut Budget,
+) -> Finding {
+    let writers = Writers::new(&steps.all);
+    let (places, is_minimal) = minimised(steps, &writers, core, budget);
+    let relaxed = writers.relaxed(&steps.all, &places);
+    let (members, sources) = relaxed.split_at(places.len());
+    let index = |step: &Step| objects[step.key].operation(step.entry).index;
+    let key =
+        members.first().map(|first| first.key).filter(|&key| members.iter().all(|step| step.key == key));
+    let facts =
+        OrderFacts::NoSequentialOrder { operations: members.iter().map(index).map(Op::Index).collect() };
+    let ops = members.iter().map(index).collect();
+    let mut finding = Finding::new(NONSEQUENTIAL, key.and_then(|key| objects[key].key), ops, facts)
+        .with_context(sources.iter().take(CONTEXT).map(index));
+    finding.anomaly.irreducible = is_minimal;
+    if let Some(name) = key.filter(|_| is_minimal).and_then(|key| name(&objects[key], members)) {
+        finding.specialise(name);
+    }
+    let observers = places.into_iter().filter(|&at| steps.all[at as usize].need != Need::Any);
+    if let Some(last) = observers.max_by_key(|&at| steps.all[at as usize].ret) {
+        steps.all[last as usize].need = Need::Any;
+    }
+    finding
+}
+
+/// Removes ever smaller runs of members while the rest has no order. Also returns whether each one left is necessary.
+fn minimised(
+    steps: &Steps,
+    writers: &Writers,
+    mut members: Vec<u32>,
+    budget: &mut Budget,
+) -> (Vec<u32>, bool) {
+    let mut length = members.len();
+    while length > 1 {
+        length = length.div_ceil(2);
+        let mut start = 0;
+        while start < members.len() {
+            let rest = [&members[..start], &members[members.len().min(start + length)..]].concat();
+            match solve(&writers.relaxed(&steps.all, &rest), &steps.initial, budget) {
+                Answer::Contradiction(_) => members = rest,
+                Answer::Ordered => start += length,
+                Answer::Unknown => return (members, false),
+            }
+        }
+    }
+    (members, true)
+}
+
+/// The specific name of a minimal counterexample on one key, if its shape has one.
+fn name(object: &Object<'_>, members: &[Step]) -> Option<&'static str> {
+    let is_read = |step: &Step| matches!(object.entries[step.entry].action, Action::Read(_));
+    let is_write = |step: &Step| step.set.is_some() && step.ret.is_some();
+    match members {
+        [only] => name_of_one(object, only),
+        [one, other] if is_write(one) && is_write(other) && one.need == other.need => Some(LOST_UPDATE),
+        [earlier @ .., write, read]
+            if is_write(write)
+                && is_read(read)
+                && earlier.iter().chain([write]).all(|step| step.process == read.process) =>
+        {
+            Some(READ_YOUR_WRITES_VIOLATED)
+        }
+        _ => {
+            // One process only reads, and the others only write.
+            let reader = members.iter().find(|step| is_read(step))?.process;
+            let fits = |step: &Step| if step.process == reader { is_read(step) } else { step.set.is_some() };
+            let reads = members.iter().filter(|step| is_read(step)).count();
+            (reads > 1 && members.iter().all(fits)).then_some(MONOTONIC_READS_VIOLATED)
+        }
+    }
+}
+
+/// The name of a response that no write can explain.
+fn name_of_one(object: &Object<'_>, step: &Step) -> Option<&'static str> {
+    let Need::Is(value) = step.need else {
+        let is_accepted = object.entries[step.entry].action.wrote().is_some();
+        return Some(if is_accepted { CONDITION_ACCEPTED } else { CONDITION_REFUSED });
+    };
+    if step.set == Some(value) || object.values[value as usize].is_null() {
+        return None;
+    }
+    let ret = object.entries[step.entry].ret;
+    let has_failed =
+        object.failed.iter().any(|write| write.action.wrote() == Some(value) && Some(write.call) < ret);
+    Some(if has_failed { ABORTED_READ } else { PHANTOM_VALUE })
+}

@@ -1,0 +1,167 @@
+//! Banks under the isolation levels: by hand, and against a search of all orders. `BANK_TIMES=50` gives 100,000 histories.
+
+use std::collections::BTreeSet;
+
+use growler_checker::history::{Event, History, HistoryBuilder, Number, Operation, Outcome, pair};
+use growler_checker::verdict::Validity;
+use growler_checker::{Evaluation, Options, evaluate};
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+
+const INITIAL: i64 = 10_000;
+
+/// The levels that respect no order, each client's order and real time.
+const LEVELS: [[&str; 2]; 3] = [
+    ["serializable", "snapshot-isolation"],
+    ["strong-session-serializable", "strong-session-snapshot-isolation"],
+    ["strict-serializable", "strong-snapshot-isolation"],
+];
+
+fn evaluated(events: &[Event], level: &str, is_known: bool) -> Evaluation {
+    let mut options = Options::default();
+    (options.model, options.promise) = (Some("bank".into()), Some(level.into()));
+    options.initial = is_known.then(|| json!(INITIAL));
+    let evaluation = evaluate(&History::new(events).unwrap(), &options).unwrap();
+    assert_eq!(evaluation.defects, [""; 0]);
+    evaluation
+}
+
+fn snapshot(gains: &[i64]) -> Value {
+    gains.iter().enumerate().map(|(account, gain)| (account.to_string(), json!(INITIAL + gain))).collect()
+}
+
+fn apply(transfer: &Value, gains: &mut [i64]) {
+    let [from, to, amount] = ["from", "to", "amount"].map(|name| transfer[name].as_i64().unwrap());
+    gains[from as usize] -= amount;
+    gains[to as usize] += amount;
+}
+
+#[test]
+fn each_level_forbids_its_own_kind_of_snapshot() {
+    let moved = |history: HistoryBuilder, process, from: u8, to: u8| {
+        let transfer = json!({"from": from, "to": to, "amount": 1});
+        history.invoke(process, "transfer", transfer.clone()).ok(process, transfer)
+    };
+    let one = || moved(HistoryBuilder::new(), 0, 0, 1);
+    let fork = moved(one(), 1, 2, 3).read(2, snapshot(&[-1, 1, 0, 0])).read(3, snapshot(&[0, 0, -1, 1]));
+    for (history, expected) in [
+        (one().read(1, snapshot(&[0, 0])), [None, None, Some("stale-read")]),
+        (one().read(0, snapshot(&[0, 0])), [None, Some("nonserializable"), Some("stale-read")]),
+        (fork, [Some("nonserializable"), Some("nonserializable"), Some("lost-write")]),
+    ] {
+        let events = history.events();
+        for (levels, expected) in LEVELS.into_iter().zip(expected) {
+            for level in levels {
+                let evaluation = evaluated(&events, level, true);
+                assert_eq!(
+                    evaluation.findings().next().map(|finding| finding.name().to_owned()).as_deref(),
+                    expected,
+                    "{level}"
+                );
+                assert_eq!(evaluation.passes(&[]), expected.is_none(), "{level}");
+            }
+        }
+    }
+}
+
+/// Transfers commit in real time. Snapshots lag by up to `lag` transfers, and skip one with the chance `skips`.
+fn simulated(
+    rng: &mut ChaCha8Rng,
+    [operations, clients, accounts, lag]: [usize; 4],
+    indeterminate: f64,
+    skips: f64,
+) -> Vec<Event> {
+    let (mut history, mut log) = (HistoryBuilder::new(), Vec::<Value>::new());
+    let mut open: Vec<Option<(u64, Option<Value>)>> = vec![None; clients];
+    let mut seen = vec![0; clients];
+    let end = |history: HistoryBuilder, (process, result): (u64, Option<Value>)| match result {
+        Some(result) => history.ok(process, result),
+        None => history.info(process),
+    };
+    for process in 0..operations as u64 {
+        let client = rng.random_range(0..clients);
+        history = open[client].take().into_iter().fold(history, end);
+        let result = if rng.random_bool(0.5) {
+            seen[client] = seen[client].max(log.len().saturating_sub(rng.random_range(0..=lag)));
+            let mut gains = vec![0; accounts];
+            log[..seen[client]]
+                .iter()
+                .filter(|_| !rng.random_bool(skips))
+                .for_each(|transfer| apply(transfer, &mut gains));
+            history = history.invoke(process, "read", ());
+            Some(snapshot(&gains))
+        } else {
+            let from = rng.random_range(0..accounts);
+            let to = (from + rng.random_range(1..accounts)) % accounts;
+            let transfer = json!({"from": from, "to": to, "amount": rng.random_range(1..6)});
+            history = history.invoke(process, "transfer", transfer.clone());
+            let is_acknowledged = !rng.random_bool(indeterminate);
+            log.extend((is_acknowledged || rng.random_bool(0.5)).then(|| transfer.clone()));
+            seen[client] = log.len();
+            is_acknowledged.then_some(transfer)
+        };
+        history = history.edit(|event| event.client = Number::new(client as u64));
+        open[client] = Some((process, result));
+    }
+    open.into_iter().flatten().fold(history, end).events()
+}
+
+/// The operations that are ordered, and the balances if they are known.
+type State = (u32, Option<Vec<i64>>);
+
+fn has_order(ops: &[Operation<'_>], level: usize, (done, held): State, tried: &mut BTreeSet<State>) -> bool {
+    let left = || (0..ops.len()).filter(|at| done >> at & 1 == 0);
+    let due = || left().map(|at| &ops[at]).filter(|op| op.outcome() == Outcome::Ok);
+    let waits = |op: &Operation<'_>| {
+        due().any(|other| other.ret < Some(op.call) && [false, other.session() == op.session(), true][level])
+    };
+    due().next().is_none()
+        || (tried.insert((done, held.clone()))
+            && left().filter(|&at| !waits(&ops[at])).any(|at| {
+                let mut next = held.clone();
+                if ops[at].f() == "read" {
+                    let balances = ops[at].result().unwrap().as_object().unwrap().values();
+                    next = balances.map(Value::as_i64).collect();
+                    if held.is_some() && held != next {
+                        return false;
+                    }
+                } else if let Some(next) = &mut next {
+                    apply(ops[at].argument(), next);
+                }
+                has_order(ops, level, (done | 1 << at, next), tried)
+            }))
+}
+
+#[test]
+fn the_levels_agree_with_a_search_of_all_orders() {
+    let times: u64 = std::env::var("BANK_TIMES").map_or(1, |times| times.parse().unwrap());
+    let mut valid = [0; 3];
+    for seed in 0..2_000 * times {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let shape = [4..12, 2..5, 2..5, 0..3].map(|range| rng.random_range(range));
+        let (is_known, skips) = (rng.random_bool(0.7), rng.random_range(0.0..0.6));
+        let events = simulated(rng, shape, 0.2, skips);
+        let ops = pair(&events).unwrap();
+        for (level, names) in LEVELS.iter().enumerate() {
+            let start = (0, is_known.then(|| vec![INITIAL; shape[2]]));
+            let is_valid = has_order(&ops, level, start, &mut BTreeSet::new());
+            let found = evaluated(&events, names[usize::from(rng.random_bool(0.5))], is_known);
+            let expected = if is_valid { Validity::Valid } else { Validity::Invalid };
+            assert_eq!(found.validity(), expected, "seed {seed}, {names:?}: {found:?}");
+            valid[level] += u64::from(is_valid);
+        }
+    }
+    let counts = [2_000 * times, valid[0], valid[1], valid[2], 0];
+    assert!(counts.windows(2).all(|pair| pair[0] > pair[1] + 30 * times), "{counts:?}");
+}
+
+#[test]
+fn long_histories_with_stale_snapshots_pass_unless_real_time_counts() {
+    for (lag, is_known) in [(0, true), (30, true), (30, false)] {
+        let events = simulated(&mut ChaCha8Rng::seed_from_u64(1), [2_000, 6, 8, lag], 0.01, 0.0);
+        let found = LEVELS.map(|[level, _]| evaluated(&events, level, is_known).validity());
+        let strict = if lag == 0 { Validity::Valid } else { Validity::Invalid };
+        assert_eq!(found, [Validity::Valid, Validity::Valid, strict], "lag {lag}");
+    }
+}
