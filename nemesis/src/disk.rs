@@ -10,12 +10,14 @@
 mod backing;
 mod corruption;
 mod device;
+pub(crate) mod file_patterns;
 mod mount;
 mod server;
 mod syncfs;
 mod tree;
 mod undo;
 mod volume;
+mod writeback;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -28,7 +30,9 @@ use nix::unistd::mkdtemp;
 use tokio::process::Command;
 
 use self::device::Device;
+use self::file_patterns::FilePatterns;
 use self::mount::Mount;
+use self::server::Shared;
 use crate::cluster::{ClusterError, Corruption, DiskErrors, Disks, NodeName, Unavailable};
 
 /// How long a command of the probe may take.
@@ -59,14 +63,34 @@ impl FuseDisks {
         node: &str,
         change: impl FnOnce(&mut Device) -> io::Result<T> + Send + 'static,
     ) -> Result<T, ClusterError> {
+        self.on_disk(action, node, |shared| shared.with(change)).await
+    }
+
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        action: &'static str,
+        node: &str,
+        work: impl FnOnce(&Shared) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, ClusterError> {
         let failed = |reason: String| ClusterError::new(action, node, reason);
         let shared = self.mounts.get(node).ok_or_else(|| failed("it has no disk".to_owned()))?.shared.clone();
         let changed = tokio::task::spawn_blocking(move || {
-            let result = shared.with(change);
+            let result = work(&shared);
             shared.changed.notify_all();
             result
         });
         changed.await.map_err(|error| failed(error.to_string()))?.map_err(|error| failed(error.to_string()))
+    }
+}
+
+impl FilePatterns {
+    /// Limits the corruption of these disks to the files that match.
+    pub fn apply_to(&self, disks: &FuseDisks) {
+        for mount in disks.mounts.values() {
+            if let Some(device) = mount.shared.device.lock().as_mut() {
+                device.corruptible = self.clone();
+            }
+        }
     }
 }
 
@@ -81,11 +105,7 @@ impl Disks for FuseDisks {
     }
 
     async fn sync(&self, node: &str) -> Result<(), ClusterError> {
-        let sync = |device: &mut Device| {
-            device.sync_all();
-            Ok(())
-        };
-        self.change("sync the disk of", node, sync).await
+        self.on_disk("sync the disk of", node, writeback::sync_all).await
     }
 
     async fn lose_unsynced(&self, node: &str, tear: Option<u64>) -> Result<(), ClusterError> {

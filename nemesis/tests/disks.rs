@@ -1,20 +1,20 @@
 //! The FUSE disks, through real mounts.
 #![cfg(target_os = "linux")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::Write;
+use std::io::{Read, Write};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::os::unix::net::{UnixListener, UnixStream};
-use std::path::PathBuf;
-use std::process::Command;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use growler_nemesis::cluster::{Corruption, DiskErrors, Disks};
 use growler_nemesis::disk::{FuseDisks, probe};
+use growler_nemesis::internal::FilePatterns;
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
-use nix::sys::mman::{MapFlags, MsFlags, ProtFlags, mmap, msync, munmap};
 use nix::sys::statvfs::statvfs;
 use tempfile::TempDir;
 
@@ -141,23 +141,94 @@ async fn syncfs_in_a_child_makes_everything_durable() {
     assert!(!disk.path("after").exists());
 }
 
+/// A process that has mapped a file as `view`, has run the Python statement `first`, and runs `then` when its input is closed.
+/// This process must not do that: `munmap` would wait for the file system, holding a lock that its threads need to allocate.
+fn mapping_process(file: &Path, first: &str, then: &str) -> Child {
+    let script = format!(
+        "import mmap, os, sys\nfile = os.open(sys.argv[1], os.O_RDWR)\nview = mmap.mmap(file, 0)\n\
+         {first}\nprint(flush=True)\nsys.stdin.read()\n{then}"
+    );
+    let mut command = Command::new("python3");
+    command.args(["-c", &script]).arg(file).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    child
+}
+
 #[tokio::test]
-#[allow(unsafe_code)]
 async fn mapped_pages_are_durable_after_msync_only() {
     let Some(disk) = Disk::mount() else { return };
-    let file = disk.synced("mapped", &[0; 4096]);
-    let protection = ProtFlags::PROT_READ | ProtFlags::PROT_WRITE;
-    // SAFETY: a new mapping of one page, which is used only within that page and until it is unmapped.
-    unsafe {
-        let page = mmap(None, 4096.try_into().unwrap(), protection, MapFlags::MAP_SHARED, &file, 0).unwrap();
-        page.cast::<u8>().write_volatile(1);
-        msync(page, 4096, MsFlags::MS_SYNC).unwrap();
-        page.cast::<u8>().write_volatile(2);
-        disk.lose_power().await;
-        munmap(page, 4096).unwrap();
-    }
-    drop(file);
+    disk.synced("mapped", &[0; 4096]);
+    let mut child = mapping_process(&disk.path("mapped"), "view[0] = 1; view.flush(); view[0] = 2", "");
+    disk.lose_power().await;
+    assert!(child.wait().unwrap().success());
     assert_eq!(disk.read("mapped")[0], 1);
+}
+
+#[tokio::test]
+async fn a_sync_of_the_disk_keeps_the_pages_changed_before_it_and_no_others() {
+    let Some(disk) = Disk::mount() else { return };
+    for how in ["growler", "syncfs"] {
+        disk.synced(how, &[0; 8192]);
+        let mut child = mapping_process(&disk.path(how), "view[0] = 1", "view[0] = view[4096] = 2");
+        disk.set_errors(|errors| errors.eio_every = 1).await;
+        if how == "growler" {
+            disk.disks.sync("n1").await.unwrap();
+        } else {
+            assert!(Command::new("sync").arg("-f").arg(disk.directory.path()).status().unwrap().success());
+        }
+        disk.set_errors(|_| {}).await;
+        // Its exit writes the pages back.
+        assert!(child.wait().unwrap().success());
+        disk.lose_power().await;
+        let bytes = disk.read(how);
+        assert_eq!((bytes[0], bytes[4096], disk.counter("eio")), (1, 0, 0), "{how}");
+    }
+}
+
+#[tokio::test]
+async fn a_lost_truncation_counts_as_a_loss() {
+    let Some(disk) = Disk::mount() else { return };
+    let file = disk.synced("file", b"whole");
+    file.set_len(5).unwrap();
+    file.set_len(1).unwrap();
+    disk.lose_power().await;
+    assert_eq!((disk.counter("bytes_lost"), disk.counter("resizes_lost")), (0, 1));
+}
+
+#[tokio::test]
+async fn corruption_hits_exactly_the_files_that_match() {
+    let Some(disk) = Disk::mount() else { return };
+    fs::create_dir_all(disk.path("wal/old")).unwrap();
+    for name in ["a", "a.log", "wal/1.log", "wal/old/2.log.gz"] {
+        disk.synced(name, &[7; 2000]);
+    }
+    let cases: [(&[&str], &[&str]); 6] = [
+        (&["a"], &["a"]),
+        (&["*.log"], &["a.log", "wal/1.log"]),
+        (&["wal/*"], &["wal/1.log", "wal/old/2.log.gz"]),
+        (&["**/*/*", "a.*"], &["a.log", "wal/old/2.log.gz"]),
+        (&["a*a", "wal", "1.log"], &[]),
+        (&["*"], &["a", "a.log", "wal/1.log", "wal/old/2.log.gz"]),
+    ];
+    for (patterns, expected) in cases {
+        serde_json::from_value::<FilePatterns>(patterns.into()).unwrap().apply_to(&disk.disks);
+        let mut hit = BTreeSet::new();
+        for seed in 0..40 {
+            let lines = disk.disks.corrupt("n1", Corruption::BitFlip, seed).await.unwrap();
+            hit.extend(lines.iter().map(|line| line.split_once(':').unwrap().0.to_owned()));
+        }
+        assert_eq!(Vec::from_iter(hit), expected, "{patterns:?}");
+    }
+}
+
+#[test]
+fn patterns_that_cannot_match_are_rejected() {
+    let wrong: [&[&str]; 7] =
+        [&[], &[""], &["/wal/*"], &["./a"], &["wal/"], &["{{ data }}/a"], &["a", "[0-9].log"]];
+    for patterns in wrong {
+        assert!(serde_json::from_value::<FilePatterns>(patterns.into()).is_err(), "{patterns:?}");
+    }
 }
 
 #[tokio::test]

@@ -16,3 +16,4 @@ mod proxy_network;
 #[path = "../../tools/test-support/skip.rs"]
 mod skip;
 mod skip_reports;
+mod targets;

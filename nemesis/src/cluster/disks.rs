@@ -67,7 +67,7 @@ pub trait Disks: Send + Sync {
     /// Damages a dead node's files. Returns what was changed, a line for each file; nothing if it has no data.
     async fn corrupt(&self, node: &str, how: Corruption, seed: u64) -> Result<Vec<String>, ClusterError>;
 
-    /// Counters since the start: `bytes_written`, `syncs`, `bytes_lost`, `writes_torn`, `entries_lost`, `enospc`, `eio` and
-    /// `syncs_delayed`.
+    /// Counters since the start: `bytes_written`, `syncs`, `bytes_lost`, `writes_torn`, `entries_lost`, `resizes_lost`, `enospc`,
+    /// `eio` and `syncs_delayed`.
     fn counters(&self, node: &str) -> BTreeMap<String, u64>;
 }

@@ -8,6 +8,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 
+use super::file_patterns::FilePatterns;
 use super::undo::SECTOR;
 use super::volume::Volume;
 use crate::cluster::Corruption;
@@ -19,11 +20,16 @@ const RECENT: usize = 4;
 /// How much is read at a time.
 const CHUNK: u64 = 256 * SECTOR;
 
-/// Damages one file, and says how. `None` if no file holds data.
-pub(super) fn corrupt(volume: &mut Volume, how: Corruption, seed: u64) -> io::Result<Option<String>> {
+/// Damages one of the files that match, and says how. `None` if none of them holds data.
+pub(super) fn corrupt(
+    volume: &mut Volume,
+    among: &FilePatterns,
+    how: Corruption,
+    seed: u64,
+) -> io::Result<Option<String>> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let mut files = volume.tree.files();
-    files.retain(|(_, _, inode)| inode.len > 0);
+    files.retain(|(path, _, inode)| inode.len > 0 && among.matches(path));
     files.sort_by_key(|(_, _, inode)| Reverse(inode.modified));
     // A database may have a thousand files that it never reads. Those written last hold the workload's data.
     let candidates = if rng.random_bool(0.75) { files.len().min(RECENT) } else { files.len() };

@@ -4,8 +4,9 @@
 //! system. Instead, every file gets a new node ID, and so a new inode with an empty cache; names are never cached, so the next lookup
 //! finds it. Requests for the old ID fail. Directories have no cached contents, and keep their IDs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use fuser::{FileAttr, FileType, INodeNo};
@@ -16,14 +17,24 @@ use rand::{RngExt, SeedableRng};
 
 use super::backing::BLOCK;
 use super::corruption::corrupt;
+use super::file_patterns::FilePatterns;
 use super::volume::Volume;
 use crate::cluster::{Corruption, DiskErrors};
 
 /// A node ID has the inode's number in this many bits, and the epoch above them.
 const NUMBER_BITS: u32 = 40;
 
-const COUNTERS: [&str; 8] =
-    ["bytes_written", "syncs", "bytes_lost", "writes_torn", "entries_lost", "enospc", "eio", "syncs_delayed"];
+const COUNTERS: [&str; 9] = [
+    "bytes_written",
+    "syncs",
+    "bytes_lost",
+    "writes_torn",
+    "entries_lost",
+    "resizes_lost",
+    "enospc",
+    "eio",
+    "syncs_delayed",
+];
 
 /// One node's disk.
 #[derive(Debug)]
@@ -31,11 +42,14 @@ pub(super) struct Device {
     pub(super) volume: Volume,
     pub(super) errors: DiskErrors,
     pub(super) counters: BTreeMap<&'static str, u64>,
+    /// The files that may be corrupted.
+    pub(super) corruptible: FilePatterns,
     /// How often files were changed without the kernel.
     epoch: u64,
-    /// Whether `syncfs` was called since the last power loss. The kernel writes mapped pages back after reporting the call, so
-    /// those are durable when they arrive.
-    syncs_mapped_pages: bool,
+    /// How often each file is open for reading and writing. Only these files can have changed pages in the kernel's cache.
+    mappable: BTreeMap<u64, usize>,
+    /// During a sync of the whole disk, the mappable files that have not been synced yet.
+    awaited: BTreeSet<u64>,
     /// Chooses what fails. A fixed period could always hit the same step of a write-and-sync loop.
     rng: ChaCha8Rng,
 }
@@ -47,8 +61,10 @@ impl Device {
             volume,
             errors: DiskErrors::default(),
             counters,
+            corruptible: FilePatterns::default(),
             epoch: 0,
-            syncs_mapped_pages: false,
+            mappable: BTreeMap::new(),
+            awaited: BTreeSet::new(),
             rng: ChaCha8Rng::seed_from_u64(seed),
         }
     }
@@ -136,9 +152,6 @@ impl Device {
             self.inject_eio()?;
         }
         self.volume.write(id, offset, bytes)?;
-        if mapped && self.syncs_mapped_pages {
-            self.volume.sync(id);
-        }
         self.count("bytes_written", bytes.len() as u64);
         Ok(())
     }
@@ -164,6 +177,11 @@ impl Device {
     /// Syncs a file or a directory, and says how long the reply must wait.
     pub(super) fn sync(&mut self, node: INodeNo) -> io::Result<Duration> {
         let id = self.resolve(node)?;
+        if self.awaited.remove(&id) {
+            // Growler's own call. An error or a delay would count as evidence of a fault that the node never met.
+            self.volume.sync(id);
+            return Ok(Duration::ZERO);
+        }
         self.inject_eio()?;
         self.volume.sync(id);
         self.count("syncs", 1);
@@ -171,28 +189,62 @@ impl Device {
         Ok(self.errors.sync_delay)
     }
 
-    /// `sync` or `syncfs`.
-    pub(super) fn sync_all(&mut self) {
+    /// Counts an open file through which a program could change mapped pages.
+    pub(super) fn open_mappable(&mut self, node: INodeNo) -> io::Result<()> {
+        *self.mappable.entry(self.resolve(node)?).or_default() += 1;
+        Ok(())
+    }
+
+    /// The kernel releases a file after its last mapping is gone and written back.
+    pub(super) fn release_mappable(&mut self, node: INodeNo) -> io::Result<()> {
+        let id = self.resolve(node)?;
+        if let Some(count) = self.mappable.remove(&id).filter(|count| *count > 1) {
+            self.mappable.insert(id, count - 1);
+        }
+        Ok(())
+    }
+
+    /// Begins a sync of the whole disk: see [`super::writeback`].
+    pub(super) fn begin_sync_all(&mut self) {
+        self.awaited = self.mappable.keys().copied().collect();
+    }
+
+    /// The files whose changed pages that sync still needs, one name for each.
+    pub(super) fn awaited_files(&self) -> Vec<PathBuf> {
+        if self.awaited.is_empty() {
+            return Vec::new();
+        }
+        let files = self.volume.tree.files().into_iter().map(|(path, id, _)| (id, path));
+        let awaited = files.filter(|(id, _)| self.awaited.contains(id) && self.mappable.contains_key(id));
+        awaited.collect::<BTreeMap<_, _>>().into_values().collect()
+    }
+
+    pub(super) fn finish_sync_all(&mut self) {
+        self.awaited.clear();
         self.volume.sync_all();
-        self.syncs_mapped_pages = true;
         self.count("syncs", 1);
     }
 
     pub(super) fn lose_unsynced(&mut self, tear: Option<u64>) -> io::Result<()> {
-        self.syncs_mapped_pages = false;
-        self.epoch += 1;
+        self.forget_open_files();
         let loss = self.volume.lose_unsynced(tear)?;
         self.count("bytes_lost", loss.bytes);
         self.count("writes_torn", loss.writes_torn);
         self.count("entries_lost", loss.entries);
+        self.count("resizes_lost", loss.resizes);
         Ok(())
     }
 
     pub(super) fn corrupt(&mut self, how: Corruption, seed: u64) -> io::Result<Option<String>> {
-        self.epoch += 1;
-        let damage = corrupt(&mut self.volume, how, seed);
+        self.forget_open_files();
+        let damage = corrupt(&mut self.volume, &self.corruptible, how, seed);
         // A later power loss must not repair it.
         self.volume.close_files();
         damage
+    }
+
+    fn forget_open_files(&mut self) {
+        self.epoch += 1;
+        self.mappable.clear();
     }
 }

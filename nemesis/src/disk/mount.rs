@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use fuser::{Config, Session, SessionACL};
@@ -24,7 +24,6 @@ use crate::cluster::Unavailable;
 /// A mounted file system, whose data is in the directory that it hides. Dropping it unmounts it and removes the data.
 #[derive(Debug)]
 pub(super) struct Mount {
-    path: PathBuf,
     pub(super) shared: Arc<Shared>,
 }
 
@@ -42,7 +41,12 @@ impl Mount {
         let metadata = hidden.metadata().map_err(failed)?;
         let root = Inode::new(metadata.mode(), metadata.uid(), metadata.gid());
         let device = Device::new(Volume::new(Backing::new(hidden), root), seed);
-        let shared = Arc::new(Shared { device: Mutex::new(Some(device)), changed: Condvar::new() });
+        let shared = Arc::new(Shared {
+            path: path.clone(),
+            device: Mutex::new(Some(device)),
+            changed: Condvar::new(),
+            syncing: Mutex::new(()),
+        });
 
         // `allow_other`, because a node that root starts may change its user.
         let (fd, uid, gid) = (fuse.as_raw_fd(), geteuid(), getegid());
@@ -54,7 +58,7 @@ impl Mount {
                 .with_remedy("allow FUSE mounts; in Docker, add `--cap-add SYS_ADMIN --security-opt apparmor=unconfined`"),
             _ => failed(errno.into()),
         })?;
-        let mounted = Self { path, shared: shared.clone() };
+        let mounted = Self { shared: shared.clone() };
         let session = Session::from_fd(Server::new(shared), fuse.into(), SessionACL::All, Config::default())
             .map_err(failed)?;
         // It ends when the kernel closes the connection.
@@ -68,10 +72,11 @@ impl Drop for Mount {
     fn drop(&mut self) {
         // Neither waits for a process that still has files open. Forcing also closes the connection, but older kernels let only root
         // do that.
-        if let Err(error) = umount2(&self.path, MntFlags::MNT_DETACH | MntFlags::MNT_FORCE)
-            .or_else(|_| umount2(&self.path, MntFlags::MNT_DETACH))
+        let path = &self.shared.path;
+        if let Err(error) = umount2(path, MntFlags::MNT_DETACH | MntFlags::MNT_FORCE)
+            .or_else(|_| umount2(path, MntFlags::MNT_DETACH))
         {
-            tracing::warn!("cannot unmount {}: {error}", self.path.display());
+            tracing::warn!("cannot unmount {}: {error}", path.display());
         }
         *self.shared.device.lock() = None;
         self.shared.changed.notify_all();

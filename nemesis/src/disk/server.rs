@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime};
@@ -17,7 +17,9 @@ use fuser::{
     LockOwner, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
     ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
-use nix::libc::{EINVAL, ENODEV, ENOENT, EOPNOTSUPP, FALLOC_FL_KEEP_SIZE, S_IFDIR, S_IFLNK, S_IFMT};
+use nix::libc::{
+    EINVAL, ENODEV, ENOENT, EOPNOTSUPP, FALLOC_FL_KEEP_SIZE, O_ACCMODE, O_RDWR, S_IFDIR, S_IFLNK, S_IFMT,
+};
 use parking_lot::{Condvar, Mutex};
 
 use super::device::Device;
@@ -28,14 +30,20 @@ const ATTRIBUTES_TTL: Duration = Duration::from_secs(3600);
 /// Names are not cached: see [`super::device`].
 const NAMES_TTL: Duration = Duration::ZERO;
 const OPEN: FopenFlags = FopenFlags::FOPEN_KEEP_CACHE.union(FopenFlags::FOPEN_NOFLUSH);
+/// The handle of a file that is open for reading and writing, as a writable shared mapping requires.
+const MAPPABLE: FileHandle = FileHandle(1);
 
 /// The state that the server shares with the faults.
 #[derive(Debug)]
 pub(super) struct Shared {
+    /// The mount point.
+    pub(super) path: PathBuf,
     /// `None` once it is unmounted.
     pub(super) device: Mutex<Option<Device>>,
     /// Wakes delayed syncs when the device's errors change.
     pub(super) changed: Condvar,
+    /// Held during a sync of the whole disk.
+    pub(super) syncing: Mutex<()>,
 }
 
 impl Shared {
@@ -109,6 +117,13 @@ impl Server {
             device.claim_space()?;
             let id = device.volume.create(parent, name, inode)?;
             device.reference(id)
+        })
+    }
+
+    fn open_file(&self, node: INodeNo, flags: i32) -> io::Result<FileHandle> {
+        self.with(node, |device, _| match flags & O_ACCMODE {
+            O_RDWR => device.open_mappable(node).map(|()| MAPPABLE),
+            _ => Ok(FileHandle(0)),
         })
     }
 
@@ -259,20 +274,16 @@ impl Filesystem for Server {
         name: &OsStr,
         mode: u32,
         _: u32,
-        _: i32,
+        flags: i32,
         _: bool,
         owner: Owner,
         reply: ReplyCreate,
     ) {
-        match self.make(parent, name, Inode::new(mode, owner.uid, owner.gid)) {
-            Ok(file) => reply.created_with_ttls(
-                &ATTRIBUTES_TTL,
-                &NAMES_TTL,
-                &file,
-                Generation(0),
-                FileHandle(0),
-                OPEN,
-            ),
+        let made = self.make(parent, name, Inode::new(mode, owner.uid, owner.gid));
+        match made.and_then(|file| Ok((file, self.open_file(file.ino, flags)?))) {
+            Ok((file, handle)) => {
+                reply.created_with_ttls(&ATTRIBUTES_TTL, &NAMES_TTL, &file, Generation(0), handle, OPEN)
+            }
             Err(error) => reply.error(error.into()),
         }
     }
@@ -316,14 +327,31 @@ impl Filesystem for Server {
         reply_empty(reply, renamed);
     }
 
-    fn open(&self, _: &Request, node: INodeNo, _: OpenFlags, _: bool, reply: ReplyOpen) {
-        match self.shared.with(|device| device.resolve(node)) {
-            Ok(_) if self.write_failed.load(Ordering::Relaxed) => {
-                reply.opened(FileHandle(0), OPEN.difference(FopenFlags::FOPEN_KEEP_CACHE));
+    fn open(&self, _: &Request, node: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
+        match self.open_file(node, flags.0) {
+            Ok(handle) if self.write_failed.load(Ordering::Relaxed) => {
+                reply.opened(handle, OPEN.difference(FopenFlags::FOPEN_KEEP_CACHE));
             }
-            Ok(_) => reply.opened(FileHandle(0), OPEN),
+            Ok(handle) => reply.opened(handle, OPEN),
             Err(error) => reply.error(error.into()),
         }
+    }
+
+    fn release(
+        &self,
+        _: &Request,
+        node: INodeNo,
+        handle: FileHandle,
+        _: OpenFlags,
+        _: Option<LockOwner>,
+        _: bool,
+        reply: ReplyEmpty,
+    ) {
+        if handle == MAPPABLE {
+            // Files from before a power loss have been forgotten already.
+            let _ = self.shared.with(|device| device.release_mappable(node));
+        }
+        reply.ok();
     }
 
     fn read(

@@ -12,6 +12,7 @@ use nix::libc::{self, BPF_ABS, BPF_JEQ, BPF_JMP, BPF_LD, BPF_RET, BPF_W};
 use parking_lot::Mutex;
 
 use super::server::Shared;
+use super::writeback;
 
 static DISKS: Mutex<Vec<Weak<Shared>>> = Mutex::new(Vec::new());
 
@@ -79,9 +80,12 @@ fn serve(listener: &OwnedFd) {
             Err(Errno::EINTR | Errno::ENOENT) => continue,
             Err(error) => return tracing::warn!("cannot observe sync and syncfs any longer: {error}"),
         };
-        for disk in DISKS.lock().iter().filter_map(Weak::upgrade) {
-            if let Some(device) = disk.device.lock().as_mut() {
-                device.sync_all();
+        let disks: Vec<_> = DISKS.lock().iter().filter_map(Weak::upgrade).collect();
+        for disk in disks {
+            if let Err(error) = writeback::sync_all(&disk)
+                && disk.device.lock().is_some()
+            {
+                tracing::warn!("a power loss may discard mapped pages that sync or syncfs synced: {error}");
             }
         }
         let flags = libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32;

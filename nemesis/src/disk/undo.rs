@@ -38,6 +38,8 @@ pub(super) struct Loss {
     pub(super) bytes: u64,
     pub(super) writes_torn: u64,
     pub(super) entries: u64,
+    /// Changes of a file's size by `truncate` or `fallocate`.
+    pub(super) resizes: u64,
 }
 
 impl Change {
@@ -71,6 +73,7 @@ pub(super) fn roll_back(
             change.undo(backing, id)?;
             len = Some(change.len_before);
             loss.bytes += change.written;
+            loss.resizes += u64::from(change.written == 0 && change.offset != change.len_before);
             continue;
         };
         if change.written == 0 {

@@ -17,6 +17,7 @@ use crate::fault::process::kill::Kill;
 use crate::fault::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial, parse, with,
 };
+use crate::plan::PlannedFault;
 use crate::stage::{Capability, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -34,7 +35,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     },
 };
 
-const LOSSES: [&str; 3] = ["bytes_lost", "writes_torn", "entries_lost"];
+const LOSSES: [&str; 4] = ["bytes_lost", "writes_torn", "entries_lost", "resizes_lost"];
 const WRITTEN: &str = "bytes_written";
 
 #[derive(Debug, Deserialize)]
@@ -84,6 +85,14 @@ impl Fault for PowerLoss {
     async fn heal(&mut self, stage: &Stage) -> Vec<ClusterError> {
         self.kill.heal(stage).await
     }
+}
+
+/// Whether a power loss discarded anything, by its evidence. `None` for any other fault, and for one that reached no disk.
+#[must_use]
+pub fn discarded_anything(fault: &PlannedFault) -> Option<bool> {
+    let disks =
+        fault.evidence["disks"].as_object().filter(|disks| fault.fault == KIND.name && !disks.is_empty())?;
+    Some(disks.values().any(|counts| LOSSES.iter().any(|loss| counts[loss].as_u64() > Some(0))))
 }
 
 /// Makes half of the power losses tear writes.
