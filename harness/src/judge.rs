@@ -1,12 +1,14 @@
 //! From a history to what the checks say of it: the same for `growler test`, `growler check` and a suite.
 //!
 //! [`mod@terms`] are what a run is held to beyond its promise; [`checks`] run, and what they find is verified; [`sensitivity`]
-//! says how much a run that passed would have shown; [`time_budget`] bounds the time for all of it.
+//! says how much a run that passed would have shown; [`time_budget`] bounds the time for all of it. [`model_command`] is
+//! the check against a model in another program.
 //!
 //! Nothing here decides the verdict: [`growler_results::verdict::judge`] does. Nothing here may touch the system under
 //! test, or know whether there still is one.
 
 mod checks;
+pub(crate) mod model_command;
 pub(crate) mod sensitivity;
 mod terms;
 mod time_budget;

@@ -14,6 +14,7 @@
 //! checks read the history back from the file: what is judged is exactly what was kept.
 
 mod control;
+mod custom;
 mod descriptors;
 mod driver;
 mod dry_run;
@@ -84,6 +85,8 @@ struct Run {
     notes: Notes,
     /// What the workload is judged by; none before it has been set up.
     driver: Option<Arc<dyn Criteria>>,
+    /// The programs of the custom workload, once they have started.
+    custom: Option<Arc<custom::Custom>>,
     /// In a watch: the window's number, and what it shares with the others.
     window: Option<(u64, Arc<Tenancy>)>,
 }
@@ -213,6 +216,7 @@ impl Run {
             test,
             notes,
             driver: None,
+            custom: None,
             window: None,
         })
     }

@@ -11,6 +11,7 @@ mod aws;
 mod bounds;
 mod client;
 mod cluster;
+mod custom;
 mod names;
 mod objectives;
 mod options;
@@ -63,6 +64,8 @@ pub(crate) struct TestSpec {
     pub(crate) workload: &'static Description,
     /// None: growler's DynamoDB client.
     pub(crate) client: Option<UserClient>,
+    /// The model of the custom workload, once its programs have started.
+    pub(crate) external_model: Option<CustomModel>,
     /// What it is held to.
     pub(crate) promise: String,
     /// What is broken.
@@ -133,9 +136,9 @@ impl TestSpec {
         self.client.as_ref()?.linked()
     }
 
-    /// The program's own model, if the run tests it.
+    /// The user's own model, if the run tests it.
     pub(crate) fn custom_model(&self) -> Option<&CustomModel> {
-        self.linked()?.model_named(self.workload.name)
+        self.external_model.as_ref().or_else(|| self.linked()?.model_named(self.workload.name))
     }
 
     /// The name of the test: the first level of the folder of runs.

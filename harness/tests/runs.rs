@@ -10,6 +10,7 @@ mod clusters;
 mod compare;
 mod completions;
 mod credentials;
+mod custom_models;
 mod disk_faults;
 mod endpoints;
 mod existing_table;

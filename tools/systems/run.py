@@ -45,6 +45,8 @@ class Row:
 LIGHT = "--concurrency 9 --rate 300"
 # A rate would leave too few concurrent writes.
 TRANSACTIONS = "--workload list-append --promise serializable --faults none --time 20s --concurrency 6 --keys 8"
+FENCED_LOG = (f"--workload custom --model-command {EXAMPLES}/models/fenced_log.py --plan {EXAMPLES}/plans/fenced-log.json "
+              "--time 15s --concurrency 4 --rate 300 --ops-per-key 40")
 ROWS = {
     "elastickv": Row("elastickv", "--workload register --time 120s --allow stale-image", ("stale-read",), Fraction(2, 3)),
     "etcd": Row("etcd", "--workload cas-register --faults partition,kill,pause,clock,power-loss --time 40s --concurrency 9 "
@@ -55,6 +57,8 @@ ROWS = {
                              "--recovery 30s", ("stale-read",), client="etcd_client.py --serializable"),
     "etcd-no-fsync": Row("etcd", f"--workload set --plan power-loss-all --time 20s {LIGHT} --recovery 20s",
                          ("lost-element", "not-recovered", "node-crashed"), env={"ETCD_UNSAFE_NO_FSYNC": "true"}),
+    "fenced-log": Row("fenced-log", FENCED_LOG),
+    "fenced-log-forgetful": Row("fenced-log", FENCED_LOG, ("nonlinearizable",), env={"LOG_BUG": "forgets-fences"}),
     # One partition, and then time for Sentinel to demote the old primary.
     "sentinel": Row("sentinel", f"--workload set --plan leader-isolated --time 25s {LIGHT} --recovery 30s", ("lost-element",)),
     "postgres-read-committed": Row("postgres", TRANSACTIONS, ("G-single", "G-nonadjacent", "G2-item", "fractured-read", "lost-update", "internal"),

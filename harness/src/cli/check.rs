@@ -1,4 +1,4 @@
-//! `growler check`: checks a recorded history, and runs nothing.
+//! `growler check`: checks a recorded history, and runs nothing but the `--model-command` that it is given.
 //!
 //! A bare history must pass its checks and contain an `ok` operation. A run gets its whole verdict again: the checks are
 //! repeated, and everything else comes from its files ([`RecordedRun`]). `--model` and `--promise` change only the checks.
@@ -19,7 +19,7 @@ use growler_checker::internal::Plan;
 use growler_checker::linearizability::HistoryError;
 use growler_checker::model::InferError;
 use growler_checker::transactions::Isolation;
-use growler_checker::verdict::{CheckResult, Validity};
+use growler_checker::verdict::{Check, CheckResult, Validity};
 use growler_checker::{Evaluation, Options, dynamodb};
 use growler_results::formats::{self, Format};
 use growler_results::history::Order;
@@ -33,8 +33,9 @@ use serde_json::Value;
 use tracing::info;
 
 use crate::error::{Blame, CommandError};
+use crate::judge::model_command::{self, ModelCommand};
 use crate::judge::{Checks, recorded_terms};
-use crate::linked;
+use crate::linked::{self, model::CustomModel};
 use crate::memory::MemoryLimit;
 use crate::spec::{Bounds, What, check_anomalies};
 use crate::terminal::say;
@@ -55,6 +56,10 @@ pub(crate) struct CheckCommand {
     /// Data model: see `growler list models` [default: from the run's test.json, else inferred]
     #[arg(long, value_name = "NAME")]
     model: Option<String>,
+
+    /// Check against the data model that this program defines: see docs/guides/custom-models.md
+    #[arg(long, value_name = "COMMAND", conflicts_with_all = ["model", "initial"], value_parser = command)]
+    model_command: Option<ModelCommand>,
 
     /// Initial value of every object, as JSON (`4`, `"a"`, `[1, 2]`), or a JSON object with a value per key
     /// [default: empty]
@@ -137,6 +142,9 @@ impl CheckCommand {
             }
             Err(why) => (None, unread(run, &why)),
         };
+        if let Some(why) = command.model_command.as_ref().and_then(ModelCommand::failure) {
+            return Err(anyhow::anyhow!(why)).environment();
+        }
         if let Some((name, check)) = run.and_then(|run| Some(run.test.placement.as_ref()?.report())) {
             input.add_check(name, check);
         }
@@ -164,9 +172,10 @@ impl CheckCommand {
 
     /// The models that the history was checked against, and which of them were not given.
     fn checked_as(&self, results: &Results, is_run: bool) -> Option<String> {
-        let mark = |given: &Option<String>, how| if given.is_some() || is_run { "" } else { how };
+        let mark = |is_given: bool, how| if is_given || is_run { "" } else { how };
         let Results { model, promise, .. } = results;
-        let (inferred, default) = (mark(&self.model, " (inferred)"), mark(&self.promise, " (its default)"));
+        let inferred = mark(self.model.is_some() || self.model_command.is_some(), " (inferred)");
+        let default = mark(self.promise.is_some(), " (its default)");
         (!model.is_empty())
             .then(|| format!("model: {model}{inferred}; consistency model: {promise}{default}"))
     }
@@ -214,9 +223,12 @@ impl CheckCommand {
         options.terms = recorded_terms(test, self.bounds);
         options.strict_indexes =
             test.map_or(self.bounds, |test| self.bounds.or_recorded(test)).strict_indexes;
-        let custom = linked::model_of(&model, test).usage()?;
+        let custom = self.custom_checks(&model, test).usage()?;
+        let is_built_in = custom.is_none();
         let plan = match custom {
-            Some(custom) => custom.plan(history, promise, self.initial.is_some()).usage()?,
+            Some(checks) => {
+                linked::model::plan(&model, checks, history, promise, self.initial.is_some()).usage()?
+            }
             None => Plan::new(history, &options).usage()?,
         };
         if test.is_some_and(|test| !test.has_external_client())
@@ -227,7 +239,7 @@ impl CheckCommand {
             input.evaluation.remarks.push(Note::remark(dynamodb::NOT_APPLICABLE));
         }
         // What a recorded run's server returned is a finding, not a mistake in the file.
-        if custom.is_none() && (test.is_none() || self.model.is_some()) {
+        if is_built_in && (test.is_none() || self.model.is_some()) {
             self.at_line(
                 &model,
                 growler_checker::accounting::understand(&model, history).map_err(Into::into),
@@ -237,6 +249,27 @@ impl CheckCommand {
         let untimed_promise = is_untimed.then(|| promise.to_owned());
         let checks = Checks { plan, history, file: self.history.clone(), memory: None };
         Ok(Prepared { checks, untimed_promise, input, assessment })
+    }
+
+    /// The checks of the user's own model. None for a built-in one.
+    fn custom_checks(
+        &self,
+        model: &str,
+        test: Option<&TestFile>,
+    ) -> anyhow::Result<Option<Vec<Box<dyn Check>>>> {
+        if let Some(command) = &self.model_command {
+            return Ok(Some(vec![Box::new(command.clone())]));
+        }
+        let linked = linked::model_of(model, test)?;
+        if linked.is_none() && model == model_command::NAME {
+            // The run may come from anybody.
+            let recorded = test.and_then(|test| test.values_of("model-command").pop()).unwrap_or_default();
+            anyhow::bail!(
+                "the run's model is the command `{recorded}`, and growler executes nothing from a run's files; \
+                 if you trust the command, pass it with --model-command"
+            );
+        }
+        Ok(linked.map(CustomModel::checks))
     }
 
     /// `--allow` and `--expect`, each from the command line or else from the run.
@@ -256,6 +289,9 @@ impl CheckCommand {
         format: Format,
         test: Option<&TestFile>,
     ) -> Result<String, CommandError> {
+        if self.model_command.is_some() {
+            return Ok(model_command::NAME.to_owned());
+        }
         let recorded = || test.map(|test| test.model.clone()).filter(|name| !name.is_empty());
         if let Some(name) = self.model.clone().or_else(recorded) {
             return Ok(name);
@@ -362,6 +398,10 @@ fn unread(run: Option<&RecordedRun>, why: &str) -> VerdictInput {
     let mut input = VerdictInput { run, ..VerdictInput::default() };
     input.add_check("reading", CheckResult::undecided(why).into());
     input
+}
+
+fn command(text: &str) -> Result<ModelCommand, &'static str> {
+    if text.trim().is_empty() { Err("the command is empty") } else { Ok(ModelCommand::new(text)) }
 }
 
 fn order(text: &str) -> Result<Order, String> {

@@ -16,7 +16,7 @@ use growler_workloads::workload::Description;
 use serde_json::Value;
 
 /// Functions that have a meaning to growler whatever the model.
-const RESERVED: [&str; 10] = [
+pub(crate) const RESERVED: [&str; 10] = [
     "set-up",
     "tear-down",
     BACKUP,
@@ -77,6 +77,12 @@ pub(crate) struct CustomModel {
     pub(crate) model: Arc<dyn AnyModel>,
 }
 
+impl std::fmt::Debug for CustomModel {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("CustomModel").field("description", self.description).finish_non_exhaustive()
+    }
+}
+
 impl CustomModel {
     pub(crate) fn new<M: Model>(model: M) -> Self {
         let description = Box::leak(Box::new(Description {
@@ -93,20 +99,6 @@ impl CustomModel {
 
     pub(crate) fn checks(&self) -> Vec<Box<dyn Check>> {
         vec![Arc::clone(&self.model).check()]
-    }
-
-    /// The checks of a recorded history.
-    pub(crate) fn plan(
-        &self,
-        history: &History<'_>,
-        promise: &str,
-        has_initial: bool,
-    ) -> anyhow::Result<Plan> {
-        let name = self.description.name;
-        if has_initial || !self.description.promises.contains(&promise) {
-            bail!("the model {name} can only be checked against `linearizable`, from its default state");
-        }
-        Ok(Plan::of_checks(name, promise, self.checks(), history, false))
     }
 
     /// Rejects names that growler would misread.
@@ -130,6 +122,20 @@ impl CustomModel {
             None => Ok(()),
         }
     }
+}
+
+/// The plan for a recorded history and the checks of a user's model.
+pub(crate) fn plan(
+    name: &str,
+    checks: Vec<Box<dyn Check>>,
+    history: &History<'_>,
+    promise: &str,
+    has_initial: bool,
+) -> anyhow::Result<Plan> {
+    if has_initial || promise != "linearizable" {
+        bail!("the model {name} can only be checked against `linearizable`, from its default state");
+    }
+    Ok(Plan::of_checks(name, promise, checks, history, false))
 }
 
 /// A [`Model`] in the checker's terms.

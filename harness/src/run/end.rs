@@ -46,6 +46,7 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
         push_once(&mut run.notes.environment, e.to_string());
     }
     run.notes.internal.extend(crate::panics::seen());
+    run.notes.environment.extend(run.custom.as_ref().and_then(|custom| custom.finish()));
     let history = read_back(&mut run);
     let pace = Pace::after(run.clock.elapsed()).limited_to(run.spec.options.check_time);
     let evaluation = check(&run, history, &pace).await;
@@ -61,6 +62,9 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
         run_notes: take_notes(&mut run),
         evaluation,
     };
+    if model_failure(&run).is_some() {
+        input.expectations.relax();
+    }
     let placement = run.test.placement.take().filter(|_| run.notes.shortage.is_none());
     if let Some((name, check)) = placement.as_ref().map(growler_results::verdict::FinalPlacement::report) {
         input.add_check(name, check);
@@ -92,6 +96,11 @@ fn read_back(run: &mut Run) -> &'static History<'static> {
 fn plan_checks(run: &Run, driver: &dyn Criteria, history: &History<'_>) -> Plan {
     let (model, promise) = (run.spec.workload.model, &run.spec.promise);
     Plan::of_checks(model, promise, driver.checks(promise), history, run.spec.options.bounds.strict_indexes)
+}
+
+/// Why the model command gave no result. It is not stored with the run's end: a corrected model can check the run again.
+fn model_failure(run: &Run) -> Option<String> {
+    run.custom.as_ref()?.model.failure()
 }
 
 fn push_once(sentences: &mut Vec<String>, sentence: String) {
@@ -379,6 +388,7 @@ fn keep(run: &mut Run, input: &VerdictInput, assessment: &Assessment) -> Results
         .decide(input.clone(), &growler_checker::anomaly::admits)
         .of_run(folder.path().display().to_string(), run.spec.seeds.root());
     results.limitation = run.notes.limitation;
+    model_failure(run).into_iter().for_each(|why| results.add(Verdict::Environment, why));
     let kept = [
         folder.write_json(&folder.test_json(), &run.test),
         folder.write_json(&folder.results_json(), &results),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use growler_nemesis::Roster;
 
+use super::custom::Custom;
 use super::driver::{Driver, DynamoDb, External, Prepared, SetUpFailure, Windowed};
 use super::load::members;
 use super::phases::Scene;
@@ -63,6 +64,10 @@ impl Run {
     }
 
     async fn with_driver(&mut self, system: &System, began: u64) -> anyhow::Result<()> {
+        if !self.start_custom(system).await? {
+            self.end_phase(SET_UP, began);
+            return Ok(());
+        }
         let mut driver = self.new_driver(system)?;
         let roster = Roster::of(&*system.cluster());
         driver.avoid(&members::absent(&roster, &system.nodes()));
@@ -108,6 +113,28 @@ impl Run {
         self.notes.spent = driver.spent();
         self.end_phase("tear-down", began);
         Ok(())
+    }
+
+    /// Learns the functions of the custom workload, if the run has it. False if the run cannot go on.
+    async fn start_custom(&mut self, system: &System) -> anyhow::Result<bool> {
+        if self.spec.options.model_command.is_none() {
+            return Ok(true);
+        }
+        let nodes: Vec<_> = system.endpoints().into_iter().map(|node| (node.name, node.url)).collect();
+        let spec = self.spec.clone();
+        let started = tokio::select! {
+            started = tokio::task::spawn_blocking(move || Custom::start(&spec, &nodes)) => started?,
+            () = self.interrupt.wait() => return Ok(false),
+        };
+        match started {
+            Ok((custom, model)) => {
+                self.spec.workload = model.description;
+                (self.custom, self.spec.external_model) = (Some(custom), Some(model));
+            }
+            Err(SetUpFailure::Usage(why) | SetUpFailure::Limited(_, why)) => self.notes.usage.push(why),
+            Err(SetUpFailure::Environment(why)) => self.notes.environment.push(why),
+        }
+        Ok(self.custom.is_some())
     }
 
     fn new_driver(&mut self, system: &System) -> anyhow::Result<Box<dyn Driver>> {

@@ -41,6 +41,9 @@ impl UserClient {
             (Some(_), _) if options.client.is_some() => {
                 bail!("--client cannot replace this program's own client")
             }
+            (Some(_), _) if options.model_command.is_some() => {
+                bail!("--model-command needs an external client")
+            }
             (Some(linked), _) => {
                 check_linked(linked, options, file)?;
                 Self::Linked(linked.clone())

@@ -7,10 +7,15 @@ use growler_results::performance::{Figure, Metric, NEIGHBOUR_GROUPS, Scope};
 use growler_workloads::neighbours;
 use growler_workloads::workload::Description;
 
+use super::custom::CUSTOM;
 use super::names::proposal;
 
 /// Checks objectives against the operations of a workload's model.
 pub(super) fn check(objectives: &[Objective], workload: &Description) -> anyhow::Result<()> {
+    if workload.name == CUSTOM.name && workload.needs.is_empty() {
+        // They are checked when the client has named its functions.
+        return Ok(());
+    }
     let models = growler_checker::model::catalogue().iter().filter(|model| model.name == workload.model);
     let mut functions: Vec<&str> = models.flat_map(|model| model.functions).copied().collect();
     if functions.is_empty() {

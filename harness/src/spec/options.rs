@@ -140,6 +140,11 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = LOAD)]
     pub(crate) workload: String,
 
+    /// The program that defines the data model of `--workload custom`: see docs/guides/custom-models.md
+    #[arg(long, value_name = "COMMAND")]
+    #[arg(help_heading = LOAD, hide_short_help = true)]
+    pub(crate) model_command: Option<String>,
+
     /// Duration of the load, including warm-up
     #[arg(long, default_value = "30s", value_parser = duration, value_name = "TIME")]
     #[arg(help_heading = LOAD)]

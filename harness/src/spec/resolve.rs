@@ -61,6 +61,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     let target = find_target(options, file, has_client)?;
     let workload = match linked.and_then(|linked| linked.model_named(&options.workload)) {
         Some(model) => model.description,
+        None if super::custom::is_wanted(options) => super::custom::workload(options, client.as_ref())?,
         None if has_client => client::find_workload(find_workload(options, &target)?.name)?,
         None => find_workload(options, &target)?,
     };
@@ -102,6 +103,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
         out: options.out.clone(),
         options: options.clone(),
         typed_command: None,
+        external_model: None,
     })
 }
 

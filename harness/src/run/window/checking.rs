@@ -202,6 +202,7 @@ pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict,
             test,
             notes,
             driver: Some(Arc::new(criteria)),
+            custom: None,
             window: None,
         };
         Ok(end::finish(run).await.results.verdict)

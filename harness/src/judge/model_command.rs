@@ -1,0 +1,149 @@
+//! `--model-command`: a data model that a program of the user's defines (`docs/guides/custom-models.md`).
+//!
+//! The checker's general search runs as for any model, and each of its steps is a question to the program ([`session`]).
+//! A step cannot fail. So after the program has misbehaved, every operation is accepted, which ends the search soon, and the
+//! search's result is discarded.
+
+mod process;
+mod session;
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
+
+use growler_checker::finding::Note;
+use growler_checker::history::{History, Operation, Outcome};
+use growler_checker::internal::{CustomCall, Report};
+use growler_checker::linearizability::modelled::{Modelled, Names, Said, Vocabulary, VocabularyError, Weak};
+use growler_checker::model::Model;
+use growler_checker::verdict::{Budget, Check, CheckResult};
+use parking_lot::Mutex;
+
+use self::session::{Call, Session, State};
+use super::checks::LINEARIZABLE;
+use crate::spec::ClientCommand;
+pub(crate) use process::{Process, START};
+
+/// The name of the data model in results.
+pub(crate) const NAME: &str = "custom";
+
+/// The check of linearizability against a command's model. Each history gets new processes.
+#[derive(Debug, Clone)]
+pub(crate) struct ModelCommand {
+    command: ClientCommand,
+    /// The first way in which the program misbehaved. Clones share it.
+    failure: Arc<OnceLock<String>>,
+}
+
+impl ModelCommand {
+    /// Starts nothing yet.
+    pub(crate) fn new(command: &str) -> Self {
+        let command = ClientCommand { command: command.to_owned(), folder: ".".into() };
+        Self { command, failure: Arc::default() }
+    }
+
+    /// Starts the program, and returns the functions that it declares read-only.
+    pub(crate) fn reads(&self) -> Result<BTreeSet<String>, String> {
+        Ok(Session::start(&self.command)?.reads)
+    }
+
+    /// Why a check has no result, if the program is at fault.
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.failure.get().cloned()
+    }
+
+    fn search(&self, history: &History<'_>, budget: &Budget) -> Result<Report, String> {
+        let session = Session::start(&self.command)?;
+        let (initial, reads) = (session.initial.clone(), session.reads.clone());
+        let session = Mutex::new(Ok(session));
+        let mut report =
+            Modelled::new(Specification { initial, reads, session: &session }).examine(history, budget);
+        session.into_inner()?.confirm(&self.command)?;
+        let rejected = history.operations().iter().filter(|operation| operation.condition_failed()).count();
+        if rejected > 0 {
+            report.notes.push(Note::remark(format!(
+                "{rejected} failed conditions were not checked: a custom model sees a rejection only as the \
+                 result of an `ok`"
+            )));
+        }
+        Ok(report)
+    }
+}
+
+impl Check for ModelCommand {
+    fn name(&self) -> &'static str {
+        LINEARIZABLE
+    }
+
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        self.examine(history, budget).into_result(history)
+    }
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+        self.failure().map_or_else(|| self.search(history, budget), Err).unwrap_or_else(|why| {
+            self.failure.get_or_init(|| why);
+            Report::undecided("the model command failed")
+        })
+    }
+}
+
+/// A running model in the checker's terms.
+struct Specification<'s> {
+    initial: State,
+    reads: BTreeSet<String>,
+    session: &'s Mutex<Result<Session, String>>,
+}
+
+impl Model for Specification<'_> {
+    type State = State;
+    type Op = Call;
+
+    fn initial(&self) -> State {
+        self.initial.clone()
+    }
+
+    fn step(&self, state: &State, call: &Call) -> impl Iterator<Item = State> {
+        let mut session = self.session.lock();
+        let next = match session.as_mut().map(|session| session.step(state, call)) {
+            Ok(Ok(next)) => next,
+            Ok(Err(why)) => {
+                *session = Err(why);
+                vec![state.clone()]
+            }
+            Err(_) => vec![state.clone()],
+        };
+        next.into_iter()
+    }
+
+    fn is_read(&self, call: &Call) -> bool {
+        call.is_read
+    }
+
+    fn bytes(&self, state: &State) -> usize {
+        2 * size_of::<State>() + state.len()
+    }
+}
+
+impl Vocabulary for Specification<'_> {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn say<'h>(
+        &self,
+        operation: &Operation<'h>,
+        _: &mut Names<'h>,
+    ) -> Result<Option<Said<Call>>, VocabularyError> {
+        let plain = || CustomCall { argument: operation.argument(), result: operation.result() };
+        let CustomCall { argument, result } = CustomCall::of_operation(operation).unwrap_or_else(plain);
+        let is_read = self.reads.contains(operation.f());
+        let unseen = Call::new(operation.f(), argument, is_read);
+        let seen = || unseen.with_result(result.unwrap_or_default());
+        Ok(match (operation.outcome(), is_read) {
+            (Outcome::Fail, _) | (Outcome::Info, true) => None,
+            _ if operation.is_eventual() => None,
+            (Outcome::Ok, true) => Some(Said::look(seen())),
+            (Outcome::Ok, false) => Some(Said { op: seen(), weak: Weak::InTime(unseen) }),
+            (Outcome::Info, false) => Some(Said::change_in_time(unseen)),
+        })
+    }
+}

@@ -1,0 +1,152 @@
+//! `--workload custom`: the client names the functions and proposes their arguments, and `--model-command` judges the results
+//! (`docs/guides/custom-models.md#the-client`).
+//!
+//! Together they make a [`CustomModel`], which runs as that of a Rust program does. One more process of the client serves
+//! only proposals, so that none waits for the system under test.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use growler_checker::verdict::Check;
+use growler_workloads::external::protocol::{self, Call, NotReady, Reply};
+use growler_workloads::workload::Description;
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+
+use super::driver::SetUpFailure;
+use crate::judge::model_command::{ModelCommand, Process, START};
+use crate::linked::model::{AnyModel, CustomModel, RESERVED};
+use crate::spec::{ClientCommand, TestSpec, UserClient, check_operations};
+
+const PROPOSE: &str = "propose";
+/// The functions of the protocol, which are no operations.
+const OF_PROTOCOL: [&str; 3] = [PROPOSE, "set-up", "tear-down"];
+/// How long a proposal may take. The load waits for it.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// The user's two programs.
+pub(super) struct Custom {
+    pub(super) model: ModelCommand,
+    proposer: Mutex<Proposer>,
+}
+
+struct Proposer {
+    /// The error is why it has ended early.
+    process: Result<Option<Process>, String>,
+    last_id: u64,
+    /// Each function's latest argument.
+    latest: HashMap<String, Value>,
+}
+
+impl Custom {
+    /// Asks both programs what they offer, and blocks meanwhile. `nodes` are names and URLs.
+    pub(super) fn start(
+        spec: &TestSpec,
+        nodes: &[(String, String)],
+    ) -> Result<(Arc<Self>, CustomModel), SetUpFailure> {
+        let (Some(command), Some(UserClient::Command(client))) = (&spec.options.model_command, &spec.client)
+        else {
+            return Err(SetUpFailure::Usage("the custom workload needs a client and a model".to_owned()));
+        };
+        let model = ModelCommand::new(command);
+        let read_only = model.reads().map_err(SetUpFailure::Environment)?;
+        let (process, offered) = greet(spec, client, nodes)?;
+        let (reads, writes) = functions(offered, &read_only).map_err(SetUpFailure::Usage)?;
+        let needs = [writes, reads].concat().leak();
+        check_operations(&spec.options.slo, needs).map_err(|e| SetUpFailure::Usage(e.to_string()))?;
+        let mut proposer = Proposer { process: Ok(Some(process)), last_id: 0, latest: HashMap::new() };
+        needs.iter().for_each(|f| proposer.propose(f, 1, 0));
+        if let Err(why) = proposer.process {
+            return Err(SetUpFailure::Environment(why));
+        }
+        let custom = Arc::new(Self { model, proposer: Mutex::new(proposer) });
+        let description = Box::leak(Box::new(Description { needs, ..*spec.workload }));
+        Ok((Arc::clone(&custom), CustomModel { description, writes, reads, model: custom }))
+    }
+
+    /// Ends the proposals. Returns why they failed, if they did.
+    pub(super) fn finish(&self) -> Option<String> {
+        let failure = std::mem::replace(&mut self.proposer.lock().process, Ok(None)).err();
+        failure.map(|why| format!("{why}; the load went on with earlier arguments"))
+    }
+}
+
+impl AnyModel for Custom {
+    /// A generator cannot fail, so after a failure it gets the function's latest argument again.
+    fn argument(&self, function: &str, unique: u64, random: u64) -> Value {
+        let mut proposer = self.proposer.lock();
+        proposer.propose(function, unique, random);
+        proposer.latest.get(function).cloned().unwrap_or_default()
+    }
+
+    fn check(self: Arc<Self>) -> Box<dyn Check> {
+        Box::new(self.model.clone())
+    }
+}
+
+impl Proposer {
+    fn propose(&mut self, f: &str, unique: u64, random: u64) {
+        let Ok(Some(process)) = &mut self.process else { return };
+        self.last_id += 1;
+        // Every language can hold 32 bits.
+        let call = Call::custom(PROPOSE, None, json!({"f": f, "unique": unique, "seed": random >> 32}));
+        let argument = process.exchange(&call.line(self.last_id), PATIENCE).and_then(|line| {
+            match call.reply(self.last_id, &line) {
+                Ok(Reply::Ok(argument)) => Ok(argument.unwrap_or_default()),
+                _ => Err(format!("sent {} instead of an `ok`", process.quote(&line))),
+            }
+        });
+        match argument {
+            Ok(argument) => _ = self.latest.insert(f.to_owned(), argument),
+            Err(what) => self.process = Err(process.fail(&format!("{what} at `{PROPOSE}` for `{f}`"))),
+        }
+    }
+}
+
+/// Starts the client, and returns it with the functions that it names.
+fn greet(
+    spec: &TestSpec,
+    client: &ClientCommand,
+    nodes: &[(String, String)],
+) -> Result<(Process, Vec<String>), SetUpFailure> {
+    let urls: Vec<_> = nodes.iter().map(|(_, url)| url.as_str()).collect();
+    let mut process = Process::spawn("the client", client, &urls).map_err(SetUpFailure::Environment)?;
+    let timeout_ms = u64::try_from(spec.load.timeout.as_millis()).unwrap_or(u64::MAX).max(1);
+    let init = protocol::init(spec.workload.name, "growler_proposals", nodes, 0, timeout_ms);
+    let what = match process.exchange(&init, START).map(|line| (protocol::ready(&line), line)) {
+        Ok((Ok(functions), _)) => return Ok((process, functions)),
+        Ok((Err(NotReady::Version(theirs)), _)) => {
+            let ours = protocol::VERSION;
+            let why = format!("the client speaks protocol {theirs}, and growler speaks protocol {ours}");
+            return Err(SetUpFailure::Usage(why));
+        }
+        Ok((Err(NotReady::Malformed), line)) => format!("sent {} instead of `ready`", process.quote(&line)),
+        Err(what) => format!("{what} before it was ready"),
+    };
+    Err(SetUpFailure::Environment(process.fail(&what)))
+}
+
+type Functions = &'static [&'static str];
+
+/// The client's read-only functions and its others, each as often as it names them.
+fn functions(
+    mut offered: Vec<String>,
+    read_only: &BTreeSet<String>,
+) -> Result<(Functions, Functions), String> {
+    if !offered.iter().any(|f| f == PROPOSE) {
+        return Err(format!("the client lacks {PROPOSE}, which the custom workload needs"));
+    }
+    offered.retain(|f| !OF_PROTOCOL.contains(&f.as_str()));
+    if let Some(f) = offered.iter().find(|f| f.is_empty() || RESERVED.contains(&f.as_str())) {
+        return Err(format!(
+            "the custom workload cannot have a function called `{f}`: rename it in the client"
+        ));
+    }
+    let (reads, writes): (Vec<_>, Vec<_>) =
+        offered.into_iter().map(|f| &*f.leak()).partition(|f| read_only.contains(*f));
+    if writes.is_empty() {
+        return Err("the client names no function that changes the state".to_owned());
+    }
+    Ok((reads.leak(), writes.leak()))
+}

@@ -1,0 +1,42 @@
+//! The workload `custom`, and the options that it needs.
+
+use anyhow::bail;
+use growler_workloads::workload::Description;
+
+use super::client::UserClient;
+use super::options::TestOptions;
+
+/// Its functions are known only once the client has started.
+pub(crate) static CUSTOM: Description = Description {
+    name: "custom",
+    about: "Your own objects: an external client names the functions, and --model-command judges them.",
+    stores: &[],
+    model: "custom",
+    promises: &["linearizable"],
+    needs: &[],
+    lags: false,
+};
+
+/// Whether the options ask for this workload or for its model.
+pub(super) fn is_wanted(options: &TestOptions) -> bool {
+    options.workload == CUSTOM.name || options.model_command.is_some()
+}
+
+/// The workload, if the options have all its parts.
+pub(super) fn workload(
+    options: &TestOptions,
+    client: Option<&UserClient>,
+) -> anyhow::Result<&'static Description> {
+    if options.workload != CUSTOM.name {
+        bail!(
+            "--model-command needs --workload custom; for another workload's run, pass it to `growler check`"
+        );
+    }
+    if options.model_command.as_deref().is_none_or(|command| command.trim().is_empty()) {
+        bail!("the custom workload needs --model-command: see docs/guides/custom-models.md");
+    }
+    if client.and_then(UserClient::command).is_none() {
+        bail!("the custom workload needs an external client: give --client, or `client` in a cluster file");
+    }
+    Ok(&CUSTOM)
+}
