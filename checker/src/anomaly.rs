@@ -18,7 +18,7 @@ use serde::Serialize;
 #[allow(deprecated)]
 pub use crate::compat::Kind;
 
-families!(linearizability, service, bank, eventual, isolation, log);
+families!(linearizability, grants, service, bank, eventual, isolation, log);
 
 /// One kind of anomaly, as `growler list anomalies` shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]

@@ -39,6 +39,7 @@ pub(crate) mod descriptor;
 mod global_table;
 mod inference;
 pub mod kv;
+mod leased_mutex;
 mod log;
 pub mod multi_register;
 pub mod mutex;
@@ -48,6 +49,7 @@ mod restore;
 pub mod set;
 mod stream;
 mod transactions;
+mod unique_ids;
 pub mod unordered_queue;
 
 use std::sync::LazyLock;
@@ -73,6 +75,8 @@ pub(crate) static MODELS: &[Descriptor] = &[
     kv::DESCRIPTOR,
     bank::DESCRIPTOR,
     mutex::DESCRIPTOR,
+    leased_mutex::DESCRIPTOR,
+    unique_ids::DESCRIPTOR,
     transactions::LIST_APPEND,
     transactions::RW_REGISTER,
     stream::DESCRIPTOR,

@@ -8,6 +8,7 @@ mod copies;
 mod dynamodb;
 mod eventual;
 mod evidence;
+mod grants;
 mod isolation;
 mod items;
 mod log;

@@ -144,6 +144,15 @@ fn step(model: &str, held: &mut Vec<i64>, n: i64, is_read: bool) -> (&'static st
         }
         ("mutex", _) if held.pop().is_some() => return ("release", Value::Null, Value::Null),
         ("mutex", _) => ("acquire", Value::Null),
+        ("leased-mutex", _) if held.len() % 2 == 1 => ("release", held.len().into()),
+        ("leased-mutex", _) => {
+            held.push(n);
+            return ("acquire", json!({"lease_ms": 5}), held.len().into());
+        }
+        ("unique-ids", _) => {
+            held.push(n);
+            return ("generate", Value::Null, name(held.len()));
+        }
         ("stream", _) => ("write", n.into()),
         ("cas-register", _) if n % 2 == 0 => ("cas", json!([last, name(n)])),
         ("register" | "cas-register" | "global-table" | "restore", _) => ("write", name(n)),

@@ -39,7 +39,11 @@ pub(crate) struct Fault<'h> {
 impl Fault<'_> {
     /// Whether it keeps a node or link from responding. Clock faults do not.
     pub(crate) fn keeps_from_answering(&self) -> bool {
-        !matches!(self.kind, "clock" | "region-clock")
+        !self.moves_clocks()
+    }
+
+    pub(crate) fn moves_clocks(&self) -> bool {
+        matches!(self.kind, "clock" | "region-clock")
     }
 
     /// Whether it can destroy data stored on only one node, at some time between two positions.

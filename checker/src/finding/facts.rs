@@ -9,6 +9,7 @@ pub mod copies;
 pub mod diagnosis;
 pub mod dynamodb;
 pub mod eventual;
+pub mod grant;
 pub mod isolation;
 pub mod log;
 pub mod object;
@@ -72,6 +73,7 @@ families! {
     Diagnosis(diagnosis::DiagnosisFacts),
     Dynamodb(dynamodb::DynamodbFacts),
     Eventual(eventual::EventualFacts),
+    Grant(grant::GrantFacts),
     Isolation(isolation::IsolationFacts),
     Log(log::LogFacts),
     Object(object::ObjectFacts),

@@ -19,6 +19,14 @@ pub(crate) fn is_argument(f: &str) -> bool {
 /// The function of a transaction.
 pub const TRANSACTION: &str = "txn";
 
+/// The field of an `acquire`'s argument that makes its lock a leased one.
+pub(crate) const LEASE_MS: &str = "lease_ms";
+
+/// The lease that the argument of an `acquire` asks for.
+pub(crate) fn lease_ms(argument: &Value) -> Option<u64> {
+    argument.get(LEASE_MS)?.as_u64().filter(|&lease| lease > 0)
+}
+
 /// The elements of a list. Empty for any other value.
 pub(crate) fn elements(list: &Value) -> &[Value] {
     list.as_array().map_or(&[], Vec::as_slice)
@@ -87,6 +95,7 @@ pub fn contradicts(f: &str, invoked: &Value, completed: &Value) -> bool {
     match (invoked, completed) {
         (Value::Null, _) | (_, Value::Null) => false,
         _ if invoked == completed => false,
+        _ if f == "acquire" && invoked.get(LEASE_MS).is_some() => false,
         (Value::Array(invoked), Value::Array(completed)) if f == TRANSACTION => {
             let steps = invoked.iter().zip(completed);
             invoked.len() != completed.len()

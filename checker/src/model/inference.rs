@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::{MODELS, is_auxiliary};
 use crate::finding::wording::clipped;
+use crate::history::payload::LEASE_MS;
 use crate::history::{Event, EventType, Process};
 
 /// Why the model cannot be inferred from a history.
@@ -78,6 +79,9 @@ pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
             }
             _ => {}
         }
+    }
+    if fitting == ["mutex"] && calls().any(|event| event.value.get(LEASE_MS).is_some()) {
+        fitting = vec!["leased-mutex"];
     }
     // With only reads, the shape of the result decides.
     if functions.iter().eq(["read"].iter()) && !calls().all(is_txn) {

@@ -13,8 +13,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::descriptor::{ANY, Access, Descriptor, Function, Initial, Staleness, one, replica_read};
+use super::descriptor::{ANY, Access, Descriptor, Function, Initial, Shape, Staleness, one, replica_read};
 use crate::anomaly::NONLINEARIZABLE;
+use crate::history::payload::LEASE_MS;
 use crate::history::{Event, EventType, History, Moment, Operation, Outcome};
 use crate::linearizability::general::{END, Job};
 use crate::linearizability::modelled::{
@@ -24,11 +25,17 @@ use crate::provenance::ObjectKind;
 use crate::specification::mutex::{Attempt, TryLock};
 pub use crate::specification::mutex::{Lock, Mutex, MutexOp, Token};
 
+/// This lock never expires, so it would report the holder after an expired lease.
+const NO_LEASE: Shape = Shape {
+    expected: "no lease (the model `leased-mutex` has leases)",
+    fits: |_, value| value.get(LEASE_MS).is_none(),
+};
+
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "mutex",
     about: "a lock: `acquire`, `release`, with the holder's fencing token",
     functions: &[
-        Function { name: "acquire", access: Access::Conditional, argument: ANY, result: ANY },
+        Function { name: "acquire", access: Access::Conditional, argument: NO_LEASE, result: ANY },
         Function { name: "release", access: Access::Conditional, argument: ANY, result: ANY },
         replica_read(ANY),
     ],
@@ -123,6 +130,9 @@ impl Vocabulary for TryLock {
     }
 
     fn say<'h>(&self, operation: &Operation<'h>, names: &mut Names<'h>) -> Translated<Attempt> {
+        if !(NO_LEASE.fits)(operation, operation.argument()) {
+            return Err(self.shape(operation, NO_LEASE.expected, operation.argument()));
+        }
         if operation.f() == "acquire" && operation.condition_failed() {
             return Ok(Some(Said::look(Attempt::Rejected)));
         }

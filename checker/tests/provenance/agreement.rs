@@ -33,7 +33,8 @@ fn pairs() -> Vec<(&'static str, &'static str, Box<dyn Check>)> {
             let Ok(checks) = checks_for(model.name, promise.name) else { continue };
             // Who judges transactions looks at their values, too, and is compared with an oracle of his own.
             if checks.iter().any(|check| {
-                ["isolation", "stream", "global-table", "restore", "log"].contains(&check.name())
+                ["isolation", "stream", "global-table", "restore", "log", "leases", "unique-ids"]
+                    .contains(&check.name())
             }) {
                 continue;
             }
@@ -131,7 +132,16 @@ fn certificates(model: &str, events: &[Event], anomalies: &[Anomaly], expected: 
 
 #[test]
 fn every_model_that_can_be_checked_is_among_them() {
-    let with_own_oracle = ["list-append", "rw-register", "stream", "global-table", "restore"];
+    let with_own_oracle = [
+        "list-append",
+        "rw-register",
+        "stream",
+        "global-table",
+        "restore",
+        "log",
+        "leased-mutex",
+        "unique-ids",
+    ];
     let others = model::catalogue().iter().filter(|model| !with_own_oracle.contains(&model.name));
     for model in others.filter(|model| model.checked && !COMPUTED.contains(&model.name)) {
         assert!(pairs().iter().any(|(name, ..)| *name == model.name), "{}", model.name);

@@ -36,7 +36,7 @@ anomalies! {
         parent: Some(NONLINEARIZABLE), severity: Lost, cause: Inferred(Counters), outdated: false,
         formerly: &[], script: Replay, expected: Some(expected::SERIAL_WRITES);
     LOCK_HELD_TWICE = "lock-held-twice",
-        about: "a lock was acquired by a conditional write while another client held it",
+        about: "a lock was acquired while another client held it",
         parent: Some(NONLINEARIZABLE), severity: Inconsistent, cause: Inferred(Conditions), outdated: false,
         formerly: &[], script: Replay, expected: Some(expected::ATOMIC_CONDITIONS);
     EARLY_EXPIRY = "early-expiry",

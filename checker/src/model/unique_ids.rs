@@ -1,0 +1,69 @@
+//! The model `unique-ids`: `generate` returns a value that no other call with the same key returns.
+//!
+//! An id is any JSON value but null, which is what a client that forgot to record it would leave. Only acknowledged calls
+//! count. The check takes O(n).
+
+use std::collections::HashMap;
+
+use super::descriptor::{ANY, Access, Descriptor, Function, Initial, Shape, Staleness, one};
+use crate::anomaly::DUPLICATE_ID;
+use crate::finding::Finding;
+use crate::finding::facts::grant::GrantFacts;
+use crate::history::{History, Outcome, ValueKey};
+use crate::verdict::collector::Findings;
+use crate::verdict::{Budget, Check, Report, Usage, judge_by_examining};
+
+const ID: Shape = Shape { expected: "an id other than null", fits: |_, value| !value.is_null() };
+
+pub(super) const DESCRIPTOR: Descriptor = Descriptor {
+    name: "unique-ids",
+    about: "a source of ids: `generate` never returns the same value twice",
+    functions: &[Function { name: "generate", access: Access::Conditional, argument: ANY, result: ID }],
+    single_key: None,
+    is_inferred: |_| true,
+    initial: Initial::Empty,
+    validate: |_| Ok(()),
+    promises: &["linearizable"],
+    default_promise: "linearizable",
+    checks: |_| one(UniqueIds),
+    replicated: None,
+    provenance: None,
+    staleness: Staleness::Undefined("a source of ids has no reads"),
+    why_vacuous: |_| None,
+    test_needs: "two calls of `generate` that succeed",
+};
+
+/// The check `unique-ids`.
+struct UniqueIds;
+
+impl Check for UniqueIds {
+    fn name(&self) -> &'static str {
+        DESCRIPTOR.name
+    }
+
+    judge_by_examining!();
+
+    fn examine(&self, history: &History<'_>, _: &Budget) -> Report {
+        let operations = history.operations();
+        let acknowledged = operations.iter().filter(|op| op.f() == "generate" && op.outcome() == Outcome::Ok);
+        let (mut findings, mut examined) = (Findings::new(), 0);
+        let mut ids = HashMap::with_capacity(operations.len());
+        let mut keys = HashMap::new();
+        for second in acknowledged {
+            let Some(id) = second.result().filter(|id| !id.is_null()) else { continue };
+            examined += 1;
+            let next = keys.len();
+            let key = *keys.entry(second.key()).or_insert(next);
+            let first = *ids.entry((key, ValueKey::from(id))).or_insert(second);
+            if first.call != second.call {
+                let facts =
+                    GrantFacts::DuplicateId { first: first.into(), second: second.into(), id: id.clone() };
+                let finding = Finding::new(DUPLICATE_ID, first.key(), vec![first.index, second.index], facts);
+                findings.add(finding.caused_by(first.index));
+            }
+        }
+        findings.stat("distinct_ids", ids.len());
+        let unchecked = (examined == keys.len() as u64).then(|| "no two ids could be compared".to_owned());
+        Report { usage: Some(Usage { examined, context: 0 }), unchecked, ..findings.report() }
+    }
+}

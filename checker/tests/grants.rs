@@ -1,0 +1,126 @@
+//! Locks with leases and unique ids: histories by hand, and comparisons with brute-force oracles.
+
+mod oracle;
+
+use growler_checker::history::{Event, EventType, History, HistoryBuilder, Process};
+use growler_checker::verdict::Validity;
+use growler_checker::{Evaluation, Options, evaluate};
+use serde_json::{Value, json};
+
+const HELD_TWICE: &str = "lock-held-twice";
+const STALE_TOKEN: &str = "stale-fencing-token";
+const MS: u64 = 1_000_000;
+
+fn evaluated(model: Option<&str>, events: &[Event]) -> Evaluation {
+    let mut options = Options::default();
+    options.model = model.map(str::to_owned);
+    let evaluation = evaluate(&History::new(events).unwrap(), &options).unwrap();
+    assert_eq!(evaluation.defects, [""; 0]);
+    evaluation
+}
+
+fn names(events: &[Event]) -> Vec<String> {
+    evaluated(None, events).findings().map(|finding| finding.name().to_owned()).collect()
+}
+
+/// Appends a call that takes from `at` to `at + 1` ms.
+fn call(history: HistoryBuilder, client: u64, f: &str, values: (Value, Value), at: u64) -> HistoryBuilder {
+    let invoked = history.invoke(client, f, values.0).edit(|event| event.time = at * MS);
+    invoked.ok(client, values.1).edit(|event| event.time = (at + 1) * MS)
+}
+
+fn acquire(history: HistoryBuilder, client: u64, token: impl Into<Value>, at: u64) -> HistoryBuilder {
+    call(history, client, "acquire", (json!({"lease_ms": 100}), token.into()), at)
+}
+
+fn held() -> HistoryBuilder {
+    acquire(HistoryBuilder::new().on("a"), 0, 1, 10)
+}
+
+fn with_clock_fault(mut events: Vec<Event>) -> Vec<Event> {
+    let mut fault = Event::new(Process::Nemesis, EventType::Info, "clock", json!({"fault": 0}));
+    fault.index = events.last().map_or(0, |last| last.index + 1);
+    events.push(fault);
+    events
+}
+
+#[test]
+fn a_lease_counts_from_the_invocation() {
+    let evaluation = evaluated(None, &acquire(held(), 1, 2, 108).events());
+    let found: Vec<_> =
+        evaluation.findings().map(|found| (found.name(), &*found.anomaly.explanation)).collect();
+    let sentence = "Process 0 acquired lock a with a lease of 100 ms (0.010 s to 0.011 s). Before that lease could \
+        expire or its release began, process 1 acquired it too (0.108 s to 0.109 s), so both held it at once.";
+    assert_eq!((&*evaluation.model, found), ("leased-mutex", vec![(HELD_TWICE, sentence)]));
+    assert!(evaluated(None, &acquire(held(), 1, 2, 109).events()).passes(&[]));
+}
+
+#[test]
+fn only_the_holders_release_ends_its_hold() {
+    for (client, token, ends) in [
+        (0, json!(1), true),
+        (0, Value::Null, true),
+        (2, json!(1), true),
+        (2, Value::Null, false),
+        (0, json!(0), false),
+    ] {
+        let released = call(held(), client, "release", (token.clone(), Value::Null), 20);
+        assert_eq!(names(&acquire(released, 1, 2, 30).events()).is_empty(), ends, "{client} {token}");
+    }
+}
+
+#[test]
+fn tokens_increase_for_each_lock() {
+    for token in [0, 1] {
+        assert_eq!(names(&acquire(held(), 1, token, 200).events()), [STALE_TOKEN]);
+        assert_eq!(names(&acquire(held().on("b"), 1, token, 20).events()), [""; 0]);
+    }
+}
+
+#[test]
+fn under_a_clock_fault_or_without_times_only_tokens_are_checked() {
+    let without_times = |mut events: Vec<Event>| {
+        events.iter_mut().for_each(|event| event.time = 0);
+        events
+    };
+    for change in [with_clock_fault, without_times] {
+        let evaluation = evaluated(None, &change(acquire(held(), 1, 2, 20).events()));
+        assert!(evaluation.passes(&[]));
+        assert!(evaluation.notes().any(|note| note.text.contains("only fencing tokens are checked")));
+        assert_eq!(names(&change(acquire(held(), 1, 1, 20).events())), [STALE_TOKEN]);
+        let unfenced = acquire(acquire(HistoryBuilder::new(), 0, (), 10), 1, (), 20).events();
+        assert_eq!(names(&unfenced), [HELD_TWICE]);
+        assert!(evaluated(None, &change(unfenced)).vacuity().is_some());
+    }
+}
+
+#[test]
+fn one_grant_or_one_id_proves_nothing() {
+    assert!(evaluated(None, &held().events()).vacuity().is_some());
+    let one = HistoryBuilder::new().invoke(0, "generate", ()).ok(0, 1).invoke(0, "generate", ()).info(0);
+    assert!(evaluated(None, &one.events()).vacuity().is_some());
+}
+
+#[test]
+fn values_that_do_not_fit_the_model_get_no_verdict() {
+    let generated = |history: HistoryBuilder| history.invoke(0, "generate", ()).ok(0, ());
+    for (model, history) in [
+        ("mutex", acquire(held(), 1, 2, 200)),
+        ("leased-mutex", acquire(held(), 1, 2.5, 200)),
+        ("leased-mutex", call(held(), 1, "acquire", (Value::Null, json!(2)), 200)),
+        ("leased-mutex", call(held(), 1, "acquire", (json!({"lease_ms": 0}), json!(2)), 200)),
+        ("unique-ids", generated(generated(HistoryBuilder::new()))),
+    ] {
+        assert_eq!(evaluated(Some(model), &history.events()).validity(), Validity::Unknown, "{model}");
+    }
+}
+
+#[test]
+fn all_copies_of_an_id_are_one_finding() {
+    let ids = [json!(["n1", 1]), json!(1), json!("1"), json!(["n1", 1]), json!(["n1", 1])];
+    let generate = |history: HistoryBuilder, id| history.invoke(0, "generate", ()).ok(0, id);
+    let evaluation = evaluated(None, &ids.into_iter().fold(HistoryBuilder::new(), generate).events());
+    let found: Vec<_> =
+        evaluation.findings().map(|found| (found.name(), found.anomaly.ops.clone(), found.count)).collect();
+    assert_eq!(found, [("duplicate-id", vec![0, 6], 2)]);
+}
