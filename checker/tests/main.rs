@@ -17,6 +17,7 @@ mod mutations;
 mod objects;
 mod oracle;
 mod provenance;
+mod queue_faults;
 mod scale;
 mod sequential;
 mod simulated;

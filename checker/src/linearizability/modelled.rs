@@ -164,6 +164,12 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
         None
     }
 
+    /// The jobs at fault in violations of this kind, as far as one pass finds them. They are counted without proofs.
+    #[doc(hidden)]
+    fn at_fault(&self, _jobs: &[Job<Self::Op>], _kind: &str) -> Vec<usize> {
+        Vec::new()
+    }
+
     /// Tries a model-specific algorithm on jobs of which none is [unexplained](Self::unexplained). Returns its result and
     /// the steps used. Without a result, the general search follows.
     fn decide(&self, _jobs: &[Job<Self::Op>], _limits: Limits) -> (Option<Answer>, u64) {

@@ -221,7 +221,7 @@ impl CheckProgress {
     /// Records that an anomaly blamed this kind of observation.
     pub(crate) fn denies(&mut self, facet: Facet) {
         self.denied.push(facet);
-        let is_enough = self.denied.iter().filter(|&&denied| denied == facet).count() == MOST;
+        let is_enough = self.denied.iter().filter(|&&denied| denied == facet).take(MOST + 1).count() == MOST;
         self.same_until = self.same_until.filter(|_| !is_enough);
     }
 

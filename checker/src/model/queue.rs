@@ -117,18 +117,13 @@ impl Vocabulary for Queue {
     }
 
     fn unexplained(&self, jobs: &[Job<QueueOp>]) -> Option<Unexplained> {
-        let unordered = |&Job { op, call, ret, must }: &Job<QueueOp>| {
-            let op = match op {
-                QueueOp::Enqueue(element) => UnorderedQueueOp::Enqueue(element),
-                QueueOp::Dequeue(element) => UnorderedQueueOp::dequeue(element),
-                QueueOp::DequeueAny => UnorderedQueueOp::TakeAny { several: false },
-                QueueOp::Empty => UnorderedQueueOp::empty(),
-            };
-            Job { op, call, ret, must }
-        };
-        let jobs: Vec<_> = jobs.iter().map(unordered).collect();
+        let jobs = unordered(jobs);
         let known = Occupancy::of(&jobs);
         known.taken_too_often().or_else(|| known.overtaken()).or_else(|| known.never_empty())
+    }
+
+    fn at_fault(&self, jobs: &[Job<QueueOp>], kind: &str) -> Vec<usize> {
+        Occupancy::of(&unordered(jobs)).at_fault(kind, true)
     }
 
     fn decide(&self, jobs: &[Job<QueueOp>], _: Limits) -> (Option<Answer>, u64) {
@@ -156,6 +151,20 @@ impl Vocabulary for Queue {
             }
         }
     }
+}
+
+/// The same jobs on an unordered queue.
+fn unordered(jobs: &[Job<QueueOp>]) -> Vec<Job<UnorderedQueueOp>> {
+    let unordered = |&Job { op, call, ret, must }: &Job<QueueOp>| {
+        let op = match op {
+            QueueOp::Enqueue(element) => UnorderedQueueOp::Enqueue(element),
+            QueueOp::Dequeue(element) => UnorderedQueueOp::dequeue(element),
+            QueueOp::DequeueAny => UnorderedQueueOp::TakeAny { several: false },
+            QueueOp::Empty => UnorderedQueueOp::empty(),
+        };
+        Job { op, call, ret, must }
+    };
+    jobs.iter().map(unordered).collect()
 }
 
 /// Whether no element is enqueued twice.

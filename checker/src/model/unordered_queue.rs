@@ -135,6 +135,10 @@ impl Vocabulary for UnorderedQueue {
         known.taken_too_often().or_else(|| known.never_empty())
     }
 
+    fn at_fault(&self, jobs: &[Job<UnorderedQueueOp>], kind: &str) -> Vec<usize> {
+        Occupancy::of(jobs).at_fault(kind, false)
+    }
+
     fn tighten(&self, jobs: &mut Vec<Job<UnorderedQueueOp>>) {
         *jobs = Occupancy::of(jobs).undecided();
     }

@@ -221,11 +221,9 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         let fault = unexplained.as_ref().and_then(|found| found.fault);
         if let Some(Fault { kind, denied, .. }) = fault
             && self.listing.is_full(kind)
-            && object.entries[denied].must
-            && vocabulary.parts(&object.entries[denied].said.op, &[]).is_empty()
+            && self.is_whole(object, denied)
         {
-            let dropped = self.deny(object, denied, None);
-            self.listing.count(kind, vec![dropped]);
+            self.count_all(object, kind, denied);
             return true;
         }
         let suspects = unexplained.as_ref().map(Unexplained::suspects).unwrap_or_default();
@@ -279,21 +277,48 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         true
     }
 
+    /// Whether an entry is required, and can only be denied as a whole.
+    fn is_whole(&self, object: &Object<'_, V::Op>, at: usize) -> bool {
+        object.entries[at].must && self.check.vocabulary.parts(&object.entries[at].said.op, &[]).is_empty()
+    }
+
+    /// Counts and weakens the entries at fault in violations of a kind of which enough are listed. `first` is one of them.
+    fn count_all(&mut self, object: &mut Object<'_, V::Op>, kind: &str, first: usize) {
+        let mut denied = BTreeSet::from_iter(self.check.vocabulary.at_fault(&object.jobs(), kind));
+        denied.retain(|&at| self.is_whole(object, at));
+        if !denied.contains(&first) {
+            denied = BTreeSet::from([first]);
+        }
+        for &at in &denied {
+            let dropped = self.record_denial(object, at);
+            self.listing.count(kind, vec![dropped]);
+        }
+        object.set_aside(|at, _| denied.contains(&at));
+    }
+
     /// Weakens an entry, or drops its result for one part.
     fn deny(&mut self, object: &mut Object<'_, V::Op>, denied: usize, part: Option<Symbol>) -> Dropped {
+        let Some(part) = part else {
+            let dropped = self.record_denial(object, denied);
+            object.set_aside(|at, _| at == denied);
+            return dropped;
+        };
         let (said, operation) = (&object.entries[denied].said, *object.operation(denied));
         let mut dropped = Dropped::whole(Some(operation.index), said.facet());
         self.progress.denies(dropped.facet);
-        if let Some(part) = part {
-            object.entries[denied].said.op = self.check.vocabulary.without(&said.op, &[part]);
-            dropped.about.extend(object.parts.get(part as usize).map(|&name| name.clone()));
-            self.progress.same_until(operation.ret);
-        } else {
-            // An operation weakened to any moment may take effect before its invocation.
-            self.progress.same_until(operation.ret.filter(|_| !matches!(said.weak, Weak::Anytime(_))));
-            object.set_aside(|at, _| at == denied);
-        }
+        object.entries[denied].said.op = self.check.vocabulary.without(&said.op, &[part]);
+        dropped.about.extend(object.parts.get(part as usize).map(|&name| name.clone()));
+        self.progress.same_until(operation.ret);
         dropped
+    }
+
+    /// Records that a whole entry is about to be weakened.
+    fn record_denial(&mut self, object: &Object<'_, V::Op>, denied: usize) -> Dropped {
+        let (said, operation) = (&object.entries[denied].said, object.operation(denied));
+        self.progress.denies(said.facet());
+        // An operation weakened to any moment may take effect before its invocation.
+        self.progress.same_until(operation.ret.filter(|_| !matches!(said.weak, Weak::Anytime(_))));
+        Dropped::whole(Some(operation.index), said.facet())
     }
 }
 

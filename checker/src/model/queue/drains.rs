@@ -187,6 +187,11 @@ impl Vocabulary for DrainedQueue {
         Some(Unexplained { job: origin(job), others, fault })
     }
 
+    fn at_fault(&self, jobs: &[Job<Call>], kind: &str) -> Vec<usize> {
+        let plain = SplitJobs::of(jobs);
+        Queue.at_fault(&plain.jobs, kind).into_iter().map(|job| plain.origins[job].0).collect()
+    }
+
     fn decide(&self, jobs: &[Job<Call>], limits: Limits) -> (Option<Answer>, u64) {
         let plain = SplitJobs::of(jobs);
         if plain.origins.iter().all(|(_, nth)| nth.is_none()) {

@@ -34,6 +34,8 @@
 //! 2015). Real time orders enqueues and dequeues as two interval orders, and their union has a cycle only if it has one of
 //! two elements.
 
+mod repeats;
+
 use crate::anomaly;
 use crate::history::Moment;
 use crate::linearizability::general::{self, END};
@@ -168,12 +170,14 @@ impl<'j> Occupancy<'j> {
         }
         let stays = self.stays();
         let gaps = self.gaps(&stays);
-        let is_refuted = |&&job: &&usize| {
-            let Job { call, ret, .. } = self.jobs[job];
-            let next = gaps.partition_point(|&(_, last)| last < call);
-            gaps.get(next).is_none_or(|&(first, _)| first > ret)
-        };
-        self.found_empty.iter().find(is_refuted).map(|&job| self.filled(job, &stays))
+        self.found_empty.iter().find(|&&job| !self.meets(job, &gaps)).map(|&job| self.filled(job, &stays))
+    }
+
+    /// Whether a job overlaps one of the gaps.
+    fn meets(&self, job: usize, gaps: &[(Moment, Moment)]) -> bool {
+        let Job { call, ret, .. } = self.jobs[job];
+        let next = gaps.partition_point(|&(_, last)| last < call);
+        gaps.get(next).is_some_and(|&(first, _)| first <= ret)
     }
 
     /// The first and the last moment of each time in which the queue can have been empty.
