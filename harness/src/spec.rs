@@ -43,7 +43,7 @@ pub(crate) use cluster::{
     Addresses, ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Member, Node, Variables, needs,
 };
 pub(crate) use growler_results::secrets::redacted;
-pub(crate) use names::{What, proposal};
+pub(crate) use names::{What, proposal, workloads};
 pub(crate) use objectives::check_operations;
 pub(crate) use options::TestOptions;
 pub(crate) use regions::is_region;

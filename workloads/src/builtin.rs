@@ -8,17 +8,21 @@ mod counter;
 mod global_table;
 mod indexes;
 mod items;
+mod leased_mutex;
+mod log;
 mod mutex;
 mod pagination;
+mod queue;
 pub(crate) mod register;
 mod restore;
 mod set;
 mod stream;
 mod ttl;
+mod unique_ids;
 
-use crate::descriptor::Descriptor;
+use crate::descriptor::{Descriptor, ExternalOnly};
 
-/// Every workload, in the order in which they are listed.
+/// Every workload with a binding to DynamoDB, in the order in which they are listed.
 pub const WORKLOADS: &[&Descriptor] = &[
     &register::REGISTER,
     &register::CAS_REGISTER,
@@ -48,3 +52,7 @@ pub const WORKLOADS: &[&Descriptor] = &[
     &api::API,
     &api::API_CONCURRENT,
 ];
+
+/// The workloads that only an external client can serve, in the order in which they are listed.
+pub(crate) const EXTERNAL_ONLY: &[&ExternalOnly] =
+    &[&leased_mutex::MUTEX, &queue::QUEUE, &queue::UNORDERED_QUEUE, &log::LOG, &unique_ids::UNIQUE_IDS];

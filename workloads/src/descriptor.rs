@@ -2,6 +2,7 @@
 //!
 //! Its [`Scenario`] and its generators know no protocol. A [`Binding`] sends the operations as DynamoDB's requests, and an
 //! [`External`] as calls to an external client. Each of the two builds a generator for what its protocol can express.
+//! A workload without a binding to DynamoDB is an [`ExternalOnly`].
 
 mod binding;
 pub(crate) mod cost;
@@ -159,6 +160,15 @@ pub(crate) struct External {
     pub(crate) generator: fn(&Shape) -> Box<dyn Generator>,
 }
 
+/// A built-in workload that only an external client can serve. Audits, IAM policies and cost estimates do not know it.
+pub(crate) struct ExternalOnly {
+    /// It has no `stores`, its `needs` are functions of the protocol, and the first of its `promises` is the default.
+    pub(crate) description: Description,
+    pub(crate) scenario: Scenario,
+    pub(crate) object: Object,
+    pub(crate) generator: fn(&Shape) -> Box<dyn Generator>,
+}
+
 /// The kinds of object that the protocol of external clients has functions for.
 #[derive(Clone, Copy)]
 pub(crate) enum Object {
@@ -171,6 +181,11 @@ pub(crate) enum Object {
     Transactions {
         lists: bool,
     },
+    /// Locks, with the argument of an `acquire`.
+    Lock(fn() -> serde_json::Value),
+    Queue,
+    Log,
+    IdSource,
 }
 
 impl External {

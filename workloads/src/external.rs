@@ -9,11 +9,11 @@ pub mod protocol;
 
 use std::sync::LazyLock;
 
-use growler_checker::history::{CONDITION_FAILED, EventType};
+use growler_checker::history::{CONDITION_FAILED, EventType, FINAL};
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 
-use crate::builtin::WORKLOADS;
+use crate::builtin::{EXTERNAL_ONLY, WORKLOADS};
 use crate::descriptor::{Descriptor, External, Object, Scenario};
 use crate::registry::{UnknownWorkload, descriptor};
 use crate::workload::{Completion, Description, Generator, Invocation, Mode, Service, Shape};
@@ -34,7 +34,8 @@ pub fn workloads() -> &'static [Description] {
         let mut bound: Vec<_> =
             WORKLOADS.iter().filter_map(|one| Some((one, one.external.as_ref()?))).collect();
         bound.sort_by_key(|(_, binding)| binding.position);
-        bound.into_iter().map(|(workload, binding)| describe(workload, binding)).collect()
+        let bound = bound.into_iter().map(|(workload, binding)| describe(workload, binding));
+        bound.chain(EXTERNAL_ONLY.iter().map(|workload| workload.description.clone())).collect()
     });
     &ALL
 }
@@ -47,7 +48,8 @@ fn describe(workload: &Descriptor, binding: &External) -> Description {
 pub struct ExternalWorkload {
     description: Description,
     scenario: &'static Scenario,
-    binding: &'static External,
+    object: Object,
+    generator: fn(&Shape) -> Box<dyn Generator>,
     shape: Shape,
 }
 
@@ -57,18 +59,23 @@ impl ExternalWorkload {
     /// # Errors
     /// When it is not one of [`workloads`].
     pub fn new(name: &str, shape: &Shape) -> Result<Self, UnknownWorkload> {
+        // The protocol has no old images, so more reads make up for them.
+        let shape = Shape { distrusts_images: true, ..shape.clone() };
+        if let Some(own) = EXTERNAL_ONLY.iter().copied().find(|own| own.description.name == name) {
+            let (description, scenario) = (own.description.clone(), &own.scenario);
+            return Ok(Self { description, scenario, object: own.object, generator: own.generator, shape });
+        }
         let Some(workload @ Descriptor { scenario, external: Some(binding), .. }) = descriptor(name) else {
             return Err(UnknownWorkload { name: name.to_owned() });
         };
-        // The protocol has no old images, so more reads make up for them.
-        let shape = Shape { distrusts_images: true, ..shape.clone() };
-        Ok(Self { description: describe(workload, binding), scenario, binding, shape })
+        let External { object, generator, .. } = *binding;
+        Ok(Self { description: describe(workload, binding), scenario, object, generator, shape })
     }
 
     /// The source of operations.
     #[must_use]
     pub fn generator(&self) -> Box<dyn Generator> {
-        Box::new(Portable::new((self.binding.generator)(&self.shape), self.shape.mode))
+        Box::new(Portable::new((self.generator)(&self.shape), self.shape.mode))
     }
 
     /// The checks of a history against `promise`.
@@ -92,7 +99,8 @@ impl ExternalWorkload {
     /// What recovery probes ask for.
     #[must_use]
     pub fn services(&self) -> &'static [Service] {
-        match (self.binding.object, self.shape.mode) {
+        match (self.object, self.shape.mode) {
+            (Object::Lock(_) | Object::Queue | Object::IdSource, _) => &[Service::Write],
             (Object::Transactions { .. }, _) | (_, Mode::Strong) => &[Service::Write, Service::StrongRead],
             (_, Mode::Eventual) => &[Service::Write, Service::EventualRead],
         }
@@ -101,7 +109,7 @@ impl ExternalWorkload {
     /// The idempotent writes that must succeed before the load.
     #[must_use]
     pub fn initial_writes(&self) -> Vec<Call> {
-        let Object::Accounts(initial) = self.binding.object else { return Vec::new() };
+        let Object::Accounts(initial) = self.object else { return Vec::new() };
         let open =
             |(account, balance)| Call::new("write", Some(account), Value::from(balance), Returns::Nothing);
         initial(&self.shape).into_iter().map(open).collect()
@@ -112,13 +120,18 @@ impl ExternalWorkload {
     pub fn probe(&self, service: Service, key: String) -> Call {
         let write = |f, key| Call::new(f, Some(key), json!(1), Returns::Nothing);
         let read = |f, key, returns| Call::new(f, Some(key), Value::Null, returns);
-        match (self.binding.object, service) {
+        match (self.object, service) {
             (Object::Transactions { lists: true }, Service::Write) => {
                 self.transaction(json!([["append", key, 1]]))
             }
             (Object::Transactions { lists: false }, Service::Write) => {
                 self.transaction(json!([["w", key, 1]]))
             }
+            (Object::Lock(lease), _) => Call::new("acquire", Some(key), lease(), Returns::Token),
+            (Object::Queue, _) => write("enqueue", key),
+            (Object::IdSource, _) => Call::new("generate", None, Value::Null, Returns::Id),
+            (Object::Log, Service::Write) => Call::new("append", Some(key), json!(1), Returns::Offset),
+            (Object::Log, _) => Call::new("poll", Some(key), json!(0), Returns::Records),
             (Object::Set, Service::Write) => write("add", key),
             (Object::Counter, Service::Write) => write("increment", key),
             (Object::Register | Object::Accounts(_), Service::Write) => write("write", key),
@@ -132,10 +145,19 @@ impl ExternalWorkload {
     /// The call that carries out `op`. None if the protocol cannot express it.
     #[must_use]
     pub fn call(&self, op: &Invocation) -> Option<Call> {
-        let call =
-            |f, returns| Call::new(f, op.key.as_ref().map(ToString::to_string), op.value.clone(), returns);
-        Some(match (self.binding.object, op.f.as_str()) {
+        let is_final = op.via.as_deref() == Some(FINAL);
+        let call = |f, returns| {
+            Call::new(f, op.key.as_ref().map(ToString::to_string), op.value.clone(), returns).marked(is_final)
+        };
+        Some(match (self.object, op.f.as_str()) {
             _ if !op.with.is_empty() => return None,
+            (Object::Lock(_), "acquire") => call("acquire", Returns::Token),
+            (Object::Lock(_), "release") => call("release", Returns::Nothing),
+            (Object::Queue, "enqueue") => call("enqueue", Returns::Nothing),
+            (Object::Queue, "dequeue") => call("dequeue", Returns::Integer),
+            (Object::Log, "append") => call("append", Returns::Offset),
+            (Object::Log, "poll") => call("poll", Returns::Records),
+            (Object::IdSource, "generate") => call("generate", Returns::Id),
             (Object::Set, "read") => call("members", Returns::Members),
             (Object::Set, "add") => call("add", Returns::Nothing),
             (Object::Counter, "add") => call("increment", Returns::Nothing),
@@ -155,7 +177,7 @@ impl ExternalWorkload {
     /// What the history records for the client's reply to `op`.
     #[must_use]
     pub fn completion(&self, op: &Invocation, reply: Reply) -> Completion {
-        let is_conditional = op.f == "cas" || op.f == "transfer";
+        let is_conditional = matches!(op.f.as_str(), "cas" | "transfer" | "acquire" | "release");
         let value = match reply {
             Reply::Fail(error) if is_conditional && error == CONDITION_FAILED => {
                 return unsuccessful(op, EventType::Fail, CONDITION_FAILED, "");
@@ -163,14 +185,15 @@ impl ExternalWorkload {
             Reply::Fail(error) => return unsuccessful(op, EventType::Fail, &error_name(&error), &error),
             Reply::Info(error) => return unsuccessful(op, EventType::Info, &error_name(&error), &error),
             Reply::Ok(None) => op.value.clone(),
-            Reply::Ok(Some(Value::Null)) if matches!(self.binding.object, Object::Counter) => json!(0),
+            Reply::Ok(Some(Value::Null)) if matches!(self.object, Object::Counter) => json!(0),
+            Reply::Ok(Some(offset)) if op.f == "append" => json!([offset, op.value]),
             Reply::Ok(Some(result)) => result,
         };
         completion(EventType::Ok, value, None)
     }
 
     fn transaction(&self, steps: Value) -> Call {
-        let lists = matches!(self.binding.object, Object::Transactions { lists: true });
+        let lists = matches!(self.object, Object::Transactions { lists: true });
         Call::new("txn", None, steps, Returns::Steps { lists })
     }
 }

@@ -14,6 +14,7 @@ mod popularity;
 mod recent;
 mod regions;
 mod replica_reads;
+mod sweeps;
 mod transactions;
 
 pub use crate::workload::NOT_A_REPLICA;
@@ -32,6 +33,7 @@ pub use popularity::Sampler;
 pub(crate) use recent::Recent;
 pub(crate) use regions::Regions;
 pub use replica_reads::{ReplicaReads, SETTLES_WITHIN, Through};
+pub(crate) use sweeps::{FinalSweeps, Progress, Sweep};
 pub(crate) use transactions::TransactionGenerator;
 
 use std::time::Duration;

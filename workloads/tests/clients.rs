@@ -5,6 +5,7 @@ mod connections;
 mod eventual_workloads;
 mod global_tables;
 mod mishaps;
+mod objects;
 mod outcomes;
 mod probes;
 mod restores;

@@ -70,11 +70,13 @@ fn rows(what: What) -> serde_json::Result<Vec<Value>> {
 fn workloads() -> serde_json::Result<Value> {
     let row = |workload: &Description| {
         let mut row = serde_json::to_value(workload)?;
-        let promised = growler_workloads::promises::of_workload(workload.name, workload.stores);
+        // DynamoDB's guarantees say nothing of a workload that needs an external client.
+        let mut promised = growler_workloads::promises::of_workload(workload.name, workload.stores);
+        promised.retain(|_| !workload.stores.is_empty());
         row["promised"] = serde_json::to_value(promised)?;
         Ok(row)
     };
-    growler_workloads::workloads().iter().map(|workload| row(workload)).collect()
+    crate::spec::workloads().map(row).collect()
 }
 
 /// The consistency models. The row `sessions` also lists the quorum store's session guarantees, and why they hold.
@@ -96,6 +98,7 @@ fn summaries(rows: &[Value]) -> Vec<String> {
         let store = match row["stores"].as_array().map(Vec::as_slice) {
             // A workload also runs on endpoints, so a store's name would mislead there.
             Some([only]) if row["promised"].is_null() => format!(" [{}]", plain_text(only)),
+            Some([]) if row["promised"].is_array() => " [needs --client]".to_owned(),
             _ => String::new(),
         };
         format!("{:<width$}  {}{store}", plain_text(&row["name"]), &about[..end])

@@ -5,6 +5,7 @@
 use anyhow::anyhow;
 use clap::ValueEnum;
 use growler_results::formats::Format;
+use growler_workloads::workload::Description;
 
 /// A name is suggested if its Jaro similarity (0 to 1) exceeds this. Clap uses the same measure and threshold.
 const SIMILARITY_MIN: f64 = 0.7;
@@ -50,7 +51,7 @@ impl What {
 
     fn names(self) -> Vec<&'static str> {
         match self {
-            Self::Workloads => growler_workloads::workloads().iter().map(|known| known.name).collect(),
+            Self::Workloads => workloads().map(|known| known.name).collect(),
             Self::Faults => growler_nemesis::faults().iter().map(|known| known.name).collect(),
             Self::Recipes => growler_nemesis::recipes().iter().map(|known| known.name).collect(),
             Self::Models => growler_checker::model::catalogue().iter().map(|known| known.name).collect(),
@@ -72,6 +73,13 @@ impl What {
         let then = if proposal.ends_with('?') { "" } else { ";" };
         Err(anyhow!("unknown {what} `{name}`; {proposal}{then} see `growler list {all}`"))
     }
+}
+
+/// Every workload that `--workload` can name: those of growler's own client, then those that need an external one.
+pub(crate) fn workloads() -> impl Iterator<Item = &'static Description> {
+    let own = growler_workloads::workloads();
+    let is_new = move |external: &&Description| own.iter().all(|known| known.name != external.name);
+    own.iter().copied().chain(growler_workloads::external::workloads().iter().filter(is_new))
 }
 
 /// Suggests the `names` that resemble the unknown `name`, or else lists all of them.

@@ -62,7 +62,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     let workload = match linked.and_then(|linked| linked.model_named(&options.workload)) {
         Some(model) => model.description,
         None if super::custom::is_wanted(options) => super::custom::workload(options, client.as_ref())?,
-        None if has_client => client::find_workload(find_workload(options, &target)?.name)?,
+        None if has_client => find_external_workload(options, &target)?,
         None => find_workload(options, &target)?,
     };
     let recipe = options.plan.as_deref().and_then(find_recipe);
@@ -207,7 +207,12 @@ fn find_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'sta
     let all = growler_workloads::workloads();
     What::Workloads.check(&options.workload)?;
     let found = all.iter().find(|w| w.name == options.workload);
-    let found = found.ok_or_else(|| anyhow!("unknown workload `{}`", options.workload))?;
+    let found = found.ok_or_else(|| {
+        anyhow!(
+            "the {} workload needs an external client: give --client COMMAND, or `client` in the cluster file",
+            options.workload
+        )
+    })?;
     if let Some(store) = target.store()
         && !found.stores.contains(&store.style.name())
     {
@@ -222,6 +227,16 @@ fn find_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'sta
             found.name,
             found.needs.join(", ")
         );
+    }
+    Ok(found)
+}
+
+fn find_external_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'static Description> {
+    What::Workloads.check(&options.workload)?;
+    let found = client::find_workload(&options.workload)?;
+    // A workload that names no stores leaves it to the client what it needs of one.
+    if !found.stores.is_empty() {
+        find_workload(options, target)?;
     }
     Ok(found)
 }
@@ -358,7 +373,7 @@ fn find_promise(
 ) -> anyhow::Result<String> {
     options.promise.iter().try_for_each(|name| What::Promises.check(name))?;
     let promised = target.promises(&with_implied(faults)).promise(workload.name);
-    let is_custom = What::Workloads.check(workload.name).is_err();
+    let is_custom = workload.stores.is_empty() || What::Workloads.check(workload.name).is_err();
     let promise = match (&options.promise, promised.promise) {
         (Some(name), _) => name.clone(),
         // DynamoDB's guarantees say nothing of what is behind an external client.

@@ -1,5 +1,7 @@
 //! `--client`: correct, lying and misbehaving clients, whose database is a directory.
 
+mod objects;
+
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 

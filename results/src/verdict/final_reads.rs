@@ -6,14 +6,18 @@
 use std::collections::BTreeMap;
 
 use growler_checker::dynamodb::global_table::FINAL_READ;
-use growler_checker::history::{Key, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION, objects_of};
+use growler_checker::history::{FINAL, Key, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION, objects_of};
 use growler_checker::internal::api;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::text::words::count;
 
 /// One in this many keys may lack a successful final read.
 const ONE_IN: u64 = 20;
+
+/// The final read of a queue.
+const DEQUEUE: &str = "dequeue";
 
 /// The coverage of the final reads, over the keys that were written.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,7 +69,7 @@ impl Ending {
     /// The coverage of a history whose final reads began at `from_ns`.
     #[must_use]
     pub fn of(operations: &[Operation<'_>], from_ns: u64, ours: bool) -> Self {
-        let reads = [&["read", FINAL_READ, REPLICA_READ, POLL][..], &api::FINAL_READS].concat();
+        let reads = [&["read", FINAL_READ, REPLICA_READ, POLL, DEQUEUE][..], &api::FINAL_READS].concat();
         Self::with_reads(operations, from_ns, ours, &reads)
     }
 
@@ -79,7 +83,12 @@ impl Ending {
             keys.extend(written.map(|(object, _)| (object, ReadOutcome::NotAttempted)));
         }
         for operation in operations.iter().filter(|operation| operation.invocation.time >= from_ns) {
-            let answered = operation.outcome() == Outcome::Ok;
+            // A log or a queue is read in many requests, and to its end only once one of them returns nothing.
+            let is_final = operation.invocation.via.as_deref() == Some(FINAL);
+            let is_partial = is_final && matches!(operation.f(), POLL | DEQUEUE);
+            let is_empty = |result: &Value| result.is_null() || result.as_array().is_some_and(Vec::is_empty);
+            let answered = operation.outcome() == Outcome::Ok
+                && (!is_partial || operation.result().is_some_and(is_empty));
             let mark = |look: &mut ReadOutcome| {
                 *look = if answered || *look == ReadOutcome::Succeeded {
                     ReadOutcome::Succeeded
@@ -87,8 +96,8 @@ impl Ending {
                     ReadOutcome::Failed
                 };
             };
-            // A poll reads the changes of every key.
-            if operation.f() == POLL {
+            // A poll of a stream reads the changes of every key.
+            if operation.f() == POLL && !is_partial {
                 keys.values_mut().for_each(mark);
             }
             for (object, _) in touched(operation, reads).into_iter().filter(|(_, is_written)| !is_written) {
@@ -146,7 +155,6 @@ impl Ending {
 #[cfg(test)]
 mod tests {
     use growler_checker::history::{Event, EventType, Process, pair};
-    use serde_json::Value;
 
     use super::*;
 

@@ -1,6 +1,6 @@
 //! Restricts a generator to what the client protocol can express, before anything is recorded.
 
-use growler_checker::history::{Consistency, Event};
+use growler_checker::history::{Consistency, Event, FINAL};
 use serde_json::Value;
 
 use crate::workload::{Context, Generator, Invocation, Mode, Next};
@@ -32,7 +32,8 @@ impl Portable {
         }
         // A client has one kind of read, and the promise says which.
         let consistency = (self.mode == Mode::Eventual && op.f == "read").then_some(Consistency::Eventual);
-        Invocation { via: None, context: None, consistency, ..op }
+        let via = op.via.take().filter(|via| *via == FINAL);
+        Invocation { via, context: None, consistency, ..op }
     }
 }
 

@@ -51,6 +51,10 @@ pub(super) enum Returns {
     Members,
     Balances,
     Steps { lists: bool },
+    Token,
+    Offset,
+    Records,
+    Id,
 }
 
 /// One request to a client.
@@ -60,6 +64,7 @@ pub struct Call {
     key: Option<String>,
     value: Value,
     returns: Returns,
+    is_final: bool,
 }
 
 /// A client's response.
@@ -75,7 +80,12 @@ pub enum Reply {
 
 impl Call {
     pub(super) fn new(f: &'static str, key: Option<String>, value: Value, returns: Returns) -> Self {
-        Self { f, key, value, returns }
+        Self { f, key, value, returns, is_final: false }
+    }
+
+    /// The same call, which tells the client whether it is a final read.
+    pub(super) fn marked(self, is_final: bool) -> Self {
+        Self { is_final, ..self }
     }
 
     /// A call without key, argument or result, such as `set-up`.
@@ -107,7 +117,11 @@ impl Call {
     /// The line to send.
     #[must_use]
     pub fn line(&self, id: u64) -> String {
-        format!("{}\n", json!({"id": id, "f": self.f, "key": self.key, "value": self.value}))
+        let mut request = json!({"id": id, "f": self.f, "key": self.key, "value": self.value});
+        if self.is_final {
+            request["final"] = true.into();
+        }
+        format!("{request}\n")
     }
 
     /// Reads the response to the line with this id.
@@ -141,6 +155,15 @@ impl Call {
             Returns::Anything => return Ok(value),
             Returns::Integer => (value.as_ref().and_then(integer), "an integer or null"),
             Returns::Members => (value.as_ref().and_then(members), "a list of integers"),
+            Returns::Token => (value.filter(is_token), "an integer, a string or null"),
+            Returns::Offset => {
+                (value.filter(|value| is_offset(value) || value.is_null()), "a non-negative integer or null")
+            }
+            Returns::Records => (value.and_then(records), "a list of [offset, integer] pairs"),
+            Returns::Id => (
+                value.filter(|id| !id.is_null() && is_exact(id)),
+                "an ID: not null, and with no numbers but 64-bit integers",
+            ),
             Returns::Balances => {
                 (value.and_then(|value| balances(&self.value, &value)), "an integer or null for each account")
             }
@@ -166,6 +189,36 @@ fn members(value: &Value) -> Option<Value> {
     let mut members = integers(value)?;
     members.sort_unstable();
     Some(members.into())
+}
+
+fn is_token(value: &Value) -> bool {
+    value.is_i64() || value.is_u64() || value.is_string() || value.is_null()
+}
+
+fn is_offset(value: &Value) -> bool {
+    value.as_i64().is_some_and(|offset| offset >= 0)
+}
+
+/// Null is the empty list. The order and range of the offsets are for the checker to judge.
+fn records(value: Value) -> Option<Value> {
+    if value.is_null() {
+        return Some(json!([]));
+    }
+    let is_record = |record: &Value| match record.as_array().map(Vec::as_slice) {
+        Some([offset, value]) => is_offset(offset) && value.is_i64(),
+        _ => false,
+    };
+    value.as_array()?.iter().all(is_record).then_some(value)
+}
+
+/// Whether parsing has rounded no number. Rounding could make two different IDs equal.
+fn is_exact(value: &Value) -> bool {
+    match value {
+        Value::Array(items) => items.iter().all(is_exact),
+        Value::Object(fields) => fields.values().all(is_exact),
+        Value::Number(_) => value.is_i64() || value.is_u64(),
+        Value::Null | Value::Bool(_) | Value::String(_) => true,
+    }
 }
 
 fn balances(accounts: &Value, value: &Value) -> Option<Value> {

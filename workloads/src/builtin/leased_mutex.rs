@@ -1,0 +1,121 @@
+//! The workload `mutex` of external clients: locks with leases, and with fencing tokens if the system has them.
+//!
+//! Clients compete for a few locks. Some are released at once, so that they are granted often. The others are held for
+//! much of the lease, so that a holder spans a fault, and sometimes beyond it, so that a late release meets the next holder.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::descriptor::{ExternalOnly, Object, Scenario, model_checks};
+use crate::generator::prelude::*;
+use crate::workload::Description;
+
+pub(crate) static MUTEX: ExternalOnly = ExternalOnly {
+    description: Description {
+        name: "mutex",
+        about: "Locks with leases: one holder at a time, each with a greater fencing token",
+        stores: &[],
+        model: "leased-mutex",
+        promises: &["linearizable"],
+        needs: FUNCTIONS,
+        lags: false,
+    },
+    scenario: Scenario { functions: FUNCTIONS, races: true, checks: model_checks },
+    object: Object::Lock(lease),
+    generator: |shape| Box::new(HoldGenerator::new(shape)),
+};
+
+const FUNCTIONS: &[&str] = &["acquire", "release"];
+
+const LEASE_MS: u64 = 3_000;
+
+/// The longest hold that ends within the lease.
+const LONG_HOLD_MS: u64 = LEASE_MS * 9 / 10;
+
+/// A hold that outlasts the lease.
+const OVERSTAY_MS: u64 = LEASE_MS * 3 / 2;
+
+/// One long hold in so many outlasts the lease.
+const OVERSTAYS: u32 = 5;
+
+const LOCKS: usize = 4;
+
+/// The first so many locks are held for long.
+const SLOW_LOCKS: usize = 2;
+
+/// The argument of an `acquire`.
+fn lease() -> Value {
+    json!({"lease_ms": LEASE_MS})
+}
+
+/// A client's attempt to hold a lock.
+struct Hold {
+    lock: Key,
+    began: Duration,
+    length: Duration,
+    /// Some once the lock is granted.
+    token: Option<Value>,
+}
+
+struct HoldGenerator {
+    rng: ChaCha8Rng,
+    holds: BTreeMap<u64, Hold>,
+    is_over: bool,
+}
+
+impl HoldGenerator {
+    fn new(shape: &Shape) -> Self {
+        Self { rng: ChaCha8Rng::seed_from_u64(shape.seed), holds: BTreeMap::new(), is_over: false }
+    }
+
+    fn acquire(&mut self, context: &Context) -> Invocation {
+        let number = self.rng.random_range(0..LOCKS);
+        let length = Duration::from_millis(match number < SLOW_LOCKS {
+            false => 0,
+            true if self.rng.random_ratio(1, OVERSTAYS) => OVERSTAY_MS,
+            true => self.rng.random_range(0..LONG_HOLD_MS),
+        });
+        let lock = Key::from(format!("m{number}"));
+        self.holds
+            .insert(context.client, Hold { lock: lock.clone(), began: context.time, length, token: None });
+        invocation("acquire", lease()).on(lock)
+    }
+
+    /// What the client does about the lock that it holds, if anything.
+    fn hold_or_release(&mut self, context: &Context) -> Option<Next> {
+        let hold = self.holds.get(&context.client)?;
+        let age = context.time.saturating_sub(hold.began);
+        if hold.token.is_some() && age < hold.length && !self.is_over {
+            return Some(Next::Wait(hold.length.saturating_sub(age)));
+        }
+        let Hold { lock, token, .. } = self.holds.remove(&context.client)?;
+        // Without a token, a client could not tell a late release from that of the next holder.
+        let token = token.filter(|token| !token.is_null() || age <= Duration::from_millis(LONG_HOLD_MS))?;
+        Some(Next::Op(invocation("release", token).on(lock)))
+    }
+}
+
+impl Generator for HoldGenerator {
+    fn next(&mut self, context: &Context) -> Next {
+        match self.hold_or_release(context) {
+            Some(next) => next,
+            None if self.is_over => Next::Done,
+            None => Next::Op(self.acquire(context)),
+        }
+    }
+
+    fn update(&mut self, event: &Event) {
+        let hold = event.session().and_then(|client| self.holds.get_mut(&client));
+        if let Some(hold) = hold.filter(|_| event.kind == EventType::Ok && event.f == "acquire") {
+            hold.token = Some(event.value.to_value());
+        }
+    }
+
+    fn holds(&self, client: u64) -> bool {
+        self.holds.get(&client).is_some_and(|hold| hold.token.is_some())
+    }
+
+    fn finish(&mut self) {
+        self.is_over = true;
+    }
+}
