@@ -79,7 +79,8 @@ impl What {
 pub(crate) fn workloads() -> impl Iterator<Item = &'static Description> {
     let own = growler_workloads::workloads();
     let is_new = move |external: &&Description| own.iter().all(|known| known.name != external.name);
-    own.iter().copied().chain(growler_workloads::external::workloads().iter().filter(is_new))
+    let external = growler_workloads::external::workloads().iter().filter(is_new);
+    own.iter().copied().chain(external).chain([&super::custom::CUSTOM])
 }
 
 /// Suggests the `names` that resemble the unknown `name`, or else lists all of them.
