@@ -282,7 +282,7 @@ impl Filesystem for Server {
         let made = self.make(parent, name, Inode::new(mode, owner.uid, owner.gid));
         match made.and_then(|file| Ok((file, self.open_file(file.ino, flags)?))) {
             Ok((file, handle)) => {
-                reply.created_with_ttls(&ATTRIBUTES_TTL, &NAMES_TTL, &file, Generation(0), handle, OPEN)
+                reply.created_with_ttls(&ATTRIBUTES_TTL, &NAMES_TTL, &file, Generation(0), handle, OPEN);
             }
             Err(error) => reply.error(error.into()),
         }
