@@ -8,6 +8,9 @@ from urllib.parse import urlsplit
 init = json.loads(input())
 server = HTTPConnection(urlsplit(init["endpoint"]).netloc, timeout=init["timeout_ms"] / 1000)
 TABLE = {"TableName": init["name"]}
+# The bundled store accepts any credentials.
+SIGNED = {"Authorization": "AWS4-HMAC-SHA256 Credential=any/20260101/us-east-1/dynamodb/aws4_request, SignedHeaders=host, Signature=0",
+          "X-Amz-Date": "20260101T000000Z"}
 REJECTED = ("ThrottlingException", "TransactionCanceledException", "TransactionConflictException")
 
 
@@ -28,7 +31,7 @@ def request_of(f, key, value, number):
 def send(operation, body):
     headers = {"X-Amz-Target": f"DynamoDB_20120810.{operation}", "Content-Type": "application/x-amz-json-1.0"}
     try:
-        server.request("POST", "/", json.dumps(body).encode(), headers)
+        server.request("POST", "/", json.dumps(body).encode(), headers | SIGNED)
         response = json.load(server.getresponse())
     except (OSError, HTTPException):
         server.close()

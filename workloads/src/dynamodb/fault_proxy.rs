@@ -25,7 +25,9 @@ use tokio::task::JoinSet;
 
 use super::mishaps::{MADE, Mishap, Mishaps};
 use super::request::RequestKind;
-use crate::workload::BACK_OFF;
+
+/// The pause after a connection could not be accepted.
+const BACK_OFF: Duration = Duration::from_millis(100);
 
 /// Bytes of one body: twice DynamoDB's largest request or response.
 const LONGEST_BODY: usize = 32 << 20;
