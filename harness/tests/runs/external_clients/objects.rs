@@ -1,6 +1,6 @@
 //! The workloads that only an external client serves: locks, queues, logs and unique IDs.
 
-use growler_checker::history::{Event, EventType, pair};
+use growler_checker::history::{Event, pair};
 use growler_results::verdict::Ending;
 
 use super::{Place, outcome};
@@ -80,7 +80,7 @@ fn a_log_that_is_not_polled_to_its_end_counts_as_unread() {
     let is_end_of_l0 = |event: &&mut Event| {
         is_final(event) && event.key == Some("l0".into()) && event.value.as_array().is_some_and(Vec::is_empty)
     };
-    events.iter_mut().filter(is_end_of_l0).for_each(|event| event.kind = EventType::Info);
+    events.iter_mut().filter(is_end_of_l0).for_each(|event| event.value = serde_json::json!([[0, 1]]).into());
     let ending = Ending::of(&pair(&events).unwrap(), from_ns, false);
     assert_eq!((ending.keys, ending.unanswered, ending.first.as_deref()), (4, 1, Some("l0")));
 }
