@@ -24,7 +24,7 @@ use serde_json::Value;
 use super::descriptor::{ANY, Access, Descriptor, Function, Initial, Shape, Staleness, one};
 use crate::anomaly::STALE_FENCING_TOKEN;
 use crate::anomaly::dynamodb::LOCK_HELD_TWICE;
-use crate::convergence::faults::faults;
+use crate::convergence::faults::{Fault, faults};
 use crate::finding::Finding;
 use crate::finding::facts::grant::GrantFacts;
 use crate::history::payload::lease_ms;
@@ -115,7 +115,7 @@ impl Check for Leases {
 
 /// The time at each position of the history, which never decreases. The error says why leases cannot be timed.
 fn clock(events: &[Event]) -> Result<Vec<u64>, &'static str> {
-    if faults(events).iter().any(|fault| fault.moves_clocks()) {
+    if faults(events).iter().any(Fault::moves_clocks) {
         return Err("a clock fault may have shortened leases");
     }
     let mut now = 0;

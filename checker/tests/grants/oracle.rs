@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::finding::Finding;
 use growler_checker::history::{Event, EventType, HistoryBuilder, Operation, Outcome, pair};
 use growler_checker::verdict::Validity;
 use serde_json::{Value, json};
@@ -107,11 +108,7 @@ fn lock_violations(events: &[Event], trusts_clocks: bool) -> Violations {
 fn compare(model: &str, events: &[Event], expected: &Violations, seed: u64) -> BTreeSet<&'static str> {
     let evaluation = evaluated(Some(model), events);
     let names: BTreeSet<_> = expected.iter().map(|(name, _)| *name).collect();
-    assert_eq!(
-        evaluation.findings().map(|found| found.name()).collect::<BTreeSet<_>>(),
-        names,
-        "seed {seed}"
-    );
+    assert_eq!(evaluation.findings().map(Finding::name).collect::<BTreeSet<_>>(), names, "seed {seed}");
     for found in evaluation.findings() {
         let is_same = |(name, ops): &(&str, Vec<u64>)| *name == found.name() && *ops == found.anomaly.ops;
         assert!(expected.iter().any(is_same), "seed {seed}: {found:?}");
