@@ -37,7 +37,7 @@ pub(crate) struct Source {
     #[arg(long)]
     allow_remote: bool,
 
-    /// Allow the recorded --client command or --cluster file to run
+    /// Allow the recorded --client, --model-command or --cluster file to run
     #[arg(long)]
     allow_commands: bool,
 
@@ -218,7 +218,7 @@ fn check_secrets(arguments: &Arguments, test: &TestFile) -> anyhow::Result<()> {
     }
 }
 
-/// Makes the recorded relative paths and the client's command independent of the working directory.
+/// Makes the recorded relative paths and commands independent of the working directory.
 fn locate_files(arguments: &mut Arguments, test: &TestFile, run: &Path) {
     let here = std::env::current_dir().unwrap_or_default();
     let then = test.host.get("directory").and_then(Value::as_str).map(Path::new).filter(|path| path.is_dir());
@@ -230,16 +230,20 @@ fn locate_files(arguments: &mut Arguments, test: &TestFile, run: &Path) {
             arguments.set(name, &found.display());
         }
     }
-    if let Some((directory, command)) = then.filter(|then| *then != here).zip(arguments.get("client")) {
+    for name in ["client", "model-command"] {
+        let Some((directory, command)) = then.filter(|then| *then != here).zip(arguments.get(name)) else {
+            continue;
+        };
         let directory = directory.to_string_lossy().replace('\'', r"'\''");
-        arguments.set("client", &format!("cd '{directory}' || exit; {command}"));
+        arguments.set(name, &format!("cd '{directory}' || exit; {command}"));
     }
 }
 
 fn check_commands(arguments: &Arguments, allowed: bool) -> anyhow::Result<()> {
     let client = arguments.get("client").map(|command| format!("the client `{command}`"));
     let cluster = arguments.get("cluster").map(|file| format!("the commands in {file}"));
-    let commands: Vec<String> = client.into_iter().chain(cluster).collect();
+    let model = arguments.get("model-command").map(|command| format!("the model `{command}`"));
+    let commands: Vec<String> = client.into_iter().chain(model).chain(cluster).collect();
     if !allowed && !commands.is_empty() {
         bail!("repeating this run executes {}; add --allow-commands if you trust it", commands.join(" and "));
     }
