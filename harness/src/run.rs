@@ -43,6 +43,7 @@ use growler_results::test_file::{Phase, TestFile};
 use growler_results::verdict::Crash;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use driver::try_client;
 pub(crate) use dry_run::{hourly_outlook, memory_warning, outlook, outlook_of_all};
 pub(crate) use end::Finished;
 pub(crate) use health::Listener;

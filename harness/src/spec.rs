@@ -35,12 +35,12 @@ use growler_workloads::workload::Description;
 use crate::linked::Linked;
 use crate::linked::model::CustomModel;
 
-pub(crate) use arguments::{Arguments, stored, stored_text};
+pub(crate) use arguments::{Arguments, TABLES, stored, stored_text};
 pub(crate) use aws::AwsOptions;
 pub(crate) use bounds::Bounds;
 pub(crate) use client::{ClientCommand, UserClient};
 pub(crate) use cluster::{
-    Addresses, ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Member, Node, Variables, needs,
+    Addresses, ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Member, Node, Variables, Vars, needs,
 };
 pub(crate) use growler_results::secrets::redacted;
 pub(crate) use names::{What, proposal, workloads};

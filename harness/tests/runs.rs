@@ -6,6 +6,7 @@ mod bad_input;
 mod bursts;
 mod cases;
 mod clean;
+mod cluster_files;
 mod clusters;
 mod compare;
 mod completions;

@@ -8,6 +8,7 @@ mod impairment;
 mod shape;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
@@ -191,6 +192,12 @@ pub trait Processes: Send + Sync {
         None
     }
 
+    /// The file to which the node's output is appended, where there is one.
+    fn log(&self, node: &str) -> Option<PathBuf> {
+        let _ = node;
+        None
+    }
+
     /// Whether every node can be stopped gracefully.
     fn can_shut_down(&self) -> bool {
         false
@@ -241,6 +248,29 @@ pub trait CustomFaults: Send + Sync {
 
     /// Whether there is evidence that the fault took effect.
     async fn shows(&self, name: &str) -> bool;
+
+    /// Whether the fault acts on one node at a time. The methods below are then called for each target, instead of those
+    /// above. Any other fault has no targets.
+    fn is_per_node(&self, name: &str) -> bool {
+        let _ = name;
+        false
+    }
+
+    /// Begins the fault on one node.
+    async fn begin_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {
+        Err(ClusterError::new("begin", node, format!("the fault {name} cannot target a node")))
+    }
+
+    /// Ends the fault on one node.
+    async fn end_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {
+        Err(ClusterError::new("end", node, format!("the fault {name} cannot target a node")))
+    }
+
+    /// Whether there is evidence that the fault took effect on this node.
+    async fn shows_on(&self, name: &str, node: &str) -> bool {
+        let _ = (name, node);
+        false
+    }
 }
 
 /// How single connections break.

@@ -379,6 +379,10 @@ impl Processes for LocalProcesses {
         self.slots.get(node).and_then(|slot| slot.pid())
     }
 
+    fn log(&self, node: &str) -> Option<PathBuf> {
+        Some(self.slots.get(node)?.command.log.clone())
+    }
+
     fn can_shut_down(&self) -> bool {
         true
     }

@@ -5,6 +5,8 @@
 //! complete, so no active faults means healed. The stage's holds are released at the end, whatever happens to the tasks. A nemesis
 //! that is dropped during its run still tries to release them.
 
+mod log_trigger;
+
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -14,6 +16,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use self::log_trigger::{LOGGED_BY, LogTrigger};
 use crate::cluster::{CLIENTS, Cluster, ClusterError, Grudge, LoadControl, NemesisEvent, NodeName};
 use crate::fault::{Evidence, Fault, OnLinks, OnProcesses, build, find};
 use crate::plan::{Condition, Outcome, Plan, PlannedFault};
@@ -235,6 +238,7 @@ impl Executor {
     ) -> (FaultId, PlannedFault, Vec<ClusterError>) {
         // Clear the results of an earlier run of this plan.
         (planned.actual, planned.outcome, planned.reason, planned.evidence) = (None, None, None, Value::Null);
+        planned.detail.as_object_mut().and_then(|fields| fields.remove(LOGGED_BY));
         let skip = |mut planned: PlannedFault, reason: String| {
             (planned.outcome, planned.reason) = (Some(Outcome::Skipped), Some(reason));
             (index, planned, Vec::new())
@@ -244,6 +248,17 @@ impl Executor {
         };
         if !self.wait_until(planned.planned[0], &mut stop).await {
             return unreached(planned);
+        }
+        let logged = tokio::select! {
+            biased;
+            _ = stop.wait_for(|stopped| *stopped) => None,
+            logged = self.await_log(&planned) => Some(logged),
+        };
+        match logged {
+            Some(Ok(Some(node))) => planned.detail[LOGGED_BY] = json!(node),
+            Some(Ok(None)) => (),
+            Some(Err(reason)) => return skip(planned, reason),
+            None => return unreached(planned),
         }
         let (kind, mut fault) = match build(index, &planned) {
             Ok(built) => built,
@@ -298,6 +313,12 @@ impl Executor {
         record_outcome(&mut planned, injected.err(), evidence);
         self.ends(index);
         (index, planned, errors)
+    }
+
+    /// Waits for the fault's `after_log`, if it has one, and returns the node that logged the text.
+    async fn await_log(&self, planned: &PlannedFault) -> Result<Option<NodeName>, String> {
+        let Some(trigger) = LogTrigger::of(&planned.detail, &self.stage)? else { return Ok(None) };
+        trigger.wait(&self.stage, planned.planned[1]).await.map(Some)
     }
 
     /// Waits until a node leads, at most until this time, and returns whether it does. None if the run is stopped first.

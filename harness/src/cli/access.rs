@@ -40,6 +40,11 @@ impl Access {
         self.endpoints(Endpoints { urls, ..Endpoints::default() }).check(self.allow_remote).usage()
     }
 
+    /// The same for an external client, which may speak any protocol.
+    pub(crate) fn check_for_client(&self, urls: Vec<String>) -> Result<(), CommandError> {
+        Endpoints { urls, ..Endpoints::default() }.check_for_client(self.allow_remote).usage()
+    }
+
     /// A client of these values of `--endpoint`, without any cap.
     pub(crate) async fn client(&self, values: &[String]) -> Result<Client, CommandError> {
         let access = self.endpoints(Endpoints::parse(values).usage()?).with_proxy();

@@ -81,7 +81,7 @@ impl AuditCommand {
     pub(crate) fn run(mut self) -> Result<Verdict, CommandError> {
         self.selection.check().usage()?;
         let earlier = self.expect_file.as_deref().map(earlier).transpose().usage()?;
-        let cluster = self.cluster.as_deref().map(ClusterFile::read).transpose().usage()?;
+        let cluster = self.cluster.as_deref().map(|path| ClusterFile::read(path, &[])).transpose().usage()?;
         let has_client = self.client.is_some() || crate::linked::INSTALLED.get().is_some();
         if has_client || cluster.as_ref().is_some_and(|cluster| cluster.client.is_some()) {
             let why = "an audit checks DynamoDB's API, which an external client hides; use `growler test` or `growler suite`";

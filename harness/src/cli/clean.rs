@@ -67,7 +67,7 @@ pub(crate) struct CleanCommand {
 impl CleanCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
         if let Some(path) = &self.cluster {
-            let file = Arc::new(ClusterFile::read(path).usage()?);
+            let file = Arc::new(ClusterFile::read(path, &[]).usage()?);
             let runtime = tokio::runtime::Runtime::new().environment()?;
             let mended = runtime.block_on(OwnCluster::mend(&file)).environment()?;
             mended.iter().for_each(|line| super::print(line));

@@ -14,7 +14,8 @@ use super::access::Access;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::mechanism::Mechanism;
-use crate::spec::ClusterFile;
+use crate::run::try_client;
+use crate::spec::{ClusterFile, key_value};
 use crate::supported_workloads::{Offer, offers};
 use crate::target::{OwnCluster, Trial, enter_namespaces};
 
@@ -40,9 +41,14 @@ pub(crate) struct DoctorCommand {
     #[arg(long, value_name = "NAME", requires = "endpoint")]
     table: Option<String>,
 
-    /// Start this cluster, inject each supported fault once and report which work
+    /// Start this cluster and its client, inject each supported fault once and report which work
     #[arg(long, value_name = "FILE.toml", conflicts_with = "endpoint", group = "theirs")]
     cluster: Option<PathBuf>,
+
+    /// Set a variable that the cluster file declares under `[vars]` (repeatable)
+    #[arg(long, value_name = "NAME=VALUE", value_parser = key_value)]
+    #[arg(requires = "cluster", conflicts_with = "endpoint")]
+    var: Vec<(String, String)>,
 
     #[command(flatten)]
     access: Access,
@@ -56,6 +62,27 @@ pub(crate) struct DoctorCommand {
     probe: Option<Mechanism>,
 }
 
+/// Whether a cluster file's client became ready.
+#[derive(serde::Serialize)]
+struct ClientTrial {
+    works: bool,
+    reason: String,
+}
+
+impl From<Result<Vec<&str>, String>> for ClientTrial {
+    fn from(workloads: Result<Vec<&str>, String>) -> Self {
+        let works = workloads.is_ok();
+        let reason = match workloads {
+            Ok(names) if names.is_empty() => {
+                "ready, without the functions of any built-in workload".to_owned()
+            }
+            Ok(names) => format!("ready, with the functions of: {}", names.join(", ")),
+            Err(why) => why,
+        };
+        Self { works, reason }
+    }
+}
+
 impl DoctorCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
         if let Some(mechanism) = self.probe {
@@ -64,9 +91,10 @@ impl DoctorCommand {
         }
         let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().environment();
         if let Some(path) = &self.cluster {
-            let file = Arc::new(ClusterFile::read(path).usage()?.without_spares());
-            // An external client may speak any protocol, and doctor never starts it.
-            if !file.has_user_client() || !file.is_ours() {
+            let file = Arc::new(ClusterFile::read(path, &self.var).usage()?.without_spares());
+            if file.has_user_client() {
+                self.access.check_for_client(file.urls())?;
+            } else {
                 self.access.check(file.urls())?;
             }
             let kinds = growler_nemesis::faults().iter().map(|kind| kind.name);
@@ -113,18 +141,26 @@ impl DoctorCommand {
         };
         let nodes: Vec<_> = file.nodes.keys().cloned().collect();
         let leaders = cluster.leaders(file.deadline).await;
-        let trials = tokio::select! {
-            trials = cluster.try_out() => trials,
-            () = interrupt.wait() => Vec::new(),
+        let trying = async {
+            // A program with its own client never runs the file's.
+            let client = match file.client.as_ref().filter(|_| crate::linked::INSTALLED.get().is_none()) {
+                Some(command) => Some(try_client(file, command, &cluster.endpoints, &logs).await),
+                None => None,
+            };
+            (client.map(ClientTrial::from), cluster.try_out().await)
+        };
+        let (client, trials) = tokio::select! {
+            tried = trying => tried,
+            () = interrupt.wait() => (None, Vec::new()),
         };
         let troubles = cluster.shut_down().await;
         let failed = |trial: &Trial| trial.was_tried && !trial.works;
-        let told =
-            troubles.is_empty() && !trials.iter().any(failed) && std::fs::remove_dir_all(&logs).is_ok();
+        let is_sound = troubles.is_empty() && client.as_ref().is_none_or(|client| client.works);
+        let told = is_sound && !trials.iter().any(failed) && std::fs::remove_dir_all(&logs).is_ok();
         let logs = if told { String::new() } else { format!("; their logs are in {}", logs.display()) };
         if self.json {
             super::print_json(
-                &json!({ "nodes": nodes, "leaders": leaders, "faults": trials, "troubles": troubles }),
+                &json!({ "nodes": nodes, "leaders": leaders, "client": client, "faults": trials, "troubles": troubles }),
             )
             .internal()?;
         } else {
@@ -137,6 +173,13 @@ impl DoctorCommand {
                 Some(leaders) => leaders.join(", "),
             };
             super::print(&format!("{:<18} {told}", "leader"));
+            if let Some(ClientTrial { works, reason }) = &client {
+                super::print(&format!(
+                    "{:<18} {:<6} {reason}",
+                    "client",
+                    if *works { "works" } else { "NO" }
+                ));
+            }
             for Trial { fault, works, reason, .. } in &trials {
                 let mark = if *works { "works" } else { "NO" };
                 super::print(&format!("{fault:<18} {mark:<6} {reason}"));
@@ -145,7 +188,7 @@ impl DoctorCommand {
         }
         Ok(match trials.iter().any(|trial| trial.works) {
             _ if interrupt.requested() => Verdict::Interrupted,
-            true if troubles.is_empty() => Verdict::Pass,
+            true if is_sound => Verdict::Pass,
             _ => Verdict::Environment,
         })
     }

@@ -23,6 +23,7 @@ use growler_workloads::workload::{Executor, Generator, Service};
 
 pub(crate) use dynamodb::{DynamoDb, Tenancy, Windowed};
 pub(crate) use external::External;
+pub(crate) use external::handshake::try_client;
 
 /// What a successful set-up found.
 pub(crate) struct Prepared {

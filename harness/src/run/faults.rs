@@ -2,10 +2,13 @@
 
 use growler_nemesis::cluster::Cluster;
 use growler_nemesis::internal::Property;
-use growler_nemesis::{Plan, PlanRequest};
+use growler_nemesis::{Capability, Plan, PlanRequest};
+use rand::SeedableRng;
+use rand::rngs::ChaCha8Rng;
+use rand::seq::IndexedRandom;
 
 use crate::clock::nanoseconds;
-use crate::spec::{Target, TestSpec};
+use crate::spec::{Target, TestSpec, needs};
 
 /// The fraction of the main phase in which some fault should be active.
 const COVER: f64 = 0.4;
@@ -31,6 +34,26 @@ pub(crate) fn plan_for(
         }
         return Ok(plan);
     }
+    let mut plan = draw(spec, cluster, main_start_ns)?;
+    aim_custom_faults(&mut plan, spec);
+    Ok(plan)
+}
+
+/// Draws a target for each custom fault whose commands name a node. Only the cluster file tells which those are.
+fn aim_custom_faults(plan: &mut Plan, spec: &TestSpec) {
+    let Some(file) = spec.target.cluster() else { return };
+    let founders: Vec<_> = file.nodes.iter().filter(|(_, node)| !node.is_spare).collect();
+    let mut rng = ChaCha8Rng::seed_from_u64(spec.seeds.stream("custom-targets"));
+    for fault in &mut plan.faults {
+        let own = fault.detail["name"].as_str().and_then(|name| file.faults.get(name));
+        if needs(&fault.fault).contains(&Capability::Custom) && own.is_some_and(|own| own.is_per_node()) {
+            fault.targets.extend(founders.choose(&mut rng).map(|(name, _)| (*name).clone()));
+        }
+    }
+}
+
+/// A plan from the run's seed or recipe.
+fn draw(spec: &TestSpec, cluster: Option<&dyn Cluster>, main_start_ns: u64) -> anyhow::Result<Plan> {
     let main = nanoseconds(spec.load.time - spec.load.warm_up);
     let spares = cluster.map(Cluster::spares).unwrap_or_default();
     let request = PlanRequest {

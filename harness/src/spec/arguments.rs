@@ -11,13 +11,16 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use clap::{Arg, ArgAction, Args, Command, FromArgMatches, ValueHint};
-use growler_results::secrets::redacted;
+use growler_results::secrets::{REDACTED, is_secret, redacted};
 use growler_results::test_file::{TestFile, without_output};
 use growler_results::visible::without_secrets;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::options::{DISPLACES, TestOptions};
+
+/// The options whose values are `KEY=VALUE`, and which JSON and suite files hold as a table.
+pub(crate) const TABLES: [&str; 2] = ["set", "var"];
 
 static COMMAND: LazyLock<Command> = LazyLock::new(|| TestOptions::augment_args(Command::new("growler test")));
 
@@ -54,15 +57,32 @@ impl TestOptions {
 
 /// An option's value, or a word that holds it, without its secrets.
 pub(crate) fn stored_text(option: &str, text: &str) -> String {
+    if option == "var" {
+        let pair = text.strip_prefix("--var=").unwrap_or(text);
+        let Some((name, value)) = pair.split_once('=') else { return without_secrets(text) };
+        return format!("{}{}", &text[..text.len() - value.len()], stored_var(name, value));
+    }
     let kinds = TestOptions::definition(option).and_then(Arg::get_value_names).unwrap_or_default();
     // Elsewhere `NAME=VALUE` is no secret, whatever the name: `--set token-window=1m`.
     let may_assign_secrets = kinds.iter().any(|kind| matches!(kind.as_str(), "COMMAND" | "URL"));
     if may_assign_secrets { redacted(text) } else { without_secrets(text) }
 }
 
-/// An option's JSON value without its secrets.
+/// A variable's value without its secrets.
+fn stored_var(name: &str, value: &str) -> String {
+    if is_secret(name) && !value.is_empty() { REDACTED.to_owned() } else { redacted(value) }
+}
+
+/// An option's JSON value without its secrets. A single variable is the option `var.NAME`.
 pub(crate) fn stored(option: &str, value: &Value) -> Value {
+    if let Some((name, text)) = option.strip_prefix("var.").zip(scalar(value)) {
+        let kept = stored_var(name, &text);
+        return if kept == text { value.clone() } else { kept.into() };
+    }
     match value {
+        Value::Object(vars) if option == "var" => {
+            vars.iter().map(|(name, value)| (name, stored(&format!("var.{name}"), value))).collect()
+        }
         Value::String(text) => stored_text(option, text).into(),
         Value::Array(values) => values.iter().map(|value| stored(option, value)).collect(),
         Value::Object(pairs) => pairs.iter().map(|(key, value)| (key, stored(option, value))).collect(),
@@ -151,9 +171,14 @@ impl Arguments {
             Value::Bool(false) if is_flag => (),
             _ if is_flag => bail!("{name} must be true or false"),
             Value::Bool(_) => bail!("{name} needs a value, not true or false"),
-            Value::Object(settings) if name == "set" => {
+            Value::Object(settings) if TABLES.contains(&name) => {
                 for (key, value) in settings {
-                    let value = scalar(value).ok_or_else(|| anyhow!("the setting {key} needs one value"))?;
+                    let value = scalar(value).ok_or_else(|| {
+                        anyhow!(
+                            "the {} {key} needs one value",
+                            if name == "set" { "setting" } else { "variable" }
+                        )
+                    })?;
                     push(Some(format!("{key}={value}")));
                 }
             }
@@ -174,6 +199,12 @@ impl Arguments {
 
     pub(crate) fn has(&self, name: &str) -> bool {
         self.0.iter().any(|(known, _)| known == name)
+    }
+
+    /// Whether `--var` sets this variable.
+    pub(crate) fn has_var(&self, name: &str) -> bool {
+        let pairs = self.0.iter().filter(|(known, _)| known == "var");
+        pairs.filter_map(|(_, pair)| pair.as_deref()?.split_once('=')).any(|(known, _)| known == name)
     }
 
     pub(crate) fn get(&self, name: &str) -> Option<&str> {
@@ -201,11 +232,13 @@ impl Arguments {
         paths.map(|(name, _)| name).filter(|name| self.has(name)).collect()
     }
 
-    /// Removes what the overrides replace or displace. `--set` replaces only its own key.
+    /// Removes what the overrides replace or displace. `--set` and `--var` replace only their own key.
     pub(crate) fn make_room_for(&mut self, overrides: &Self) {
         let key = |value: &Option<String>| value.as_deref()?.split('=').next().map(str::to_owned);
         for (name, value) in &overrides.0 {
-            self.0.retain(|(known, old)| known != name || (name == "set" && key(old) != key(value)));
+            self.0.retain(|(known, old)| {
+                known != name || (TABLES.contains(&name.as_str()) && key(old) != key(value))
+            });
             if let Some((_, others)) = DISPLACES.iter().find(|(by, _)| by == name) {
                 self.0.retain(|(known, _)| {
                     !(others.contains(&known.as_str()) || excludes(name, known) || excludes(known, name))

@@ -9,9 +9,11 @@
 
 mod condition;
 mod membership;
+mod own_fault;
 mod signal;
 mod support;
 mod template_context;
+mod vars;
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
@@ -28,8 +30,10 @@ use super::{Endpoints, toml_file};
 use crate::mechanism::Mechanism;
 pub(crate) use condition::{Condition, HttpProbe};
 use membership::MembershipCommands;
+use own_fault::OwnFault;
 pub(crate) use support::needs;
 pub(crate) use template_context::{Addresses, Member, Ports, Variables};
+pub(crate) use vars::Vars;
 
 const FAILOVER: Duration = Duration::from_secs(3);
 
@@ -42,6 +46,7 @@ pub(crate) const CLIENT: &str = "client";
 pub(crate) struct ClusterFile {
     pub(crate) path: PathBuf,
     pub(crate) name: String,
+    pub(crate) vars: Vars,
     /// How long an election takes, or the detection of a dead node.
     pub(crate) failover: Duration,
     /// How long a command may take, and a node until it is ready.
@@ -51,6 +56,8 @@ pub(crate) struct ClusterFile {
     /// Run before the first node starts; `tear_down` runs after the last has ended.
     pub(crate) set_up: Option<String>,
     pub(crate) tear_down: Option<String>,
+    /// Run once, when all founders have become ready.
+    pub(crate) after_start: Option<String>,
     /// When this succeeds, all faults are healed and the run ends.
     pub(crate) halt_when: Option<Condition>,
     pub(crate) mechanisms: Vec<Mechanism>,
@@ -120,22 +127,13 @@ pub(crate) struct Commands {
     pub(crate) status: Option<String>,
 }
 
-/// `[faults.NAME]`: a custom fault.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct OwnFault {
-    pub(crate) begin: String,
-    /// Heals it. It may run more than once.
-    pub(crate) end: String,
-    /// Succeeds while the fault has an effect.
-    pub(crate) proof: Condition,
-}
-
 /// The file as it is written.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct Written {
     name: Option<String>,
+    #[serde(default)]
+    vars: Vars,
     #[serde(default, deserialize_with = "time")]
     failover: Option<Duration>,
     #[serde(default, deserialize_with = "time")]
@@ -143,6 +141,7 @@ struct Written {
     max_unavailable: Option<usize>,
     set_up: Option<Spanned<String>>,
     tear_down: Option<Spanned<String>>,
+    after_start: Option<Spanned<String>>,
     halt_when: Option<Spanned<Condition>>,
     #[serde(default)]
     network: NetworkKind,
@@ -150,7 +149,7 @@ struct Written {
     clocks: bool,
     #[serde(default)]
     disks: bool,
-    client: Option<String>,
+    client: Option<Spanned<String>>,
     membership: Option<Spanned<MembershipCommands>>,
     #[serde(default)]
     node: WrittenNode,
@@ -245,18 +244,21 @@ impl Text<'_> {
 }
 
 impl ClusterFile {
-    pub(crate) fn read(path: &Path) -> anyhow::Result<Self> {
+    /// Reads a file, with these values of `--var`.
+    pub(crate) fn read(path: &Path, vars: &[(String, String)]) -> anyhow::Result<Self> {
         let text = std::fs::read_to_string(path).with_context(|| format!("--cluster {}", path.display()))?;
-        Self::parse(path, &text)
+        Self::parse(path, &text, vars)
     }
 
-    fn parse(path: &Path, text: &str) -> anyhow::Result<Self> {
+    fn parse(path: &Path, text: &str, vars: &[(String, String)]) -> anyhow::Result<Self> {
         let text = Text { name: path.display().to_string(), text };
         let written: Written = toml_file::read(&text.name, text.text)?;
         let names: Vec<String> = written.nodes.keys().map(|name| name.get_ref().clone()).collect();
         if names.is_empty() {
             bail!("{}: no [nodes.NAME] section: a cluster needs at least one node", text.name);
         }
+        let vars = written.vars.with(vars).with_context(|| text.name.clone())?;
+        let example = |index, ports: &Ports| Variables::example(&names, index, ports, &vars);
         let mut nodes = BTreeMap::new();
         for (index, (name, own)) in written.nodes.into_iter().enumerate() {
             let at = text.at(&name);
@@ -274,7 +276,7 @@ impl ClusterFile {
             if matches!(node.ports, Some(WrittenPorts::Fixed(_))) && written.network == NetworkKind::Proxies {
                 bail!("{at}: fixed ports need `{}`", Mechanism::Namespaces.setting());
             }
-            let place = Variables::example(&names, index, &node.ports());
+            let place = example(index, &node.ports());
             nodes.insert(name.into_inner(), node.checked(&text, &at, &place)?);
         }
         let opted = [
@@ -290,27 +292,29 @@ impl ClusterFile {
         if written.network == NetworkKind::Namespaces && nodes.len() > SwitchNetwork::MAX_NODES {
             bail!("{}: namespaces hold at most {} nodes", text.name, SwitchNetwork::MAX_NODES);
         }
-        let first = Variables::example(&names, 0, &Ports::new());
+        let first = example(0, &Ports::new());
         for (name, fault) in &written.faults {
-            let OwnFault { begin, end, proof } = fault.get_ref();
-            let at = || format!("{}: faults.{name}", text.at(fault));
-            for command in [begin, end] {
-                first.fill(command).with_context(at)?;
+            let targets = if fault.get_ref().is_per_node() { nodes.len() } else { 1 };
+            for (index, node) in nodes.values().enumerate().take(targets) {
+                let checked = fault.get_ref().check(&example(index, &node.ports));
+                checked.with_context(|| format!("{}: faults.{name}", text.at(fault)))?;
             }
-            // A fault names no node, so its proof cannot read a log.
-            proof.check(&first, false).with_context(at)?;
         }
         let founders = nodes.values().filter(|node| !node.is_spare).count();
         let Some((index, founder)) = nodes.values().enumerate().find(|(_, node)| !node.is_spare) else {
             bail!("{}: every node is a spare", text.name);
         };
         if let Some(membership) = &written.membership {
-            let checked = membership.get_ref().check(&Variables::example(&names, index, &founder.ports));
+            let checked = membership.get_ref().check(&example(index, &founder.ports));
             checked.with_context(|| format!("{}: membership", text.at(membership)))?;
         }
         // Somebody else may depend on nodes that are not growler's own.
         let most = if are_ours(&nodes) { nodes.len() } else { (founders - 1) / 2 };
         let stem = path.file_stem().map(|stem| stem.to_string_lossy().into_owned());
+        let client = written.client.map(|command| {
+            let at = format!("{}: client", text.at(&command));
+            vars.fill_client(command.into_inner()).context(at)
+        });
         Ok(Self {
             path: path.to_owned(),
             name: written.name.or(stem).unwrap_or_else(|| "cluster".to_owned()),
@@ -319,9 +323,15 @@ impl ClusterFile {
             max_unavailable: written.max_unavailable.unwrap_or(most),
             set_up: text.template("set-up", written.set_up, &first)?,
             tear_down: text.template("tear-down", written.tear_down, &first)?,
+            after_start: text.template(
+                "after-start",
+                written.after_start,
+                &example(index, &founder.ports),
+            )?,
             halt_when: text.condition("halt-when", written.halt_when, &first, false)?,
             mechanisms,
-            client: written.client,
+            client: client.transpose()?,
+            vars,
             is_run_by_growler: true,
             nodes,
             faults: written.faults.into_iter().map(|(name, fault)| (name, fault.into_inner())).collect(),
@@ -339,7 +349,7 @@ impl ClusterFile {
     pub(crate) fn urls(&self) -> Vec<String> {
         let names: Vec<String> = self.nodes.keys().cloned().collect();
         let of = |(index, node): (usize, &Node)| {
-            Variables::example(&names, index, &node.ports).fill(&node.endpoint).ok()
+            Variables::example(&names, index, &node.ports, &self.vars).fill(&node.endpoint).ok()
         };
         self.nodes.values().enumerate().filter_map(of).collect()
     }

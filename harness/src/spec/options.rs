@@ -31,7 +31,7 @@ const OUTPUT: &str = "Output";
 pub(super) const DISPLACES: [(&str, &[&str]); 6] = [
     ("endpoint", &["bug", "streams-endpoint"]),
     ("cluster", &["wait", "table", "cacert", "bug", "streams-endpoint"]),
-    ("store", &["wait", "table", "cacert", "profile", "region", "streams-endpoint"]),
+    ("store", &["var", "wait", "table", "cacert", "profile", "region", "streams-endpoint"]),
     ("workload", &["promise"]),
     ("faults", &[]),
     ("plan", &[]),
@@ -54,6 +54,12 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = TARGET)]
     #[serde(serialize_with = "as_optional_path")]
     pub(crate) cluster: Option<PathBuf>,
+
+    /// Set a variable that the cluster file declares under `[vars]` (repeatable)
+    #[arg(long, value_name = "NAME=VALUE", value_parser = key_value, conflicts_with = "endpoint")]
+    #[arg(help_heading = TARGET, hide_short_help = true)]
+    #[serde(serialize_with = "as_table")]
+    pub(crate) var: Vec<(String, String)>,
 
     /// Send operations through this external client: see docs/guides/custom-clients.md#external-clients
     ///

@@ -52,7 +52,8 @@ impl TestSpec {
 
 fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<TestSpec> {
     check_values(options)?;
-    let mut file = options.cluster.as_deref().map(ClusterFile::read).transpose()?;
+    let mut file =
+        options.cluster.as_deref().map(|path| ClusterFile::read(path, &options.var)).transpose()?;
     let client = UserClient::of(options, file.as_ref(), linked)?;
     if let (Some(file), Some(linked)) = (&mut file, linked) {
         file.is_run_by_growler = linked.is_command;
@@ -147,6 +148,9 @@ fn each_once<'k>(named: impl Iterator<Item = &'k str>) -> anyhow::Result<Vec<Str
 }
 
 fn check_values(options: &TestOptions) -> anyhow::Result<()> {
+    if !options.var.is_empty() && options.cluster.is_none() {
+        bail!("--var sets a variable of a cluster file, and needs --cluster");
+    }
     if options.concurrency == 0 {
         bail!("--concurrency 0: at least one client is needed");
     }

@@ -2,6 +2,8 @@
 
 use growler_results::secrets::{REDACTED, is_secret, values};
 
+use super::Vars;
+
 /// Shorter values in the environment are taken for switches.
 const SHORTEST_VARIABLE: usize = 6;
 
@@ -34,6 +36,26 @@ impl Secrets {
                 all.push(value.into_owned());
             }
         }
+        Self::sorted(all)
+    }
+
+    /// Adds those among a cluster file's variables.
+    pub(crate) fn with(self, vars: &Vars) -> Self {
+        let mut all = self.0;
+        for (name, value) in vars.texts() {
+            all.extend(values(&value).into_iter().map(|secret| value[secret].to_owned()));
+            all.extend(
+                passwords(&value).flat_map(|password| [password.to_owned(), percent_decoded(password)]),
+            );
+            // A count or a switch, such as `num_tokens`, would be replaced wherever its digits occur.
+            if is_secret(&name) && (vars.is_text(&name) || value.len() >= SHORTEST_VARIABLE) {
+                all.push(value);
+            }
+        }
+        Self::sorted(all)
+    }
+
+    fn sorted(mut all: Vec<String>) -> Self {
         all.retain(|secret| !secret.is_empty());
         // One may contain another.
         all.sort_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));

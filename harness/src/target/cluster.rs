@@ -6,6 +6,7 @@
 //! in case growler is killed.
 
 mod command_runner;
+mod custom_faults;
 mod journal;
 mod layout;
 mod membership;
@@ -53,7 +54,7 @@ const EXITS_WITHIN: Duration = Duration::from_millis(50);
 
 pub(crate) struct OwnCluster {
     nodes: Arc<Nodes>,
-    pub(super) endpoints: Vec<Endpoint>,
+    pub(crate) endpoints: Vec<Endpoint>,
     pub(super) data: PathBuf,
     /// Removed once the processes are gone.
     _scratch: Scratch,
@@ -203,7 +204,10 @@ impl OwnCluster {
         Some(async move {
             loop {
                 if let Ok(said) = nodes.runner.holds("halt-when", &place, &when).await {
-                    return format!("{when} (halt-when) succeeded: {said}");
+                    return format!(
+                        "{when} (halt-when) succeeded: {}",
+                        nodes.file.vars.secrets().redact(&said)
+                    );
                 }
                 tokio::time::sleep(HALTS_WITHIN).await;
             }
@@ -231,9 +235,12 @@ impl Nodes {
         if let (Some(command), Some(place)) = (&self.file.set_up, self.places.values().next()) {
             self.runner.run("set-up", place, command).await.map_err(anyhow::Error::msg)?;
         }
-        let founders = self.file.nodes.iter().filter(|(_, node)| !node.is_spare);
-        for started in join_all(founders.map(|(node, _)| self.start_first(node))).await {
+        let mut founders = self.file.nodes.iter().filter(|(_, node)| !node.is_spare);
+        for started in join_all(founders.clone().map(|(node, _)| self.start_first(node))).await {
             started?;
+        }
+        if let (Some(command), Some((node, _))) = (&self.file.after_start, founders.next()) {
+            self.runner.run("after-start", self.place(node)?, command).await.map_err(anyhow::Error::msg)?;
         }
         Ok(())
     }
@@ -397,6 +404,10 @@ impl Processes for Nodes {
         self.processes.pid(node)
     }
 
+    fn log(&self, node: &str) -> Option<PathBuf> {
+        self.processes.log(node)
+    }
+
     fn note_disk(&self, node: &str, event: DiskEvent) {
         self.excuses.note(node, event);
     }
@@ -446,24 +457,5 @@ impl Roles for Nodes {
             answer.is_ok_and(|leads| leads.is_ok()).then(|| (node.clone(), Some(node.clone())))
         });
         join_all(asked).await.into_iter().flatten().collect()
-    }
-}
-
-#[async_trait]
-impl CustomFaults for Nodes {
-    async fn begin(&self, name: &str) -> Result<(), ClusterError> {
-        self.runner.fault(&self.places, name, "begin").await
-    }
-
-    async fn end(&self, name: &str) -> Result<(), ClusterError> {
-        self.runner.fault(&self.places, name, "end").await
-    }
-
-    async fn shows(&self, name: &str) -> bool {
-        let proof = self.file.faults.get(name).map(|fault| &fault.proof);
-        match (proof, self.places.values().next()) {
-            (Some(proof), Some(place)) => self.runner.holds("proof", place, proof).await.is_ok(),
-            _ => false,
-        }
     }
 }

@@ -13,6 +13,8 @@ use crate::stage::{FaultId, Stage};
 #[serde(rename_all = "kebab-case")]
 enum Role {
     Leader,
+    /// The node whose log line began the fault.
+    Logger,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -22,6 +24,8 @@ struct Fields {
     pick: u64,
     /// The plan index of the fault whose targets this one shares.
     like: Option<FaultId>,
+    /// Set by the nemesis, once `after_log` is met.
+    logged_by: Option<NodeName>,
 }
 
 /// How a fault chooses its targets.
@@ -83,6 +87,11 @@ impl Selector {
             let met =
                 stage.met(other).ok_or_else(|| no_node("?", "the fault that it follows hit no node"))?;
             return Ok(Injected { targets: met, detail: self.detail.clone() });
+        }
+        if self.fields.role == Some(Role::Logger) {
+            let node = self.fields.logged_by.clone();
+            let node = node.ok_or_else(|| no_node("?", "the role `logger` needs `after_log`"))?;
+            return Ok(Injected { targets: vec![node], detail: self.detail.clone() });
         }
         let nodes = stage.cluster().nodes();
         let Some(Role::Leader) = self.fields.role else {

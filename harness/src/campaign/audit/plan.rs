@@ -160,6 +160,7 @@ impl Plan {
         // TOML reads these JSON values as the same.
         for (name, sharing, value) in &options.0 {
             match sharing {
+                _ if *name == "var" => writeln!(text, "var = {}", inline_table(value))?,
                 Sharing::Same | Sharing::Deadline(..) => writeln!(text, "{name} = {value}")?,
                 Sharing::First => writeln!(first, "{name} = {value}")?,
                 Sharing::Cap(unit) => {
@@ -220,6 +221,13 @@ fn in_first_region(guarantee: &Guarantee, options: &RunOptions) -> anyhow::Resul
     let endpoints = Endpoints::parse(&given.unwrap_or_default())?;
     let is_global = guarantee.description().is_some_and(|workload| workload.regions().is_some());
     Ok((!is_global && !endpoints.regions.is_empty()).then(|| endpoints.values_in_first_region()))
+}
+
+/// A list of `NAME=VALUE` as a TOML table.
+fn inline_table(pairs: &serde_json::Value) -> String {
+    let pairs = pairs.as_array().into_iter().flatten().filter_map(|pair| pair.as_str()?.split_once('='));
+    let entries: Vec<_> = pairs.map(|(name, value)| format!("{} = {}", json!(name), json!(value))).collect();
+    format!("{{ {} }}", entries.join(", "))
 }
 
 #[cfg(test)]

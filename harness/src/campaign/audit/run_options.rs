@@ -25,6 +25,7 @@ pub(super) enum Sharing {
 /// The options, by their long names.
 const PASSED: &[(&str, Sharing)] = &[
     ("wait", Sharing::First),
+    ("var", Sharing::Same),
     ("table", Sharing::Same),
     ("cacert", Sharing::Same),
     ("profile", Sharing::Same),

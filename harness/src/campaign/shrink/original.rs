@@ -208,6 +208,13 @@ fn open(path: &Path) -> anyhow::Result<RunFolder> {
 
 fn check_secrets(arguments: &Arguments, test: &TestFile) -> anyhow::Result<()> {
     let listed = test.options.get("redacted").and_then(Value::as_array).into_iter().flatten();
+    let mut vars = listed.clone().filter_map(|name| name.as_str()?.strip_prefix("var."));
+    if let Some(name) = vars.find(|name| arguments.has_var(name)) {
+        bail!(
+            "the run's --var {name} held a secret, which was not stored; give it again after the other \
+             options: -- --var {name}=VALUE"
+        );
+    }
     let marked = compat::redacted_option(arguments);
     match listed.filter_map(Value::as_str).chain(marked).find(|name| arguments.has(name)) {
         Some(name) => bail!(
@@ -241,8 +248,11 @@ fn locate_files(arguments: &mut Arguments, test: &TestFile, run: &Path) {
 
 fn check_commands(arguments: &Arguments, allowed: bool) -> anyhow::Result<()> {
     let client = arguments.get("client").map(|command| format!("the client `{command}`"));
-    let cluster = arguments.get("cluster").map(|file| format!("the commands in {file}"));
     let model = arguments.get("model-command").map(|command| format!("the model `{command}`"));
+    // A variable's value becomes part of a command, so a trusted file is not enough.
+    let vars: Vec<_> = arguments.words().into_iter().filter(|word| word.starts_with("--var=")).collect();
+    let vars = if vars.is_empty() { String::new() } else { format!(" with `{}`", vars.join("` `")) };
+    let cluster = arguments.get("cluster").map(|file| format!("the commands in {file}{vars}"));
     let commands: Vec<String> = client.into_iter().chain(model).chain(cluster).collect();
     if !allowed && !commands.is_empty() {
         bail!("repeating this run executes {}; add --allow-commands if you trust it", commands.join(" and "));

@@ -3,7 +3,7 @@
 use anyhow::{Context, anyhow, bail};
 use serde_json::{Value, json};
 
-use super::matrix::{FlatOptions, PlannedRow};
+use super::matrix::{FlatOptions, PlannedRow, table_entry};
 use crate::spec::{Arguments, TestOptions, TestSpec, What, proposal};
 
 /// The options that the suite sets itself, and what to do instead.
@@ -32,8 +32,8 @@ pub(super) fn checked(row: &PlannedRow, seeds: &[u64]) -> anyhow::Result<Argumen
 pub(super) fn written(options: &FlatOptions) -> anyhow::Result<Arguments> {
     let mut arguments = Arguments::default();
     for (name, value) in options {
-        if let Some(setting) = name.strip_prefix("set.") {
-            arguments.add("set", &json!({ setting: value }))?;
+        if let Some((table, key)) = table_entry(name) {
+            arguments.add(table, &json!({ key: value }))?;
             continue;
         }
         if let Some((_, why)) = RESERVED.iter().find(|(reserved, _)| reserved == name) {

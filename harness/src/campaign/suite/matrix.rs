@@ -2,7 +2,7 @@
 //! option of the matrix changing fastest.
 //!
 //! A row's options are those of `[defaults]`, overridden by those of the test, and those of its combination.
-//! Settings of the store are merged one by one, and named `set.NAME` here.
+//! Settings of the store and variables of a cluster file are merged one by one, and named `set.NAME` and `var.NAME` here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,8 +11,8 @@ use growler_results::suite::Row;
 use serde_json::Value;
 
 use super::file::{File, Options, Test};
-use crate::spec::stored;
 use crate::spec::toml_file::line_of;
+use crate::spec::{TABLES, stored};
 
 /// The most runs of a suite. More are probably a typo.
 pub(super) const RUNS_MAX: usize = 10_000;
@@ -58,17 +58,19 @@ pub(super) fn rows(file: &File, name: &str, text: &str, seeds: usize) -> anyhow:
 /// Options with settings under `set`, as `suite.json` shows them.
 fn nested(options: &FlatOptions) -> serde_json::Map<String, Value> {
     let mut nested = serde_json::Map::new();
-    let mut settings = serde_json::Map::new();
     for (name, value) in options {
-        match name.strip_prefix("set.") {
-            Some(setting) => settings.insert(setting.to_owned(), value.clone()),
-            None => nested.insert(name.clone(), stored(name, value)),
-        };
-    }
-    if !settings.is_empty() {
-        nested.insert("set".to_owned(), Value::Object(settings));
+        let value = stored(name, value);
+        match table_entry(name) {
+            Some((table, key)) => nested.entry(table).or_insert(Value::Null)[key] = value,
+            None => _ = nested.insert(name.clone(), value),
+        }
     }
     nested
+}
+
+/// Splits `set.NAME` or `var.NAME`.
+pub(super) fn table_entry(option: &str) -> Option<(&str, &str)> {
+    option.split_once('.').filter(|(table, _)| TABLES.contains(table))
 }
 
 struct Entry {
@@ -91,15 +93,18 @@ impl Source<'_> {
             let line = line_of(self.text, option);
             let option = option.get_ref().clone();
             match value {
-                Value::Object(settings) if option == "set" => {
+                Value::Object(settings) if TABLES.contains(&option.as_str()) => {
                     flat.extend(settings.iter().map(|(setting, value)| Entry {
-                        option: format!("set.{setting}"),
+                        option: format!("{option}.{setting}"),
                         value: value.clone(),
                         line,
                     }));
                 }
                 _ if option == "set" => {
                     bail!("{}:{line}: set must be a table of settings: set = {{ name = value }}", self.name)
+                }
+                _ if option == "var" => {
+                    bail!("{}:{line}: var must be a table of variables: var = {{ name = value }}", self.name)
                 }
                 value => flat.push(Entry { option, value: value.clone(), line }),
             }
@@ -127,7 +132,7 @@ impl Source<'_> {
             let mut name = test.name.get_ref().clone();
             let mut options = options.clone();
             for (option, value) in combination {
-                let short = option.strip_prefix("set.").unwrap_or(option);
+                let short = table_entry(option).map_or(option, |(_, key)| key);
                 name = format!("{name} {short}={}", words(&stored(option, value)));
                 options.insert(option.to_owned(), value.clone());
             }

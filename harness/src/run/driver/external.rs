@@ -6,6 +6,7 @@
 
 mod binding;
 mod client;
+pub(super) mod handshake;
 mod linked;
 mod log;
 mod pool;

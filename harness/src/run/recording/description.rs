@@ -37,8 +37,11 @@ pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
 fn options(spec: &TestSpec) -> Map<String, Value> {
     let mut options = spec.options.to_json();
     options.retain(|name, _| !NOT_SETTINGS.contains(&name.as_str()));
-    let has_secret = options.iter().filter(|(name, value)| stored(name, value) != **value);
-    let redacted: Vec<_> = has_secret.map(|(name, _)| name.clone()).collect();
+    // A replay needs only the secret variables again.
+    let vars = spec.options.var.iter().map(|(name, value)| (format!("var.{name}"), json!(value)));
+    let given = options.clone().into_iter().filter(|(name, _)| name != "var").chain(vars);
+    let has_secret = given.filter(|(name, value)| stored(name, value) != *value);
+    let redacted: Vec<_> = has_secret.map(|(name, _)| name).collect();
     if !redacted.is_empty() {
         options.insert("redacted".to_owned(), json!(redacted));
     }
@@ -54,9 +57,12 @@ fn resolved(spec: &TestSpec) -> Vec<(&'static str, Value)> {
     let store = spec.target.store();
     let catch_up = spec.deadlines.catch_up;
     let [max_requests, max_write_units, max_read_units] = spec.load.caps;
+    let vars = spec.target.cluster().map(|file| file.vars.clone()).unwrap_or_default();
+    let client = spec.client.as_ref().and_then(UserClient::command);
     vec![
+        ("var", json!(Some(vars.texts()).filter(|texts| !texts.is_empty()))),
         ("workload", json!(spec.workload.name)),
-        ("client", json!(spec.client.as_ref().and_then(UserClient::command))),
+        ("client", json!(client.map(|command| vars.secrets().redact(command)))),
         ("table", json!(spec.target.access().and_then(|access| access.table.as_ref()))),
         ("store", json!(store.map(|store| store.style.name()))),
         ("nodes", json!(store.map(|store| store.nodes))),

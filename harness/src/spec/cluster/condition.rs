@@ -148,7 +148,15 @@ mod tests {
     fn matches(text: &str, page: &str) -> bool {
         let Condition::Http(asked) = condition(text).unwrap() else { panic!("{text} is no page") };
         asked
-            .matches(&Variables::example(&["n1".to_owned(), "n2".to_owned()], 1, &Default::default()), page)
+            .matches(
+                &Variables::example(
+                    &["n1".to_owned(), "n2".to_owned()],
+                    1,
+                    &Default::default(),
+                    &Default::default(),
+                ),
+                page,
+            )
             .unwrap()
     }
 

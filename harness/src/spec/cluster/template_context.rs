@@ -13,6 +13,11 @@ use minijinja::value::Serde;
 use minijinja::{Environment, UndefinedBehavior, Value};
 use serde::Serialize;
 
+use super::Vars;
+
+/// The variables that describe one node, or leave one out.
+const OF_NODE: [&str; 8] = ["node", "index", "ip", "address", "port", "data", "log", "peers"];
+
 /// Where a node listens, by the names of its ports.
 pub(crate) type Addresses = BTreeMap<String, SocketAddr>;
 
@@ -51,6 +56,8 @@ pub(crate) struct Variables {
     /// In the command of a membership change: another member, which is running.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) via: Option<Member>,
+    /// The file's parameters.
+    pub(crate) vars: Vars,
 }
 
 impl Member {
@@ -62,10 +69,26 @@ impl Member {
 
 impl Variables {
     /// The context of the member at `index`, from 0. `members` has the addresses that it must use.
-    pub(crate) fn of(members: Vec<Member>, index: usize, [data, log, shared, growler]: [String; 4]) -> Self {
+    pub(crate) fn of(
+        members: Vec<Member>,
+        index: usize,
+        [data, log, shared, growler]: [String; 4],
+        vars: &Vars,
+    ) -> Self {
         let own = members[index].clone();
         let peers = members.iter().filter(|member| member.node != own.node).cloned().collect();
-        Self { own, data, log, shared, growler, peers, members, joining: false, via: None }
+        Self {
+            own,
+            data,
+            log,
+            shared,
+            growler,
+            peers,
+            members,
+            joining: false,
+            via: None,
+            vars: vars.clone(),
+        }
     }
 
     /// Keeps only these other nodes among its peers and members.
@@ -80,22 +103,34 @@ impl Variables {
     }
 
     /// A context with example addresses, for checking templates.
-    pub(super) fn example(names: &[String], index: usize, ports: &Ports) -> Self {
+    pub(super) fn example(names: &[String], index: usize, ports: &Ports, vars: &Vars) -> Self {
         let ip = Ipv4Addr::LOCALHOST;
         let address: Addresses = ports.keys().map(|port| (port.clone(), SocketAddr::from((ip, 1)))).collect();
         let members =
             names.iter().zip(1..).map(|(name, index)| Member::new(name, index, ip, address.clone()));
-        Self::of(members.collect(), index, ["data", "log", "shared", "growler"].map(str::to_owned))
+        Self::of(members.collect(), index, ["data", "log", "shared", "growler"].map(str::to_owned), vars)
     }
 
     /// Renders a template. An undefined variable is an error.
     pub(crate) fn fill(&self, template: &str) -> anyhow::Result<String> {
-        let mut environment = Environment::new();
-        environment.set_undefined_behavior(UndefinedBehavior::Strict);
-        environment.render_str(template, Value::from(Serde(self))).map_err(|e| {
+        environment().render_str(template, Value::from(Serde(self))).map_err(|e| {
             let known: Vec<&str> = self.own.address.keys().map(String::as_str).collect();
             let ports = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
-            anyhow!("`{template}`: {}; the node {} has the ports: {ports}", e.kind(), self.own.node)
+            let names = Vec::from_iter(self.vars.texts().into_keys()).join(", ");
+            let vars = if names.is_empty() { names } else { format!("; [vars] has: {names}") };
+            anyhow!("`{template}`: {}; the node {} has the ports: {ports}{vars}", e.kind(), self.own.node)
         })
     }
+}
+
+pub(super) fn environment() -> Environment<'static> {
+    let mut environment = Environment::new();
+    environment.set_undefined_behavior(UndefinedBehavior::Strict);
+    environment
+}
+
+/// Whether a template uses a variable of the node for which it is rendered.
+pub(super) fn names_node(template: &str) -> bool {
+    let used = environment().template_from_str(template).map(|template| template.undeclared_variables(false));
+    used.is_ok_and(|used| OF_NODE.iter().any(|name| used.contains(*name)))
 }

@@ -14,7 +14,7 @@ env = { LEVEL = "debug" }
 "#;
 
 fn parse(text: &str) -> anyhow::Result<ClusterFile> {
-    ClusterFile::parse(Path::new("three.toml"), text)
+    ClusterFile::parse(Path::new("three.toml"), text, &[])
 }
 
 fn wrong(text: &str) -> String {

@@ -205,4 +205,8 @@ impl Processes for NodeProcesses {
     fn pid(&self, name: &str) -> Option<u32> {
         self.node(name, "watch").ok()?.process.pid(name)
     }
+
+    fn log(&self, name: &str) -> Option<PathBuf> {
+        self.node(name, "watch").ok()?.process.log(name)
+    }
 }

@@ -106,15 +106,22 @@ impl CommandRunner {
         }
     }
 
+    /// Messages quote commands and their output, and are stored with the run.
+    fn redact(&self, text: &str) -> String {
+        self.file.vars.secrets().redact(text)
+    }
+
     /// Runs a command to its end, and returns its output.
     async fn execute(&self, command: &str, mut shell: Command) -> Result<String, Failure> {
+        shell.args(["-c", command]);
+        let command = self.redact(command);
         let not_run = |e: std::io::Error| Failure {
             reason: format!("`{command}` cannot be run: {e}"),
             shortage: shortage::of_os_error(e.raw_os_error()),
         };
         let mut said = self.output_file().map_err(not_run)?;
         let (out, error) = (said.try_clone(), said.try_clone());
-        shell.args(["-c", command]).current_dir(self.file.folder()).process_group(0).kill_on_drop(true);
+        shell.current_dir(self.file.folder()).process_group(0).kill_on_drop(true);
         shell.stdin(Stdio::null());
         shell.stdout(out.map_err(not_run)?).stderr(error.map_err(not_run)?);
         let mut child = shell.spawn().map_err(not_run)?;
@@ -134,7 +141,7 @@ impl CommandRunner {
         if status.success() {
             return Ok(said);
         }
-        let said: String = said.chars().take(QUOTED_MAX).collect();
+        let said: String = self.redact(&said).chars().take(QUOTED_MAX).collect();
         Err(Failure {
             reason: format!("`{command}` failed ({status}): {said}"),
             shortage: shortage::in_output(&said),
@@ -154,7 +161,8 @@ impl CommandRunner {
         let Some(journal) = &self.journal else { return Ok(Vec::new()) };
         let mut mended = Vec::new();
         for (what, command) in journal.broken() {
-            tracing::warn!("an earlier run was killed after `{what}`: healing with `{command}`");
+            let shown = self.redact(&command);
+            tracing::warn!("an earlier run was killed after `{what}`: healing with `{shown}`");
             let wrong = |e| {
                 let path = journal.path.display();
                 anyhow::anyhow!(
@@ -164,7 +172,7 @@ impl CommandRunner {
             };
             self.execute(&command, Command::new("sh")).await.map_err(|e| wrong(e.reason))?;
             journal.is_mended(&what)?;
-            mended.push(format!("healed `{what}` with `{command}`"));
+            mended.push(format!("healed `{what}` with `{shown}`"));
         }
         Ok(mended)
     }
@@ -207,7 +215,8 @@ impl CommandRunner {
                     .map_err(|e| Failure { reason: format!("{what}: {}", e.reason), ..e })
             }
             Condition::Http(page) => {
-                self.probe_http(place, page).await.map_err(|e| format!("{what}: {e}").into())
+                let probed = self.probe_http(place, page).await;
+                probed.map_err(|e| format!("{what}: {}", self.redact(&e)).into())
             }
             Condition::Log(text) => {
                 let from = self.logged.lock().get(&place.own.node).copied().unwrap_or(0);
@@ -316,7 +325,7 @@ impl CommandRunner {
     ) -> Result<(), ClusterError> {
         let wrong = |why: &str| error(action, &place.own.node, why);
         self.run(action, place, order).await.map_err(|why| wrong(&why))?;
-        let order = place.fill(order).unwrap_or_default();
+        let order = self.redact(&place.fill(order).unwrap_or_default());
         self.await_state(place, wanted).await.map_err(|how| wrong(&format!("`{order}` succeeded, but {how}")))
     }
 
@@ -410,18 +419,19 @@ impl CommandRunner {
         }
     }
 
-    /// Begins or ends a custom fault.
+    /// Begins or ends a custom fault, with this node's variables.
     pub(super) async fn fault(
         &self,
-        places: &BTreeMap<NodeName, Variables>,
+        place: &Variables,
         name: &str,
         what: &'static str,
     ) -> Result<(), ClusterError> {
         let wrong = |why: &str| error(what, name, why);
-        let (Some(fault), Some(place)) = (self.file.faults.get(name), places.values().next()) else {
+        let Some(fault) = self.file.faults.get(name) else {
             return Err(wrong("the cluster file has no such fault"));
         };
-        let noted = format!("fault {name}");
+        let on = if fault.is_per_node() { format!(" on {}", place.own.node) } else { String::new() };
+        let noted = format!("fault {name}{on}");
         if what == "begin" {
             let end = place.fill(&fault.end).map_err(|e| wrong(&format!("{e:#}")))?;
             self.breaks(&noted, &end).map_err(|e| wrong(&e.to_string()))?;

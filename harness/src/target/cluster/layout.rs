@@ -69,7 +69,7 @@ pub(super) fn places(
         std::fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
         let folders = [paths.of(&folder)?, paths.of(&logs[own])?, paths.of(data)?, program.clone()];
         let members = file.nodes.keys().zip(1..).map(seen).collect();
-        places.insert(own.clone(), Variables::of(members, index, folders));
+        places.insert(own.clone(), Variables::of(members, index, folders, &file.vars));
     }
     Ok(places)
 }

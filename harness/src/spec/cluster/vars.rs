@@ -1,0 +1,92 @@
+//! `[vars]` in a cluster file: its parameters, with defaults that `--var NAME=VALUE` overrides.
+
+use std::collections::BTreeMap;
+
+use anyhow::{anyhow, bail};
+use minijinja::context;
+use minijinja::value::Serde;
+use serde::{Deserialize, Serialize};
+
+use super::template_context::environment;
+use crate::spec::{Secrets, proposal};
+
+/// A parameter keeps the type of its default, so that `{% if vars.NAME %}` is false after `--var NAME=false`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(untagged, expecting = "a variable's default must be a string, a number or a boolean")]
+enum Var {
+    Boolean(bool),
+    Integer(i64),
+    Float(f64),
+    Text(String),
+}
+
+impl Var {
+    /// Parses a value of the same type. The error names the type.
+    fn parse_like(&self, text: &str) -> Result<Self, &'static str> {
+        match self {
+            Self::Boolean(_) => text.parse().map(Self::Boolean).map_err(|_| "true or false"),
+            Self::Integer(_) => text.parse().map(Self::Integer).map_err(|_| "an integer"),
+            Self::Float(_) => text.parse().map(Self::Float).map_err(|_| "a number"),
+            Self::Text(_) => Ok(Self::Text(text.to_owned())),
+        }
+    }
+
+    fn text(&self) -> String {
+        match self {
+            Self::Boolean(value) => value.to_string(),
+            Self::Integer(value) => value.to_string(),
+            Self::Float(value) => value.to_string(),
+            Self::Text(value) => value.clone(),
+        }
+    }
+}
+
+/// The parameters by name.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Vars(BTreeMap<String, Var>);
+
+impl Vars {
+    /// These defaults, overridden by the values of `--var`.
+    pub(super) fn with(mut self, given: &[(String, String)]) -> anyhow::Result<Self> {
+        let is_identifier = |name: &str| {
+            name.starts_with(|c: char| c.is_ascii_alphabetic())
+                && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+        };
+        // A template would read `vars.a-b` as a subtraction.
+        if let Some(name) = self.0.keys().find(|name| !is_identifier(name)) {
+            bail!("a variable cannot be called `{name}`: use a letter, then letters, digits and underscores");
+        }
+        for (name, text) in given {
+            let Some(var) = self.0.get_mut(name) else {
+                let names: Vec<_> = self.0.keys().map(String::as_str).collect();
+                let hint = if names.is_empty() { "it is empty".to_owned() } else { proposal(name, &names) };
+                bail!("--var {name}: [vars] has no such variable; {hint}");
+            };
+            *var = var.parse_like(text).map_err(|kind| anyhow!("--var {name}: expected {kind}"))?;
+        }
+        Ok(self)
+    }
+
+    /// Each value as `--var` would give it. Secrets are included.
+    pub(crate) fn texts(&self) -> BTreeMap<String, String> {
+        self.0.iter().map(|(name, var)| (name.clone(), var.text())).collect()
+    }
+
+    pub(crate) fn is_text(&self, name: &str) -> bool {
+        matches!(self.0.get(name), Some(Var::Text(_)))
+    }
+
+    pub(crate) fn secrets(&self) -> Secrets {
+        Secrets::default().with(self)
+    }
+
+    /// Renders the file's `client`. Without variables it is no template: older files may have braces in it.
+    pub(super) fn fill_client(&self, command: String) -> anyhow::Result<String> {
+        if self.0.is_empty() {
+            return Ok(command);
+        }
+        let filled =
+            environment().render_str(&command, context! { vars => minijinja::Value::from(Serde(self)) });
+        filled.map_err(|e| anyhow!("`{command}`: {}; a client's command has only `vars`", e.kind()))
+    }
+}
