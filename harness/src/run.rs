@@ -26,6 +26,7 @@ mod load;
 mod overload;
 mod phases;
 mod placement;
+mod power_losses;
 mod progress;
 pub(crate) mod recording;
 mod recovery;

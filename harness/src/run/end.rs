@@ -189,6 +189,7 @@ fn end(run: &mut Run, history: &History<'_>, evaluation: &Evaluation) -> RunEnd 
 fn take_notes(run: &mut Run) -> Vec<Note> {
     let mut notes = std::mem::take(&mut run.notes.typed);
     notes.extend(run.notes.warnings.drain(..).map(Note::remark));
+    notes.extend(run.notes.plan.as_ref().and_then(super::power_losses::note));
     if !run.spec.target.runs_nodes() {
         notes.push(Note::new(NoteKind::NodesNotWatched, RunEnd::UNWATCHED));
     }

@@ -1,0 +1,115 @@
+//! What a power loss keeps in a real run, for each way of writing and syncing.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::runs::namespaces::is_skipped;
+use crate::support::{growler, json, latest, stderr, stdout};
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+
+const DURABLE: [&str; 11] = [
+    "write, fsync",
+    "write, fdatasync",
+    "write, fsync of another descriptor",
+    "O_SYNC",
+    "O_DSYNC",
+    "RWF_DSYNC",
+    "O_DIRECT, O_DSYNC",
+    "append, fdatasync",
+    "mmap, msync",
+    "mmap, fdatasync",
+    "fsync, rename",
+];
+
+const VOLATILE: [&str; 7] =
+    ["write", "write, sync_file_range", "O_DIRECT", "append", "mmap", "mmap, MS_ASYNC", "mmap, munmap"];
+
+/// Runs the example plan of one power loss. Returns the results and the output.
+fn lose_power(directory: &Path, cluster: &str, options: &[&str]) -> (Value, String) {
+    let plan = format!("{ROOT}/examples/plans/one-power-loss.json");
+    let output = growler(&["test", "--workload", "set", "--cluster", cluster, "--plan", &plan])
+        .args([
+            "--time",
+            "4s",
+            "--rate",
+            "100",
+            "--concurrency",
+            "2",
+            "--recovery",
+            "60s",
+            "--check-time",
+            "60s",
+        ])
+        .args(["--keys", "2", "--min-ok", "1", "--min-exposure", "0", "--min-sensitivity", "0"])
+        .args(options)
+        .current_dir(directory)
+        .output()
+        .unwrap();
+    let said = stdout(&output) + &stderr(&output);
+    assert!(matches!(output.status.code(), Some(0 | 1)), "{said}");
+    (json(&latest(&directory.join("runs")).join("results.json")), said)
+}
+
+#[test]
+fn a_first_power_loss_keeps_exactly_what_was_synced() {
+    if is_skipped(&["fuse"]) {
+        return;
+    }
+    for flag in ["", "syncfs"] {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
+        let support = format!("{ROOT}/harness/tests/support");
+        let cluster = format!(
+            r#"disks = true
+            client = "exec python3 '{support}/file_client.py' ."
+            [nodes.n1]
+            ports = ["client"]
+            run = "exec python3 '{support}/writing_node.py' {{{{ data }}}} . {{{{ port.client }}}} {flag}""#
+        );
+        fs::write(path("cluster.toml"), cluster).unwrap();
+        let (_, said) = lose_power(directory.path(), "cluster.toml", &[]);
+        assert!(!said.contains("discarded nothing"), "{said}");
+
+        let written: u64 = fs::read_to_string(path("written")).unwrap().trim().parse().unwrap();
+        let survived: BTreeMap<String, u64> = serde_json::from_value(json(&path("survived.json"))).unwrap();
+        let context = format!("{written} written {flag}: {survived:#?}");
+        for way in DURABLE {
+            assert!(survived[way] >= written, "{way}: {context}");
+        }
+        for way in VOLATILE {
+            assert!((1..written).contains(&survived[way]), "{way}: {context}");
+        }
+        assert_eq!(survived["rename"], 0, "the file is empty: {context}");
+        assert_eq!(survived["mmap, before the main phase"], 1, "{context}");
+        if path("syncfs").exists() {
+            assert_eq!(survived["mmap, before syncfs"], 1, "{context}");
+            assert!(VOLATILE.iter().all(|way| survived[*way] >= 19), "{context}");
+        }
+    }
+}
+
+#[test]
+fn the_verdict_says_that_a_power_loss_discarded_nothing() {
+    if is_skipped(&["fuse"]) {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    // It writes to its disk only before the main phase.
+    let cluster = format!(
+        r#"disks = true
+        client = "exec python3 '{ROOT}/examples/clients/mmap_client.py'"
+        [nodes.n1]
+        ports = ["client"]
+        run = "date > {{{{ data }}}}/started; exec python3 '{ROOT}/examples/servers/mmap_server.py' {{{{ shared }}}} {{{{ port.client }}}} none""#
+    );
+    fs::write(directory.path().join("cluster.toml"), cluster).unwrap();
+    let (results, said) = lose_power(directory.path(), "cluster.toml", &[]);
+    let note = "the power loss discarded nothing";
+    assert!(results["verdict"] == "pass" && said.contains(note), "{said}");
+    assert!(results["notes"].to_string().contains(note), "{results}");
+}
