@@ -39,6 +39,8 @@ class Row:
     fraction: Fraction = Fraction(1)
     client: str = ""
     env: dict[str, str] = field(default_factory=dict)
+    # The name of a file in examples/plans.
+    plan: str = ""
 
 
 # Each client is a Python process, and the machine may have two cores.
@@ -64,6 +66,8 @@ ROWS = {
     "postgres-read-committed": Row("postgres", TRANSACTIONS, ("G-single", "G-nonadjacent", "G2-item", "fractured-read", "lost-update", "internal"),
                                    client="postgres_client.py read-committed", env={"PGUSER": "postgres"}),
     "postgres-serializable": Row("postgres", TRANSACTIONS),
+    "mmap": Row("mmap", "--workload set --time 6s --rate 300 --concurrency 4", ("lost-element",), plan="one-power-loss"),
+    "mmap-msync": Row("mmap", "--workload set --time 6s --rate 300 --concurrency 4 --var sync=msync", plan="one-power-loss"),
     "dynalite": Row("dynalite", f"--workload set --faults power-loss --time 20s {LIGHT}", ("lost-element",)),
     "store": Row("growler-namespaces", "--workload register --time 40s --concurrency 12 --recovery 30s "
                  "--faults partition,packet,kill,pause,clock,power-loss,disk-error,corrupt"),
@@ -144,6 +148,8 @@ def test(growler: str, out: Path, name: str, seed: int, options: list[str], env:
 def test_row(growler: str, out: Path, name: str, seed: int) -> Run:
     row = ROWS[name]
     options = ["--cluster", str(EXAMPLES / f"clusters/{row.cluster}.toml"), *row.options.split()]
+    if row.plan:
+        options += ["--plan", str(EXAMPLES / f"plans/{row.plan}.json")]
     if row.client:
         script, *arguments = row.client.split()
         options += ["--client", shlex.join([PYTHON, str(EXAMPLES / "clients" / script), *arguments])]

@@ -94,6 +94,20 @@ fn a_first_power_loss_keeps_exactly_what_was_synced() {
 }
 
 #[test]
+fn the_mmap_example_loses_writes_unless_it_calls_msync() {
+    if is_skipped(&["fuse"]) {
+        return;
+    }
+    let (directory, cluster) = (tempfile::tempdir().unwrap(), format!("{ROOT}/examples/clusters/mmap.toml"));
+    let (results, said) = lose_power(directory.path(), &cluster, &[]);
+    assert!(results["verdict"] == "violation" && said.contains("lost-element"), "{said}");
+    assert!(!said.contains("discarded nothing"), "{said}");
+
+    let (results, said) = lose_power(directory.path(), &cluster, &["--var", "sync=msync"]);
+    assert_eq!(results["verdict"], "pass", "{said}");
+}
+
+#[test]
 fn the_verdict_says_that_a_power_loss_discarded_nothing() {
     if is_skipped(&["fuse"]) {
         return;
