@@ -43,6 +43,7 @@ class Row:
     plan: str = ""
 
 
+ZOOKEEPER = "--workload register --time 30s --rate 100 --concurrency 6 --keys 4 --timeout 1s --recovery 60s"
 # Each client is a Python process, and the machine may have two cores.
 LIGHT = "--concurrency 9 --rate 300"
 # A rate would leave too few concurrent writes.
@@ -68,6 +69,8 @@ ROWS = {
     "postgres-serializable": Row("postgres", TRANSACTIONS),
     "mmap": Row("mmap", "--workload set --time 6s --rate 300 --concurrency 4", ("lost-element",), plan="one-power-loss"),
     "mmap-msync": Row("mmap", "--workload set --time 6s --rate 300 --concurrency 4 --var sync=msync", plan="one-power-loss"),
+    "zookeeper": Row("zookeeper", ZOOKEEPER, ("stale-read",), plan="isolate-each-node"),
+    "zookeeper-sequential": Row("zookeeper", f"{ZOOKEEPER} --promise sequential", plan="isolate-each-node"),
     "dynalite": Row("dynalite", f"--workload set --faults power-loss --time 20s {LIGHT}", ("lost-element",)),
     "store": Row("growler-namespaces", "--workload register --time 40s --concurrency 12 --recovery 30s "
                  "--faults partition,packet,kill,pause,clock,power-loss,disk-error,corrupt"),
@@ -101,6 +104,7 @@ def missing(cluster: str) -> str | None:
         "etcd": (["etcd", "etcdctl", PYTHON], None),
         "sentinel": (["redis-server", "redis-cli", PYTHON], "redis"),
         "postgres": (["initdb", PYTHON], "psycopg"),
+        "zookeeper": (["java", "/usr/share/zookeeper/bin/zkServer.sh", PYTHON], "kazoo"),
         "dynalite": ([os.environ.get("DYNALITE", "dynalite")], None),
         "elastickv": ([os.environ.get("ELASTICKV", "elastickv")], None),
     }.get(cluster, ([], None))
