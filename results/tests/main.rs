@@ -11,6 +11,7 @@ mod formats;
 mod history;
 mod left_out;
 mod long_histories;
+mod maelstrom;
 mod objectives;
 mod perfetto;
 mod ranges;

@@ -11,7 +11,7 @@ use growler_checker::history::{
 };
 
 use super::edn::{ParseError, Position};
-use super::independent;
+use super::{broadcast, independent};
 use crate::history::{ReadHistory, timestamp};
 
 /// Collects events in the order of the file.
@@ -160,6 +160,12 @@ impl Collector {
         }
         if rename_transactions(&mut self.history.events) {
             self.warn("every value is a list of steps: all functions are treated as `txn`".to_owned());
+        }
+        if broadcast::rename_broadcasts(&mut self.history.events) {
+            self.warn(
+                "`broadcast` is treated as the `add` of a set; Maelstrom requires only --promise eventual"
+                    .to_owned(),
+            );
         }
         if independent::split(&mut self.history.events) {
             self.warn(
