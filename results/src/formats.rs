@@ -19,6 +19,7 @@ mod export;
 mod independent;
 mod jepsen_edn;
 mod json_array;
+mod kafka;
 mod perfetto;
 mod porcupine;
 mod values;
@@ -199,7 +200,9 @@ pub fn read_from(mut input: impl BufRead, file: &Path, format: Format) -> Result
     match format {
         Format::Jsonl | Format::JsonlZst => read_lines(file, input).map(collect::number_json_names),
         Format::JsonArray => json_array::read(input, file).map(collect::number_json_names),
-        Format::JepsenEdn => named(file, jepsen_edn::read(input, size(), Dialect::Jepsen)),
+        Format::JepsenEdn => {
+            named(file, jepsen_edn::read(input, size(), Dialect::Jepsen)).map(kafka::convert)
+        }
         Format::PorcupineKv => named(file, jepsen_edn::read(input, size(), Dialect::KeyValue)),
         Format::JepsenTxt => named(file, porcupine::read(input, LineFormat::Plain)),
         Format::PorcupineEtcd => named(file, porcupine::read(input, LineFormat::Log)),

@@ -9,6 +9,7 @@ mod export;
 mod foreign_files;
 mod formats;
 mod history;
+mod kafka;
 mod left_out;
 mod long_histories;
 mod maelstrom;

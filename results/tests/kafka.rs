@@ -1,0 +1,63 @@
+//! Histories of Maelstrom's `kafka` workload are checked as logs.
+
+use std::path::Path;
+
+use growler_checker::history::History;
+use growler_checker::{Options, evaluate};
+use growler_results::formats::{Format, read_from};
+
+fn operation(process: u64, f: &str, argument: &str, end: &str, result: &str) -> String {
+    format!(
+        "{{:type :invoke, :f :{f}, :value {argument}, :process {process}}}\n\
+         {{:type :{end}, :f :{f}, :value {result}, :process {process}}}\n"
+    )
+}
+
+fn send(key: &str, offset: u64, value: u64) -> String {
+    let step = |value: String| format!("[[:send \"{key}\" {value}]]");
+    operation(0, "send", &step(value.to_string()), "ok", &step(format!("[{offset} {value}]")))
+}
+
+fn poll(logs: &str) -> String {
+    operation(1, "poll", "[[:poll]]", "ok", &format!("[[:poll {{{logs}}}]]"))
+}
+
+/// The anomalies after three sends to each of two logs, a poll of their first records, and these operations.
+fn anomalies(rest: &[String]) -> Vec<String> {
+    let sends = (0..3).flat_map(|offset| ["8", "9"].map(|key| send(key, offset, offset + 1)));
+    let text: String = sends.chain([poll(r#""8" [[0 1]], "9" [[0 1]]"#)]).chain(rest.to_vec()).collect();
+    let read = read_from(text.as_bytes(), Path::new("history.edn"), Format::JepsenEdn).unwrap();
+    assert!(read.warnings.iter().any(|warning| warning.contains("kafka")), "{:?}", read.warnings);
+    let evaluation = evaluate(&History::new(&read.events).unwrap(), &Options::default()).unwrap();
+    assert_eq!(evaluation.model, "log");
+    let names: Vec<_> = evaluation.findings().map(|finding| finding.name().to_owned()).collect();
+    assert_eq!(evaluation.passes(&[]), names.is_empty());
+    names
+}
+
+#[test]
+fn a_process_polls_on_from_its_last_offset_in_each_log() {
+    assert!(anomalies(&[poll(""), poll(r#""8" [[1 2] [2 3]], "9" [[1 2]]"#)]).is_empty());
+    assert_eq!(anomalies(&[poll(r#""8" [[1 2]], "9" [[2 3]]"#)]), ["skipped-record"]);
+    assert_eq!(anomalies(&[poll(r#""9" [[0 1]]"#)]), ["rewound-poll"]);
+    assert_eq!(anomalies(&[send("9", 2, 4)]), ["conflicting-offsets"]);
+}
+
+#[test]
+fn a_process_may_start_anywhere_after_an_assign_or_a_failed_poll() {
+    let assign = operation(1, "assign", r#"["8" "9"]"#, "ok", r#"["8" "9"]"#);
+    let failed = operation(1, "poll", "[[:poll]]", "fail", "[[:poll]]");
+    for before in [assign, failed] {
+        let crash = operation(2, "crash", "nil", "info", "nil");
+        assert!(anomalies(&[before, crash, poll(r#""8" [[0 1]], "9" [[2 3]]"#)]).is_empty());
+    }
+}
+
+#[test]
+fn a_send_keeps_its_outcome() {
+    let step = r#"[[:send "9" 4]]"#;
+    let polled =
+        |end| anomalies(&[operation(3, "send", step, end, step), poll(r#""9" [[1 2] [2 3] [3 4]]"#)]);
+    assert!(polled("info").is_empty());
+    assert_eq!(polled("fail"), ["aborted-read"]);
+}
