@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
 """Times `growler check` on every data model, at two sizes, on valid histories and on histories with one fault.
 
-    bench/models.py [--growler BINARY] [--only MODEL] [--keep DIR] [--write]
+    bench/models.py [--growler BINARY] [--only MODEL] [--keep DIR] [--max-growth FACTOR] [--write]
 
-Exits with 1 if a verdict is wrong, or is unknown where the row does not allow it.
+Exits with 1 if a verdict is wrong, or is unknown where the row does not allow it, or if ten times the history costs more
+than --max-growth times the CPU.
 """
 
 from __future__ import annotations
 
 import argparse
+import math
 import statistics
 import sys
 import tempfile
@@ -44,6 +46,8 @@ ROWS = [
     Row("cart", "eventual", simulator.Set),
     Row("queue", "linearizable", simulator.Queue),
     Row("unordered-queue", "linearizable", simulator.UnorderedQueue),
+    Row("log", "append-only", simulator.Log),
+    Row("unique-ids", "linearizable", simulator.UniqueIds),
     Row("mutex", "linearizable", simulator.Mutex),
     Row("bank", "dynamodb-region", simulator.Bank),
     Row("list-append", "strict-serializable", simulator.Lists),
@@ -59,6 +63,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the histories here, and reuse them")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--passes", type=int, default=3, help="checks of each history (default 3)")
+    parser.add_argument("--max-growth", type=float, default=math.inf, metavar="FACTOR", help="default: no limit")
     parser.add_argument("--write", action="store_true", help="rewrite the section of docs/reference/benchmarks.md")
     return parser.parse_args()
 
@@ -75,7 +80,7 @@ def measure(row: Row, size: int, is_faulty: bool, options: argparse.Namespace) -
 
 
 def table(options: argparse.Namespace) -> tuple[str, bool]:
-    """The table, and whether every verdict is right."""
+    """The table, and whether every verdict is right and every growth within the limit."""
     lines = ["| model | promise | valid: CPU | growth | one fault: CPU | growth |", "|---|---|---|---|---|---|"]
     is_right = True
     for row in (row for row in ROWS if not options.only or row.model in options.only):
@@ -85,7 +90,9 @@ def table(options: argparse.Namespace) -> tuple[str, bool]:
             allowed = {expected, "unknown"} if row.is_hard and not is_faulty else {expected}
             is_right &= all(verdict in allowed for verdict, _ in results)
             times = (f"{cpu:.2f} s" + f" ({verdict})" * (verdict != expected) for verdict, cpu in results)
-            cells += [", ".join(times), f"{results[1][1] / results[0][1]:.1f}"]
+            growth = results[1][1] / results[0][1]
+            is_right &= growth <= options.max_growth
+            cells += [", ".join(times), f"{growth:.1f}"]
         lines.append(f"| {' | '.join(cells)} |")
         print(lines[-1], file=sys.stderr, flush=True)
     return "\n".join(lines), is_right

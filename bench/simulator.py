@@ -264,6 +264,50 @@ class Lists(Registers):
         return list(writes)
 
 
+class Log(Object):
+    """Four logs, each with five consumers. The fault is a record that is acknowledged and not stored."""
+
+    def __init__(self, operations: int, seed: int) -> None:
+        super().__init__(operations, seed)
+        self.logs: list[list[list[int]]] = [[] for _ in range(4)]
+        self.positions = [0] * CLIENTS
+
+    def request(self, client: int) -> Event:
+        if self.random.random() < 0.5:
+            return {"f": "poll", "key": client % len(self.logs), "value": self.positions[client]}
+        return {"f": "append", "key": self.random.randrange(len(self.logs)), "value": self.now}
+
+    def apply(self, request: Event) -> Event:
+        log = self.logs[request["key"]]
+        if request["f"] == "poll":
+            return {"value": log[request["value"]:]}
+        record = [len(log), request["value"]]
+        if not self.fault():
+            log.append(record)
+        return {"value": record}
+
+    def completed(self, client: int, completion: Event) -> None:
+        if completion["f"] == "poll":
+            self.positions[client] += len(completion["value"])
+
+    def final(self) -> list[Event]:
+        polls = ((key, offset) for key, log in enumerate(self.logs) for offset in (0, len(log)))
+        return [{"f": "poll", "key": key, "value": offset, "via": "final"} for key, offset in polls]
+
+
+class UniqueIds(Object):
+    """The fault is an ID that is returned twice."""
+
+    last = 0
+
+    def request(self, client: int) -> Event:
+        return {"f": "generate", "value": None}
+
+    def apply(self, request: Event) -> Event:
+        self.last += not self.fault()
+        return {"value": self.last}
+
+
 class Stream(Object):
     """One client polls. The fault is a lost record."""
 

@@ -46,6 +46,7 @@ class Row:
 ZOOKEEPER = "--workload register --time 30s --rate 100 --concurrency 6 --keys 4 --timeout 1s --recovery 60s"
 # Each client is a Python process, and the machine may have two cores.
 LIGHT = "--concurrency 9 --rate 300"
+LOG = "--workload log --concurrency 6 --rate 100 --recovery 30s"
 # A rate would leave too few concurrent writes.
 TRANSACTIONS = "--workload list-append --promise serializable --faults none --time 20s --concurrency 6 --keys 8"
 FENCED_LOG = (f"--workload custom --model-command {EXAMPLES}/models/fenced_log.py --plan {EXAMPLES}/plans/fenced-log.json "
@@ -62,6 +63,9 @@ ROWS = {
                          ("lost-element", "not-recovered", "node-crashed"), env={"ETCD_UNSAFE_NO_FSYNC": "true"}),
     "fenced-log": Row("fenced-log", FENCED_LOG),
     "fenced-log-forgetful": Row("fenced-log", FENCED_LOG, ("nonlinearizable",), env={"LOG_BUG": "forgets-fences"}),
+    "etcd-watch": Row("etcd", f"{LOG} --faults partition,kill --time 30s --timeout 1s", client="etcd_watch_client.py"),
+    "nats": Row("nats", f"{LOG} --plan power-loss-all --time 20s", ("lost-record",)),
+    "nats-sync-always": Row("nats", f"{LOG} --plan power-loss-all --time 20s --var sync_interval=always"),
     # One partition, and then time for Sentinel to demote the old primary.
     "sentinel": Row("sentinel", f"--workload set --plan leader-isolated --time 25s {LIGHT} --recovery 30s", ("lost-element",)),
     "postgres-read-committed": Row("postgres", TRANSACTIONS, ("G-single", "G-nonadjacent", "G2-item", "fractured-read", "lost-update", "internal"),
@@ -102,6 +106,7 @@ def missing(cluster: str) -> str | None:
     """What this cluster file needs and the machine lacks."""
     programs, module = {
         "etcd": (["etcd", "etcdctl", PYTHON], None),
+        "nats": (["nats-server", PYTHON], None),
         "sentinel": (["redis-server", "redis-cli", PYTHON], "redis"),
         "postgres": (["initdb", PYTHON], "psycopg"),
         "zookeeper": (["java", "/usr/share/zookeeper/bin/zkServer.sh", PYTHON], "kazoo"),
