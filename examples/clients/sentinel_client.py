@@ -1,4 +1,4 @@
-"""A growler client for Redis or Valkey with Sentinel: register, cas-register, set and counter. Needs redis-py.
+"""A growler client for Redis or Valkey with Sentinel: register, cas-register, set, counter and mutex. Needs redis-py.
 
 The endpoint is a sentinel. Each operation goes to the primary that this sentinel names, as it would from an application
 on the same machine, so the clients of an isolated primary stay with it.
@@ -12,6 +12,10 @@ from urllib.parse import urlsplit
 from redis import Connection, ReadOnlyError, RedisError, TimeoutError
 
 CAS = "if (redis.call('GET', KEYS[1]) or '') ~= ARGV[1] then return 0 end redis.call('SET', KEYS[1], ARGV[2]) return 1"
+# A lock is a key that expires. Its value is the fencing token, from a counter beside it.
+ACQUIRE = """if redis.call('EXISTS', KEYS[1]) == 1 then return false end
+local token = redis.call('INCR', KEYS[2]) redis.call('SET', KEYS[1], token, 'PX', ARGV[1]) return token"""
+RELEASE = "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end return redis.call('DEL', KEYS[1])"
 COMMANDS = {"read": "GET", "write": "SET", "add": "SADD", "members": "SMEMBERS", "increment": "INCRBY"}
 
 init = json.loads(sys.stdin.readline())
@@ -38,6 +42,12 @@ def apply(f: str, key: str, value: Any) -> dict[str, Any]:
     if f == "cas":
         swapped = call(primary, "EVAL", CAS, 1, key, "" if value[0] is None else value[0], value[1])
         return {"type": "ok"} if swapped else {"type": "fail", "error": "condition-failed"}
+    if f == "acquire":
+        token = call(primary, "EVAL", ACQUIRE, 2, key, f"{key}:token", value["lease_ms"])
+        return {"type": "ok", "value": token} if token else {"type": "fail", "error": "condition-failed"}
+    if f == "release":
+        released = call(primary, "EVAL", RELEASE, 1, key, value)
+        return {"type": "ok"} if released else {"type": "fail", "error": "condition-failed"}
     result = call(primary, COMMANDS[f], key, *([] if value is None else [value]))
     if f == "members":
         return {"type": "ok", "value": [int(element) for element in result]}
@@ -49,7 +59,7 @@ def expire(*_: object) -> None:
 
 
 signal.signal(signal.SIGALRM, expire)
-print(json.dumps({"type": "ready", "protocol": 1, "functions": [*COMMANDS, "cas"]}), flush=True)
+print(json.dumps({"type": "ready", "protocol": 1, "functions": [*COMMANDS, "cas", "acquire", "release"]}), flush=True)
 for request in map(json.loads, sys.stdin):
     may_apply = False
     try:

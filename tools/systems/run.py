@@ -68,6 +68,9 @@ ROWS = {
     "nats-sync-always": Row("nats", f"{LOG} --plan power-loss-all --time 20s --var sync_interval=always"),
     # One partition, and then time for Sentinel to demote the old primary.
     "sentinel": Row("sentinel", f"--workload set --plan leader-isolated --time 25s {LIGHT} --recovery 30s", ("lost-element",)),
+    "sentinel-lock": Row("sentinel", f"--workload mutex --plan leader-isolated --time 25s {LIGHT} --recovery 30s", ("lock-held-twice",)),
+    "etcd-lock": Row("etcd", f"--workload mutex --plan {EXAMPLES}/plans/pause-each-node.json --time 25s --concurrency 9 --rate 100 "
+                     "--timeout 1s --recovery 30s", client="etcd_lock_client.py"),
     "postgres-read-committed": Row("postgres", TRANSACTIONS, ("G-single", "G-nonadjacent", "G2-item", "fractured-read", "lost-update", "internal"),
                                    client="postgres_client.py read-committed", env={"PGUSER": "postgres"}),
     "postgres-serializable": Row("postgres", TRANSACTIONS),
