@@ -1,6 +1,9 @@
 """A growler client for etcd's watches, through its JSON gateway: log.
 
 A log is the history of one etcd key. An append is a put, its offset is the revision, and a poll returns a watch's next events.
+
+    growler test --cluster examples/clusters/etcd.toml --client 'python3 examples/clients/etcd_watch_client.py' --workload log \
+      --faults partition,kill --time 30s --concurrency 6 --rate 100 --timeout 1s --recovery 30s
 """
 import json
 import select

@@ -2,8 +2,9 @@
 """Tests real systems with growler, and checks that it passes the sound ones and finds the known faults of the others.
 
 Run it as an ordinary user, on a machine where `growler doctor` finds namespaces, clocks and disks. It needs Debian's
-etcd-server, etcd-client, redis-server, python3-redis, postgresql and python3-psycopg; the variables DYNALITE and ELASTICKV name those
-programs. A row whose program is missing is skipped. No run is repeated. Exits with 1 if a row misses its expectation.
+etcd-server, etcd-client, redis-server, python3-redis, postgresql, python3-psycopg, zookeeper and python3-kazoo, and nats-server 2.10
+or later (see examples/clusters/nats.toml). The variables DYNALITE and ELASTICKV name those programs. A row whose program is missing is
+skipped, or is an error if --rows names it. No run is repeated. Exits with 1 if a row misses its expectation.
 """
 import argparse
 import glob
@@ -22,8 +23,10 @@ from fractions import Fraction
 from pathlib import Path
 from typing import Any
 
-EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
+# Growler runs here, so rows name files as the examples' headers do.
+ROOT = Path(__file__).resolve().parents[2]
 PYTHON = "/usr/bin/python3"  # the one that sees Debian's modules
+ZOOKEEPER_JAR = Path("/usr/share/java/zookeeper.jar")  # the one that zookeeper.toml loads
 THROUGHPUT = "throughput"
 LEAST_RATIO = 0.5
 PROGRAM_VARIABLES = ("DYNALITE", "ELASTICKV")
@@ -39,18 +42,18 @@ class Row:
     fraction: Fraction = Fraction(1)
     client: str = ""
     env: dict[str, str] = field(default_factory=dict)
-    # The name of a file in examples/plans.
-    plan: str = ""
 
 
-ZOOKEEPER = "--workload register --time 30s --rate 100 --concurrency 6 --keys 4 --timeout 1s --recovery 60s"
 # Each client is a Python process, and the machine may have two cores.
 LIGHT = "--concurrency 9 --rate 300"
 LOG = "--workload log --concurrency 6 --rate 100 --recovery 30s"
 # A rate would leave too few concurrent writes.
 TRANSACTIONS = "--workload list-append --promise serializable --faults none --time 20s --concurrency 6 --keys 8"
-FENCED_LOG = (f"--workload custom --model-command {EXAMPLES}/models/fenced_log.py --plan {EXAMPLES}/plans/fenced-log.json "
+FENCED_LOG = ("--workload custom --model-command examples/models/fenced_log.py --plan examples/plans/fenced-log.json "
               "--time 15s --concurrency 4 --rate 300 --ops-per-key 40")
+MMAP = "--workload set --plan examples/plans/one-power-loss.json --time 6s --rate 300 --concurrency 4"
+ZOOKEEPER = ("--workload register --plan examples/plans/isolate-each-node.json --time 30s --rate 100 --concurrency 6 --keys 4 "
+             "--timeout 1s --recovery 60s")
 ROWS = {
     "elastickv": Row("elastickv", "--workload register --time 120s --allow stale-image", ("stale-read",), Fraction(2, 3)),
     "etcd": Row("etcd", "--workload cas-register --faults partition,kill,pause,clock,power-loss --time 40s --concurrency 9 "
@@ -61,23 +64,23 @@ ROWS = {
                              "--recovery 30s", ("stale-read",), client="etcd_client.py --serializable"),
     "etcd-no-fsync": Row("etcd", f"--workload set --plan power-loss-all --time 20s {LIGHT} --recovery 20s",
                          ("lost-element", "not-recovered", "node-crashed"), env={"ETCD_UNSAFE_NO_FSYNC": "true"}),
-    "fenced-log": Row("fenced-log", FENCED_LOG),
-    "fenced-log-forgetful": Row("fenced-log", FENCED_LOG, ("nonlinearizable",), env={"LOG_BUG": "forgets-fences"}),
     "etcd-watch": Row("etcd", f"{LOG} --faults partition,kill --time 30s --timeout 1s", client="etcd_watch_client.py"),
+    "etcd-lock": Row("etcd", "--workload mutex --plan examples/plans/pause-each-node.json --time 25s --concurrency 9 --rate 100 "
+                     "--timeout 1s --recovery 30s", client="etcd_lock_client.py"),
     "nats": Row("nats", f"{LOG} --plan power-loss-all --time 20s", ("lost-record",)),
     "nats-sync-always": Row("nats", f"{LOG} --plan power-loss-all --time 20s --var sync_interval=always"),
     # One partition, and then time for Sentinel to demote the old primary.
     "sentinel": Row("sentinel", f"--workload set --plan leader-isolated --time 25s {LIGHT} --recovery 30s", ("lost-element",)),
     "sentinel-lock": Row("sentinel", f"--workload mutex --plan leader-isolated --time 25s {LIGHT} --recovery 30s", ("lock-held-twice",)),
-    "etcd-lock": Row("etcd", f"--workload mutex --plan {EXAMPLES}/plans/pause-each-node.json --time 25s --concurrency 9 --rate 100 "
-                     "--timeout 1s --recovery 30s", client="etcd_lock_client.py"),
     "postgres-read-committed": Row("postgres", TRANSACTIONS, ("G-single", "G-nonadjacent", "G2-item", "fractured-read", "lost-update", "internal"),
                                    client="postgres_client.py read-committed", env={"PGUSER": "postgres"}),
     "postgres-serializable": Row("postgres", TRANSACTIONS),
-    "mmap": Row("mmap", "--workload set --time 6s --rate 300 --concurrency 4", ("lost-element",), plan="one-power-loss"),
-    "mmap-msync": Row("mmap", "--workload set --time 6s --rate 300 --concurrency 4 --var sync=msync", plan="one-power-loss"),
-    "zookeeper": Row("zookeeper", ZOOKEEPER, ("stale-read",), plan="isolate-each-node"),
-    "zookeeper-sequential": Row("zookeeper", f"{ZOOKEEPER} --promise sequential", plan="isolate-each-node"),
+    "mmap": Row("mmap", MMAP, ("lost-element",)),
+    "mmap-msync": Row("mmap", f"{MMAP} --var sync=msync"),
+    "fenced-log": Row("fenced-log", FENCED_LOG),
+    "fenced-log-forgetful": Row("fenced-log", f"{FENCED_LOG} --var forgets_fences=true", ("nonlinearizable",)),
+    "zookeeper": Row("zookeeper", ZOOKEEPER, ("stale-read",)),
+    "zookeeper-sequential": Row("zookeeper", f"{ZOOKEEPER} --promise sequential"),
     "dynalite": Row("dynalite", f"--workload set --faults power-loss --time 20s {LIGHT}", ("lost-element",)),
     "store": Row("growler-namespaces", "--workload register --time 40s --concurrency 12 --recovery 30s "
                  "--faults partition,packet,kill,pause,clock,power-loss,disk-error,corrupt"),
@@ -112,7 +115,7 @@ def missing(cluster: str) -> str | None:
         "nats": (["nats-server", PYTHON], None),
         "sentinel": (["redis-server", "redis-cli", PYTHON], "redis"),
         "postgres": (["initdb", PYTHON], "psycopg"),
-        "zookeeper": (["java", "/usr/share/zookeeper/bin/zkServer.sh", PYTHON], "kazoo"),
+        "zookeeper": (["java", PYTHON], "kazoo"),
         "dynalite": ([os.environ.get("DYNALITE", "dynalite")], None),
         "elastickv": ([os.environ.get("ELASTICKV", "elastickv")], None),
     }.get(cluster, ([], None))
@@ -120,6 +123,8 @@ def missing(cluster: str) -> str | None:
     for program in programs:
         if not shutil.which(program, path=path):
             return program
+    if cluster == "zookeeper" and not ZOOKEEPER_JAR.exists():
+        return str(ZOOKEEPER_JAR)
     if module and subprocess.run([PYTHON, "-c", f"import {module}"], capture_output=True).returncode:
         return f"Python's {module}"
     return None
@@ -139,8 +144,8 @@ def test(growler: str, out: Path, name: str, seed: int, options: list[str], env:
     out.mkdir()
     command = [growler, "test", *options, "--seed", str(seed), "--out", str(out)]
     with (out / "growler.log").open("w") as log:
-        print(shlex.join(["env", *map("=".join, env.items()), *command]), file=log, flush=True)
-        code = subprocess.run(command, env=os.environ | env, stdin=subprocess.DEVNULL, stdout=log, stderr=log).returncode
+        print(shlex.join(["env", "-C", str(ROOT), *map("=".join, env.items()), *command]), file=log, flush=True)
+        code = subprocess.run(command, cwd=ROOT, env=os.environ | env, stdin=subprocess.DEVNULL, stdout=log, stderr=log).returncode
     results, plan = read(out / "latest/results.json"), read(out / "latest/plan.json")
     stats = results.get("stats", {})
     run = Run(
@@ -159,12 +164,9 @@ def test(growler: str, out: Path, name: str, seed: int, options: list[str], env:
 
 def test_row(growler: str, out: Path, name: str, seed: int) -> Run:
     row = ROWS[name]
-    options = ["--cluster", str(EXAMPLES / f"clusters/{row.cluster}.toml"), *row.options.split()]
-    if row.plan:
-        options += ["--plan", str(EXAMPLES / f"plans/{row.plan}.json")]
+    options = ["--cluster", f"examples/clusters/{row.cluster}.toml", *row.options.split()]
     if row.client:
-        script, *arguments = row.client.split()
-        options += ["--client", shlex.join([PYTHON, str(EXAMPLES / "clients" / script), *arguments])]
+        options += ["--client", f"{PYTHON} examples/clients/{row.client}"]
     return test(growler, out, name, seed, options, row.env)
 
 
@@ -178,7 +180,7 @@ def judge(row: Row, runs: list[Run]) -> tuple[bool, str]:
 
 def throughput(growler: str, out: Path, seeds: list[int]) -> tuple[bool, str]:
     """Alternates between two cluster files that differ only in their network."""
-    proxies = EXAMPLES / "clusters/growler.toml"
+    proxies = ROOT / "examples/clusters/growler.toml"
     namespaces, plan = out / "namespaces.toml", out / "negligible-plan.json"
     namespaces.write_text(f'network = "namespaces"\n{proxies.read_text()}')
     # Without any fault, growler would start no proxies.
@@ -202,7 +204,7 @@ def main() -> int:
     names = [*ROWS, THROUGHPUT]
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("growler", metavar="GROWLER", help="the growler binary")
-    parser.add_argument("--rows", nargs="+", choices=names, default=names, metavar="ROW", help=f"default: {' '.join(names)}")
+    parser.add_argument("--rows", nargs="+", choices=names, metavar="ROW", help=f"default: {' '.join(names)}")
     parser.add_argument("--seeds", nargs="+", type=int, default=[1, 2, 3], metavar="N", help="default: 1 2 3")
     parser.add_argument("--jobs", type=int, default=2, help="concurrent runs; throughput runs alone (default: 2)")
     parser.add_argument("--out", type=Path, default=Path("runs/systems"), help="output directory (default: runs/systems)")
@@ -212,9 +214,15 @@ def main() -> int:
     growler = shutil.which(args.growler)
     if not growler:
         parser.error(f"{args.growler} is not an executable")
+    growler = os.path.abspath(growler)
     for variable in PROGRAM_VARIABLES:  # nodes start in the cluster file's directory
         if os.sep in os.environ.get(variable, ""):
             os.environ[variable] = os.path.abspath(os.environ[variable])
+    rows = args.rows or names
+    chosen = [name for name in ROWS if name in rows]
+    skipped = {name: lack for name in chosen if (lack := missing(ROWS[name].cluster))}
+    if args.rows and skipped:
+        parser.error("; ".join(f"{name} needs {lack}" for name, lack in skipped.items()))
     out = args.out.resolve() / time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     try:
         out.mkdir(parents=True)
@@ -222,13 +230,11 @@ def main() -> int:
         parser.error(f"--out: {error}")
     seeds = list(dict.fromkeys(args.seeds))
 
-    chosen = [name for name in ROWS if name in args.rows]
-    skipped = {name: lack for name in chosen if (lack := missing(ROWS[name].cluster))}
     pool = ThreadPoolExecutor(args.jobs)
     try:
         runs = {name: [pool.submit(test_row, growler, out, name, seed) for seed in seeds] for name in chosen if name not in skipped}
         outcomes = {name: judge(ROWS[name], [run.result() for run in row]) for name, row in runs.items()}
-        if THROUGHPUT in args.rows:
+        if THROUGHPUT in rows:
             outcomes[THROUGHPUT] = throughput(growler, out, seeds)
     except KeyboardInterrupt:  # the running growlers got the signal too, and clean up
         return 130
