@@ -49,8 +49,9 @@ LIGHT = "--concurrency 9 --rate 300"
 LOG = "--workload log --concurrency 6 --rate 100 --recovery 30s"
 # A rate would leave too few concurrent writes.
 TRANSACTIONS = "--workload list-append --promise serializable --faults none --time 20s --concurrency 6 --keys 8"
+# The keys must outlive the kill: a new key has no fence to forget.
 FENCED_LOG = ("--workload custom --model-command examples/models/fenced_log.py --plan examples/plans/fenced-log.json "
-              "--time 15s --concurrency 4 --rate 300 --ops-per-key 40")
+              "--time 15s --concurrency 4 --rate 100 --keys 8 --ops-per-key 1000 --key-popularity uniform")
 MMAP = "--workload set --plan examples/plans/one-power-loss.json --time 6s --rate 300 --concurrency 4"
 ZOOKEEPER = ("--workload register --plan examples/plans/isolate-each-node.json --time 30s --rate 100 --concurrency 6 --keys 4 "
              "--timeout 1s --recovery 60s")
