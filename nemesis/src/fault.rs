@@ -19,6 +19,7 @@ mod network {
     pub(super) mod connection;
     mod degraded_links;
     pub(super) mod delay;
+    mod link_targets;
     pub(super) mod packet;
     pub(super) mod partition;
     pub(super) mod request;

@@ -233,3 +233,26 @@ async fn every_fault_hits_the_nodes_that_it_records() {
     };
     assert_eq!(Vec::from_iter(check(upgrade).await), ["n2"]);
 }
+
+#[tokio::test]
+async fn a_fault_on_links_corrects_targets_that_it_does_not_hit() {
+    let isolated = json!({ "n1": ["n2"], "n2": ["n1", "n3"], "n3": ["n2"] });
+    let cases: [(_, &[&str], &[&str]); 7] = [
+        (&isolated, &["n1"], &["n2"]),
+        (&isolated, &[], &["n2"]),
+        (&isolated, &["n2", "n9"], &["n2"]),
+        (&isolated, &["n1", "n3"], &["n1", "n3"]),
+        (&json!({ "n1": ["n3"] }), &["n2", "n3"], &["n3"]),
+        (&json!({ "n1": ["n3"] }), &["n2"], &["n1"]),
+        (&json!({ "clients": ["n2", "n3"] }), &["n1"], &["n2", "n3"]),
+    ];
+    for fault in ["partition", "delay", "connection", "packet"] {
+        for (links, written, hit) in cases {
+            let detail = json!({ "grudge": links, "links": links, "delay_ms": 5, "flaw": "reset" });
+            let targets = written.iter().map(ToString::to_string).collect();
+            let planned =
+                PlannedFault { fault: fault.to_owned(), targets, detail, ..PlannedFault::default() };
+            assert_eq!(Vec::from_iter(check(planned).await), hit, "{fault} {links} {written:?}");
+        }
+    }
+}

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 
+use super::link_targets::on_links;
 use super::traffic::Traffic;
 use crate::cluster::{ClusterError, Flaw, Grudge, Impairment};
 use crate::fault::{Evidence, Fault, Injected, as_planned};
@@ -55,7 +56,8 @@ impl DegradedLinks {
         links: Grudge,
         how: Degradation,
     ) -> Box<dyn Fault> {
-        Box::new(Self { id, links, how, planned: as_planned(planned), traffic: Traffic::default() })
+        let planned = on_links(as_planned(planned), &links);
+        Box::new(Self { id, links, how, planned, traffic: Traffic::default() })
     }
 }
 

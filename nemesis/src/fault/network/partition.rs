@@ -6,6 +6,7 @@ use rand::seq::IndexedRandom;
 use serde::Deserialize;
 use serde_json::json;
 
+use super::link_targets::on_links;
 use super::traffic::{LinkCounters, Traffic};
 use crate::cluster::{CLIENTS, ClusterError, Grudge};
 use crate::draw::{Draw, Drawn, at_leader};
@@ -55,7 +56,7 @@ impl Partition {
     /// The links to cut, and the targets and detail to record.
     async fn grudge(&self, stage: &Stage) -> Result<(Grudge, Injected), ClusterError> {
         if let (Some(grudge), false) = (&self.fields.grudge, self.selector.is_dynamic()) {
-            return Ok((grudge.clone(), self.selector.as_planned()));
+            return Ok((grudge.clone(), on_links(self.selector.as_planned(), grudge)));
         }
         let mut found = self.selector.find(stage).await?;
         let mut grudge = Grudge::new();
