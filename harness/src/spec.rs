@@ -42,6 +42,7 @@ pub(crate) use client::{ClientCommand, UserClient};
 pub(crate) use cluster::{
     Addresses, ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Member, Node, Variables, Vars, needs,
 };
+pub(crate) use custom::{CUSTOM, PROPOSE};
 pub(crate) use growler_results::secrets::redacted;
 pub(crate) use names::{What, proposal, workloads};
 pub(crate) use objectives::check_operations;
@@ -139,6 +140,11 @@ impl TestSpec {
     /// The user's own model, if the run tests it.
     pub(crate) fn custom_model(&self) -> Option<&CustomModel> {
         self.external_model.as_ref().or_else(|| self.linked()?.model_named(self.workload.name))
+    }
+
+    /// The secrets that a client may know: those in these commands and URLs, the environment and the cluster file's variables.
+    pub(crate) fn secrets<'t>(&self, texts: impl Iterator<Item = &'t str>) -> Secrets {
+        self.target.cluster().into_iter().fold(Secrets::of(texts), |secrets, file| secrets.with(&file.vars))
     }
 
     /// The name of the test: the first level of the folder of runs.

@@ -18,7 +18,7 @@ use tokio::time::sleep;
 
 use self::log_trigger::{LOGGED_BY, LogTrigger};
 use crate::cluster::{CLIENTS, Cluster, ClusterError, Grudge, LoadControl, NemesisEvent, NodeName};
-use crate::fault::{Evidence, Fault, OnLinks, OnProcesses, build, find};
+use crate::fault::{Evidence, Fault, FaultKind, OnLinks, OnProcesses, build, find};
 use crate::plan::{Condition, Outcome, Plan, PlannedFault};
 use crate::roster::Roster;
 pub use crate::stage::RunClock;
@@ -284,7 +284,20 @@ impl Executor {
         if let Err(reason) = admitted {
             return skip(planned, reason);
         }
-        self.begins(index, &planned);
+        let errors = self.inject_and_heal(index, kind, &mut *fault, &mut planned, &mut stop).await;
+        (index, planned, errors)
+    }
+
+    /// Injects a fault that is due, heals it, and records its outcome. Returns the errors of the heal.
+    async fn inject_and_heal(
+        &self,
+        index: FaultId,
+        kind: &FaultKind,
+        fault: &mut dyn Fault,
+        planned: &mut PlannedFault,
+        stop: &mut watch::Receiver<bool>,
+    ) -> Vec<ClusterError> {
+        self.begins(index, planned);
         let injected = fault.inject(&self.stage).await;
         let begun = self.stage.now();
         let mut waiting = None;
@@ -293,8 +306,8 @@ impl Executor {
                 (planned.targets, planned.detail) = (found.targets.clone(), found.detail.clone());
                 self.stage.record_targets(index, &found.targets);
                 self.set_targets(index, &found.targets);
-                self.emit(kind.name, index, &planned);
-                waiting = self.until_heal(index, &mut *fault, &planned, &mut stop).await;
+                self.emit(kind.name, index, planned);
+                waiting = self.until_heal(index, fault, planned, stop).await;
             }
             Err(e) => tracing::warn!("cannot inject {}: {e}", planned.fault),
         }
@@ -308,11 +321,11 @@ impl Executor {
         }
         planned.actual = Some([begun, self.stage.now()]);
         if injected.is_ok() {
-            self.emit(kind.heal, index, &planned);
+            self.emit(kind.heal, index, planned);
         }
-        record_outcome(&mut planned, injected.err(), evidence);
+        record_outcome(planned, injected.err(), evidence);
         self.ends(index);
-        (index, planned, errors)
+        errors
     }
 
     /// Waits for the fault's `after_log`, if it has one, and returns the node that logged the text.

@@ -73,9 +73,7 @@ impl From<Result<Vec<&str>, String>> for ClientTrial {
     fn from(workloads: Result<Vec<&str>, String>) -> Self {
         let works = workloads.is_ok();
         let reason = match workloads {
-            Ok(names) if names.is_empty() => {
-                "ready, without the functions of any built-in workload".to_owned()
-            }
+            Ok(names) if names.is_empty() => "ready, without the functions of any workload".to_owned(),
             Ok(names) => format!("ready, with the functions of: {}", names.join(", ")),
             Err(why) => why,
         };

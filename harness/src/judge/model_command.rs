@@ -140,7 +140,11 @@ impl Vocabulary for Specification<'_> {
         let seen = || unseen.with_result(result.unwrap_or_default());
         Ok(match (operation.outcome(), is_read) {
             (Outcome::Fail, _) | (Outcome::Info, true) => None,
-            _ if operation.is_eventual() => None,
+            (Outcome::Ok, true) if operation.is_eventual() => None,
+            // Its result may be stale, but it may have had an effect.
+            (Outcome::Ok, false) if operation.is_eventual() => {
+                Some(Said { op: unseen.clone(), weak: Weak::InTime(unseen) })
+            }
             (Outcome::Ok, true) => Some(Said::look(seen())),
             (Outcome::Ok, false) => Some(Said { op: seen(), weak: Weak::InTime(unseen) }),
             (Outcome::Info, false) => Some(Said::change_in_time(unseen)),

@@ -17,9 +17,8 @@ use serde_json::{Value, json};
 use super::driver::SetUpFailure;
 use crate::judge::model_command::{ModelCommand, Process, START};
 use crate::linked::model::{AnyModel, CustomModel, RESERVED};
-use crate::spec::{ClientCommand, TestSpec, UserClient, check_operations};
+use crate::spec::{ClientCommand, PROPOSE, TestSpec, UserClient, check_operations};
 
-const PROPOSE: &str = "propose";
 /// The functions of the protocol, which are no operations.
 const OF_PROTOCOL: [&str; 3] = [PROPOSE, "set-up", "tear-down"];
 /// How long a proposal may take. The load waits for it.
@@ -110,8 +109,8 @@ fn greet(
     client: &ClientCommand,
     nodes: &[(String, String)],
 ) -> Result<(Process, Vec<String>), SetUpFailure> {
-    let urls: Vec<_> = nodes.iter().map(|(_, url)| url.as_str()).collect();
-    let mut process = Process::spawn("the client", client, &urls).map_err(SetUpFailure::Environment)?;
+    let secrets = spec.secrets(nodes.iter().map(|(_, url)| url.as_str()).chain([client.command.as_str()]));
+    let mut process = Process::spawn("the client", client, secrets).map_err(SetUpFailure::Environment)?;
     let timeout_ms = u64::try_from(spec.load.timeout.as_millis()).unwrap_or(u64::MAX).max(1);
     let init = protocol::init(spec.workload.name, "growler_proposals", nodes, 0, timeout_ms);
     let what = match process.exchange(&init, START).map(|line| (protocol::ready(&line), line)) {

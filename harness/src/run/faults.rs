@@ -45,8 +45,8 @@ fn aim_custom_faults(plan: &mut Plan, spec: &TestSpec) {
     let founders: Vec<_> = file.nodes.iter().filter(|(_, node)| !node.is_spare).collect();
     let mut rng = ChaCha8Rng::seed_from_u64(spec.seeds.stream("custom-targets"));
     for fault in &mut plan.faults {
-        let own = fault.detail["name"].as_str().and_then(|name| file.faults.get(name));
-        if needs(&fault.fault).contains(&Capability::Custom) && own.is_some_and(|own| own.is_per_node()) {
+        let is_per_node = fault.detail["name"].as_str().is_some_and(|name| file.has_per_node_fault(name));
+        if needs(&fault.fault).contains(&Capability::Custom) && is_per_node {
             fault.targets.extend(founders.choose(&mut rng).map(|(name, _)| (*name).clone()));
         }
     }

@@ -70,7 +70,12 @@ pub(crate) fn stored_text(option: &str, text: &str) -> String {
 
 /// A variable's value without its secrets.
 fn stored_var(name: &str, value: &str) -> String {
-    if is_secret(name) && !value.is_empty() { REDACTED.to_owned() } else { redacted(value) }
+    // A switch, such as `fencing_tokens`, is no secret.
+    if is_secret(name) && !matches!(value, "" | "true" | "false") {
+        REDACTED.to_owned()
+    } else {
+        redacted(value)
+    }
 }
 
 /// An option's JSON value without its secrets. A single variable is the option `var.NAME`.

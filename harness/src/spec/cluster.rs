@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use growler_nemesis::internal::FilePatterns;
 use growler_nemesis::network::switch::SwitchNetwork;
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Deserializer};
@@ -61,6 +62,7 @@ pub(crate) struct ClusterFile {
     /// When this succeeds, all faults are healed and the run ends.
     pub(crate) halt_when: Option<Condition>,
     pub(crate) mechanisms: Vec<Mechanism>,
+    pub(crate) corrupt_files: FilePatterns,
     /// The command of an external client, run in the file's directory.
     pub(crate) client: Option<String>,
     pub(crate) nodes: BTreeMap<String, Node>,
@@ -149,6 +151,7 @@ struct Written {
     clocks: bool,
     #[serde(default)]
     disks: bool,
+    corrupt_files: Option<Spanned<FilePatterns>>,
     client: Option<Spanned<String>>,
     membership: Option<Spanned<MembershipCommands>>,
     #[serde(default)]
@@ -257,41 +260,10 @@ impl ClusterFile {
         if names.is_empty() {
             bail!("{}: no [nodes.NAME] section: a cluster needs at least one node", text.name);
         }
-        let vars = written.vars.with(vars).with_context(|| text.name.clone())?;
+        let vars = written.vars.clone().with(vars).with_context(|| text.name.clone())?;
         let example = |index, ports: &Ports| Variables::example(&names, index, ports, &vars);
-        let mut nodes = BTreeMap::new();
-        for (index, (name, own)) in written.nodes.into_iter().enumerate() {
-            let at = text.at(&name);
-            let is_plain = name.get_ref().chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
-            // A name is a directory, and an argument of commands.
-            let is_misread =
-                matches!(name.get_ref().as_str(), "" | "." | "..") || name.get_ref().starts_with('-');
-            if !is_plain || is_misread || name.get_ref() == growler_nemesis::cluster::CLIENTS {
-                bail!(
-                    "{at}: a node cannot be called `{}`: use letters, digits and inner hyphens",
-                    name.get_ref()
-                );
-            }
-            let node = own.over(written.node.clone());
-            if matches!(node.ports, Some(WrittenPorts::Fixed(_))) && written.network == NetworkKind::Proxies {
-                bail!("{at}: fixed ports need `{}`", Mechanism::Namespaces.setting());
-            }
-            let place = example(index, &node.ports());
-            nodes.insert(name.into_inner(), node.checked(&text, &at, &place)?);
-        }
-        let opted = [
-            (Mechanism::Namespaces, written.network == NetworkKind::Namespaces),
-            (Mechanism::Clocks, written.clocks),
-            (Mechanism::Disks, written.disks),
-        ];
-        let mechanisms: Vec<_> =
-            opted.into_iter().filter_map(|(mechanism, on)| on.then_some(mechanism)).collect();
-        if let Some(mechanism) = mechanisms.first().filter(|_| !are_ours(&nodes)) {
-            bail!("{}: `{}` needs `run` for every node", text.name, mechanism.setting());
-        }
-        if written.network == NetworkKind::Namespaces && nodes.len() > SwitchNetwork::MAX_NODES {
-            bail!("{}: namespaces hold at most {} nodes", text.name, SwitchNetwork::MAX_NODES);
-        }
+        let nodes = written.nodes(&text, example)?;
+        let mechanisms = written.mechanisms(&text, &nodes)?;
         let first = example(0, &Ports::new());
         for (name, fault) in &written.faults {
             let targets = if fault.get_ref().is_per_node() { nodes.len() } else { 1 };
@@ -330,6 +302,7 @@ impl ClusterFile {
             )?,
             halt_when: text.condition("halt-when", written.halt_when, &first, false)?,
             mechanisms,
+            corrupt_files: written.corrupt_files.map(Spanned::into_inner).unwrap_or_default(),
             client: client.transpose()?,
             vars,
             is_run_by_growler: true,
@@ -377,6 +350,54 @@ impl ClusterFile {
 
 fn are_ours(nodes: &BTreeMap<String, Node>) -> bool {
     nodes.values().all(|node| matches!(node.lifecycle, Lifecycle::Process(_)))
+}
+
+impl Written {
+    /// Validates the nodes. `example` gives the variables of the node at an index.
+    fn nodes(
+        &self,
+        text: &Text<'_>,
+        example: impl Fn(usize, &Ports) -> Variables,
+    ) -> anyhow::Result<BTreeMap<String, Node>> {
+        let mut nodes = BTreeMap::new();
+        for (index, (name, own)) in self.nodes.iter().enumerate() {
+            let (at, name) = (text.at(name), name.get_ref());
+            let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+            // A name is a directory, and an argument of commands.
+            let is_misread = matches!(name.as_str(), "" | "." | "..") || name.starts_with('-');
+            if !is_plain || is_misread || name == growler_nemesis::cluster::CLIENTS {
+                bail!("{at}: a node cannot be called `{name}`: use letters, digits and inner hyphens");
+            }
+            let node = own.clone().over(self.node.clone());
+            if matches!(node.ports, Some(WrittenPorts::Fixed(_))) && self.network == NetworkKind::Proxies {
+                bail!("{at}: fixed ports need `{}`", Mechanism::Namespaces.setting());
+            }
+            let place = example(index, &node.ports());
+            nodes.insert(name.clone(), node.checked(text, &at, &place)?);
+        }
+        Ok(nodes)
+    }
+
+    /// The mechanisms that the file opts into, if its nodes can have them.
+    fn mechanisms(&self, text: &Text<'_>, nodes: &BTreeMap<String, Node>) -> anyhow::Result<Vec<Mechanism>> {
+        let opted = [
+            (Mechanism::Namespaces, self.network == NetworkKind::Namespaces),
+            (Mechanism::Clocks, self.clocks),
+            (Mechanism::Disks, self.disks),
+        ];
+        let mechanisms: Vec<_> =
+            opted.into_iter().filter_map(|(mechanism, on)| on.then_some(mechanism)).collect();
+        if let Some(mechanism) = mechanisms.first().filter(|_| !are_ours(nodes)) {
+            bail!("{}: `{}` needs `run` for every node", text.name, mechanism.setting());
+        }
+        if self.network == NetworkKind::Namespaces && nodes.len() > SwitchNetwork::MAX_NODES {
+            bail!("{}: namespaces hold at most {} nodes", text.name, SwitchNetwork::MAX_NODES);
+        }
+        if let Some(patterns) = self.corrupt_files.as_ref().filter(|_| !self.disks) {
+            bail!("{}: `corrupt-files` needs `{}`", text.at(patterns), Mechanism::Disks.setting());
+        }
+        Ok(mechanisms)
+    }
 }
 
 impl WrittenNode {

@@ -6,6 +6,9 @@ use growler_workloads::workload::Description;
 use super::client::UserClient;
 use super::options::TestOptions;
 
+/// The function with which a client proposes arguments.
+pub(crate) const PROPOSE: &str = "propose";
+
 /// Its functions are known only once the client has started.
 pub(crate) static CUSTOM: Description = Description {
     name: "custom",

@@ -104,6 +104,7 @@ impl OwnCluster {
         let endpoints = own_endpoints(file, &places(file, &addresses, None, &logs, &data, &mut paths)?)?;
         let names: Vec<_> = file.nodes.keys().cloned().collect();
         let sandbox = Sandbox::create(&file.mechanisms_for(faults), &names, &data, seed).await?;
+        sandbox.disks.iter().for_each(|disks| file.corrupt_files.apply_to(disks));
         let network = match !faults.is_empty() && sandbox.switch.is_none() {
             true => Some(Arc::new(ProxyNetwork::bind(links(&addresses, &endpoints).await?).await?)),
             false => None,

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::runs::namespaces::is_skipped;
 use crate::support::{code, growler, json, latest, stderr, stdout};
 
 const CLIENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/file_client.py");
@@ -111,12 +112,14 @@ fn variables_reach_the_commands_and_are_replayed() {
     );
     assert!(test["command"].as_array().unwrap().contains(&json!("mode=very fast")), "{test:#}");
     assert!(cluster.growler(254, "replay runs/latest").contains("`--var=mode=very fast`"));
+    let trusted_file = cluster.growler(254, "replay runs/latest -- --cluster c.toml");
+    assert!(trusted_file.contains("`--var=mode=very fast`"), "{trusted_file}");
     cluster.growler(0, "replay runs/latest --allow-commands -- --var size=4");
     assert_eq!(cluster.read("seen"), "very fast 2\nvery fast 5\n");
 }
 
 #[test]
-fn a_wrong_variable_is_a_usage_error() {
+fn a_wrong_variable_or_pattern_is_a_usage_error() {
     let cluster = Cluster::new("", VARS);
     for (given, error) in [
         ("mod=x", "did you mean `mode`"),
@@ -132,6 +135,8 @@ fn a_wrong_variable_is_a_usage_error() {
         ("", "[vars]\na-b = 1", "cannot be called `a-b`"),
         ("", "[vars]\na = [1]", "c.toml:4: a variable's default"),
         ("", "after-start = '{{ vars.b }}'\n[vars]\na = 1", "[vars] has: a"),
+        ("", "corrupt-files = ['wal/*']", "c.toml:3: `corrupt-files` needs `disks = true`"),
+        ("", "disks = true\ncorrupt-files = ['/wal']", "relative to the data directory"),
         ("{{ node }}", "[vars]\na = 1", "c.toml:2: client"),
     ] {
         assert!(Cluster::new(arguments, more).test(254, "--faults none").contains(error), "{more}");
@@ -149,6 +154,44 @@ fn a_secret_variable_is_not_stored_and_a_replay_asks_for_it() {
     let replay = "replay runs/latest --allow-commands --dry-run";
     assert!(cluster.growler(254, replay).contains("-- --var db_password=VALUE"));
     assert!(cluster.growler(0, &format!("{replay} -- --var db_password=x")).contains("mode=x"));
+}
+
+#[test]
+fn a_secret_variable_that_the_client_prints_is_not_stored() {
+    let model = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/register_model.py");
+    for workload in ["set", &format!("custom --model-command python3~{model}~honest")] {
+        let cluster = Cluster::new("", VARS);
+        let printing = "client = \"echo denied {{ vars.db_password }} >&2; exit; ";
+        fs::write(cluster.path("c.toml"), cluster.read("c.toml").replace("client = \"", printing)).unwrap();
+        let options = "--cluster c.toml --faults none --var db_password=hunter2";
+        let said = cluster.growler(4, &format!("test {options} --workload {workload}"));
+        assert!(said.contains("denied REDACTED") && !said.contains("hunter2"), "{said}");
+        assert_eq!(files_with(&cluster.path("runs"), "hunter2"), [] as [PathBuf; 0]);
+    }
+}
+
+#[test]
+fn a_switch_is_no_secret_and_an_audit_takes_the_last_value() {
+    let cluster = Cluster::new("", "[vars]\nfencing_tokens = true");
+    let suite = "name = 's'\n[[test]]\nname = 'row'\noptions = { cluster = 'c.toml', workload = 'set' }\n\
+                 matrix = { var = { fencing_tokens = [true, false] } }";
+    fs::write(cluster.path("s.toml"), suite).unwrap();
+    assert!(cluster.growler(0, "suite s.toml --dry-run").contains("fencing_tokens=false"));
+    fs::write(cluster.path("c.toml"), format!("[vars]\nsize = 1\n{NODES}")).unwrap();
+    cluster.growler(0, "audit --cluster c.toml --dry-run --var size=big --var size=2");
+}
+
+#[test]
+fn corruption_hits_only_the_listed_files() {
+    if is_skipped(&["fuse"]) {
+        return;
+    }
+    // `corrupt` prefers the files that were written last.
+    let files = "disks = true\ncorrupt-files = ['wal/*']\n\
+                 after-start = 'cd {{ data }}; mkdir wal; for f in wal/1 a b c d e f wal.conf; do echo data >$f; done'";
+    let faults = Cluster::new("", files).inject(0, json!([{"fault": "corrupt", "targets": ["n1"]}]));
+    let change = faults[0]["evidence"]["files"]["n1"][0].as_str().unwrap();
+    assert!(change.starts_with("wal/1: "), "{faults:#}");
 }
 
 #[test]
@@ -253,11 +296,23 @@ fn doctor_starts_the_client() {
     let cluster = Cluster::new("{{ vars.habit }}", "[vars]\nhabit = 'honest'");
     let line = |said: String| said.lines().find(|line| line.starts_with("client ")).unwrap().to_owned();
     let ready = line(cluster.growler(0, "doctor --cluster c.toml --var habit=no-write"));
-    assert!(ready.contains("works") && ready.contains("set") && !ready.contains("register"), "{ready}");
+    assert!(ready.contains("works") && ready.contains("set") && !ready.contains(" register"), "{ready}");
     assert!(
         line(cluster.growler(4, "doctor --cluster c.toml --var habit=newer")).contains("speaks protocol 2")
     );
     fs::write(cluster.path("c.toml"), cluster.read("c.toml").replace("file_client", "absent")).unwrap();
     let absent = line(cluster.growler(4, "doctor --cluster c.toml"));
     assert!(absent.contains("NO") && absent.contains("absent.py"), "{absent}");
+}
+
+#[test]
+fn doctor_starts_a_client_that_knows_only_the_custom_workload() {
+    let cluster = Cluster::new("", "");
+    let client = r#"read -r init; case $init in *'"custom"'*) ;; *) exit 1 ;; esac
+        echo '{"type":"ready","protocol":1,"functions":["propose","push"]}'"#;
+    fs::write(cluster.path("client.sh"), client).unwrap();
+    fs::write(cluster.path("c.toml"), format!("failover = '300ms'\nclient = 'sh client.sh'\n{NODES}"))
+        .unwrap();
+    let said = cluster.growler(0, "doctor --cluster c.toml");
+    assert!(said.contains("with the functions of: custom\n"), "{said}");
 }

@@ -112,6 +112,18 @@ fn a_model_may_have_several_next_states_and_integers_of_any_size() {
 }
 
 #[test]
+fn an_eventual_operation_keeps_its_effect_and_loses_its_result() {
+    let place = tempdir().unwrap();
+    for (eventual, read, expected) in [("write", "2", 0), ("write", "1", 1), ("read", "1", 0)] {
+        let history = writes_then_reads(&place, &["1", "2"], read);
+        let (lines, f) = (std::fs::read_to_string(&history).unwrap(), format!(r#""f":"{eventual}""#));
+        std::fs::write(&history, lines.replace(&f, &format!(r#"{f},"consistency":"eventual""#))).unwrap();
+        let (code, said) = outcome(&["check", &history, "--model-command", &register("honest", &place)]);
+        assert_eq!(code, expected, "{eventual} {read}: {said}");
+    }
+}
+
+#[test]
 fn a_model_that_misbehaves_gives_an_error_and_no_verdict() {
     let place = tempdir().unwrap();
     let habits = [

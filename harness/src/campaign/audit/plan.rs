@@ -223,10 +223,12 @@ fn in_first_region(guarantee: &Guarantee, options: &RunOptions) -> anyhow::Resul
     Ok((!is_global && !endpoints.regions.is_empty()).then(|| endpoints.values_in_first_region()))
 }
 
-/// A list of `NAME=VALUE` as a TOML table.
+/// A list of `NAME=VALUE` as a TOML table. A name's last value counts.
 fn inline_table(pairs: &serde_json::Value) -> String {
     let pairs = pairs.as_array().into_iter().flatten().filter_map(|pair| pair.as_str()?.split_once('='));
-    let entries: Vec<_> = pairs.map(|(name, value)| format!("{} = {}", json!(name), json!(value))).collect();
+    let pairs: BTreeMap<_, _> = pairs.collect();
+    let entries: Vec<_> =
+        pairs.iter().map(|(name, value)| format!("{} = {}", json!(name), json!(value))).collect();
     format!("{{ {} }}", entries.join(", "))
 }
 

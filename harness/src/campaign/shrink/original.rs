@@ -251,8 +251,9 @@ fn check_commands(arguments: &Arguments, allowed: bool) -> anyhow::Result<()> {
     let model = arguments.get("model-command").map(|command| format!("the model `{command}`"));
     // A variable's value becomes part of a command, so a trusted file is not enough.
     let vars: Vec<_> = arguments.words().into_iter().filter(|word| word.starts_with("--var=")).collect();
-    let vars = if vars.is_empty() { String::new() } else { format!(" with `{}`", vars.join("` `")) };
-    let cluster = arguments.get("cluster").map(|file| format!("the commands in {file}{vars}"));
+    let vars = (!vars.is_empty()).then(|| format!(" with `{}`", vars.join("` `")));
+    let file = arguments.get("cluster").or(vars.as_ref().map(|_| "the cluster file"));
+    let cluster = file.map(|file| format!("the commands in {file}{}", vars.unwrap_or_default()));
     let commands: Vec<String> = client.into_iter().chain(model).chain(cluster).collect();
     if !allowed && !commands.is_empty() {
         bail!("repeating this run executes {}; add --allow-commands if you trust it", commands.join(" and "));

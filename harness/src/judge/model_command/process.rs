@@ -48,10 +48,13 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Starts a program that is told these URLs, which may hold secrets.
-    pub(crate) fn spawn(name: &'static str, command: &ClientCommand, urls: &[&str]) -> Result<Self, String> {
-        let secrets = Arc::new(Secrets::of(urls.iter().copied().chain([command.command.as_str()])));
-        Self::launch(name, command, secrets).map_err(|e| format!("{name} could not be run: {e}"))
+    /// Starts a program that may know these secrets.
+    pub(crate) fn spawn(
+        name: &'static str,
+        command: &ClientCommand,
+        secrets: Secrets,
+    ) -> Result<Self, String> {
+        Self::launch(name, command, Arc::new(secrets)).map_err(|e| format!("{name} could not be run: {e}"))
     }
 
     fn launch(name: &'static str, program: &ClientCommand, secrets: Arc<Secrets>) -> io::Result<Self> {

@@ -10,7 +10,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::process::{Process, START};
-use crate::spec::ClientCommand;
+use crate::spec::{ClientCommand, Secrets};
 
 const PROTOCOL: u64 = 1;
 /// How long an answer may take.
@@ -78,7 +78,8 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) fn start(command: &ClientCommand) -> Result<Self, String> {
-        let mut process = Process::spawn("the model", command, &[])?;
+        let secrets = Secrets::of([command.command.as_str()].into_iter());
+        let mut process = Process::spawn("the model", command, secrets)?;
         let init = format!("{}\n", json!({"type": "init", "protocol": PROTOCOL}));
         let line = process
             .exchange(&init, START)

@@ -45,7 +45,7 @@ use super::{Criteria, Driver, Prepared, SetUpFailure};
 use crate::clock::RunClock;
 use crate::run::Run;
 use crate::run::shape::shape;
-use crate::spec::{Secrets, UserClient};
+use crate::spec::UserClient;
 use crate::target::System;
 
 /// Starting a client, `set-up` and `tear-down` may each take so many times `--recovery`.
@@ -95,7 +95,7 @@ impl External {
             timeout: spec.load.timeout,
             patience: spec.recovery.saturating_mul(PATIENCE).max(spec.load.timeout),
             logs: run.folder.path().join(log::DIRECTORY),
-            secrets: Arc::new(Secrets::of(texts)),
+            secrets: Arc::new(spec.secrets(texts)),
             clients: AtomicU64::new(0),
             troubles: Mutex::default(),
             sessions: session::Sessions::default(),

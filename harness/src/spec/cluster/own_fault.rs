@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::template_context::names_node;
-use super::{Condition, Variables};
+use super::{ClusterFile, Condition, Variables};
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -27,5 +27,12 @@ impl OwnFault {
         place.fill(&self.end)?;
         // A line stays in the log, so it would also prove every later fault.
         self.proof.check(place, false)
+    }
+}
+
+impl ClusterFile {
+    /// Whether it has a custom fault of this name that runs once for each target.
+    pub(crate) fn has_per_node_fault(&self, name: &str) -> bool {
+        self.faults.get(name).is_some_and(OwnFault::is_per_node)
     }
 }

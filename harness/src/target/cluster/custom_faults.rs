@@ -27,7 +27,7 @@ impl CustomFaults for Nodes {
     }
 
     fn is_per_node(&self, name: &str) -> bool {
-        self.file.faults.get(name).is_some_and(|fault| fault.is_per_node())
+        self.file.has_per_node_fault(name)
     }
 
     async fn begin_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {

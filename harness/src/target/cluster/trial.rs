@@ -60,7 +60,9 @@ impl OwnCluster {
                 let works = !file.has_user_client();
                 let reason = match works {
                     true => "growler's own clients make it, whatever the cluster is",
-                    false => "only growler's own clients can make it, not yours",
+                    false => {
+                        "not tried: with your own client, it needs a DynamoDB endpoint at an http:// URL"
+                    }
                 };
                 trials.push(Trial { fault: name, works, reason: reason.to_owned(), was_tried: false });
                 continue;

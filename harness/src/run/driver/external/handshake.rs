@@ -2,7 +2,6 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use growler_workloads::dynamodb::Endpoint;
 use growler_workloads::external::protocol::{self, NotReady};
@@ -10,7 +9,7 @@ use growler_workloads::external::workloads;
 
 use super::log::{DIRECTORY, Log};
 use super::process::{Breach, Process};
-use crate::spec::{ClientCommand, ClusterFile, Secrets};
+use crate::spec::{CUSTOM, ClientCommand, ClusterFile, PROPOSE, Secrets};
 
 /// The client's own timeout, as in a test with default options.
 const TIMEOUT_MS: u64 = 2_000;
@@ -29,7 +28,7 @@ pub(crate) async fn try_client(
     let client = ClientCommand { command: command.to_owned(), folder: file.folder().to_owned() };
     let mut first_failure = None;
     // A client may exit when it is started for a workload that it does not know.
-    for workload in workloads() {
+    for workload in workloads().iter().chain([&CUSTOM]) {
         let mut process = Process::spawn(&client, &log).map_err(|e| format!("it could not be run: {e}"))?;
         let init = protocol::init(workload.name, "growler_doctor", &nodes, 0, TIMEOUT_MS);
         let line = process.exchange(&init, file.deadline).await;
@@ -52,9 +51,6 @@ pub(crate) async fn try_client(
 
 fn served(functions: &[String]) -> Vec<&'static str> {
     let offers = |needed: &&str| functions.iter().any(|offered| offered == needed);
-    workloads()
-        .iter()
-        .filter(|workload| workload.needs.iter().all(offers))
-        .map(|workload| workload.name)
-        .collect()
+    let built_in = workloads().iter().filter(|workload| workload.needs.iter().all(offers));
+    built_in.chain(offers(&PROPOSE).then_some(&CUSTOM)).map(|workload| workload.name).collect()
 }
