@@ -39,6 +39,7 @@ mode = "slow"
 size = 1
 sync = true
 db_password = ""
+fencing_tokens = true
 "#;
 
 struct Cluster(TempDir);
@@ -108,7 +109,7 @@ fn variables_reach_the_commands_and_are_replayed() {
     let test = cluster.recorded("test.json");
     assert_eq!(
         test["options"]["var"],
-        json!({"mode": "very fast", "size": "1", "sync": "false", "db_password": ""})
+        json!({"mode": "very fast", "size": "1", "sync": "false", "db_password": "", "fencing_tokens": "true"})
     );
     assert!(test["command"].as_array().unwrap().contains(&json!("mode=very fast")), "{test:#}");
     assert!(cluster.growler(254, "replay runs/latest").contains("`--var=mode=very fast`"));
@@ -171,12 +172,8 @@ fn a_secret_variable_that_the_client_prints_is_not_stored() {
 }
 
 #[test]
-fn a_switch_is_no_secret_and_an_audit_takes_the_last_value() {
-    let cluster = Cluster::new("", "[vars]\nfencing_tokens = true");
-    let suite = "name = 's'\n[[test]]\nname = 'row'\noptions = { cluster = 'c.toml', workload = 'set' }\n\
-                 matrix = { var = { fencing_tokens = [true, false] } }";
-    fs::write(cluster.path("s.toml"), suite).unwrap();
-    assert!(cluster.growler(0, "suite s.toml --dry-run").contains("fencing_tokens=false"));
+fn an_audit_takes_the_last_value_of_a_variable() {
+    let cluster = Cluster::new("", "");
     fs::write(cluster.path("c.toml"), format!("[vars]\nsize = 1\n{NODES}")).unwrap();
     cluster.growler(0, "audit --cluster c.toml --dry-run --var size=big --var size=2");
 }

@@ -167,16 +167,12 @@ fn a_model_ends_with_growler() {
 
 /// A short run of the example.
 fn test_fenced_log(out: &TempDir, model: &str, more: &[&str]) -> (i32, String) {
-    test_log_with(out, model, "", more)
-}
-
-fn test_log_with(out: &TempDir, model: &str, bug: &str, more: &[&str]) -> (i32, String) {
     let cluster = format!("{EXAMPLES}/clusters/fenced-log.toml");
-    let options = "--workload custom --seed 1 --concurrency 3 --rate 200 --keys 8 --ops-per-key 40 --min-ok 20 \
+    // The keys outlive a restart, however slow.
+    let options = "--workload custom --seed 1 --concurrency 3 --rate 100 --keys 8 --ops-per-key 1000 --min-ok 20 \
                    --recovery 30s --check-time 90s";
     let own = ["test", "--cluster", &cluster, "--model-command", model, "--out", text(out.path())];
-    let output =
-        growler(&own).args(options.split_whitespace()).args(more).env("LOG_BUG", bug).output().unwrap();
+    let output = growler(&own).args(options.split_whitespace()).args(more).output().unwrap();
     (code(output.status), stdout(&output) + &stderr(&output))
 }
 
@@ -211,8 +207,9 @@ fn a_correct_log_passes_and_its_stored_command_runs_only_when_given_again() {
 fn a_log_that_forgets_its_fences_gives_a_short_counterexample() {
     let out = tempdir().unwrap();
     let plan = format!("{EXAMPLES}/plans/fenced-log.json");
-    let broken = ["--plan", &plan, "--time", "12s", "--key-popularity", "uniform"];
-    let (code, said) = test_log_with(&out, &fenced_log(), "forgets-fences", &broken);
+    let broken =
+        ["--plan", &plan, "--time", "12s", "--key-popularity", "uniform", "--var", "forgets_fences=true"];
+    let (code, said) = test_fenced_log(&out, &fenced_log(), &broken);
     assert_eq!(code, 1, "{said}");
     let results = json(&latest(out.path()).join("results.json"));
     let is_short = |found: &Value| found["ops"].as_array().unwrap().len() <= 3;
