@@ -2,7 +2,7 @@
 """Tests real systems with growler, and checks that it passes the sound ones and finds the known faults of the others.
 
 Run it as an ordinary user, on a machine where `growler doctor` finds namespaces, clocks and disks. It needs Debian's
-etcd-server, etcd-client, redis-server, python3-redis, postgresql, python3-psycopg, zookeeper and python3-kazoo, and nats-server 2.10
+etcd-server, etcd-client, redis-server, python3-redis, postgresql, python3-psycopg, zookeeper and python3-kazoo, and nats-server 2.11
 or later (see examples/clusters/nats.toml). The variables DYNALITE and ELASTICKV name those programs. A row whose program is missing is
 skipped, or is an error if --rows names it. No run is repeated. Exits with 1 if a row misses its expectation.
 """
@@ -49,9 +49,9 @@ LIGHT = "--concurrency 9 --rate 300"
 LOG = "--workload log --concurrency 6 --rate 100 --recovery 30s"
 # A rate would leave too few concurrent writes.
 TRANSACTIONS = "--workload list-append --promise serializable --faults none --time 20s --concurrency 6 --keys 8"
-# The keys must outlive the kill: a new key has no fence to forget.
+# The keys must outlive the kill: a new key has no fence to forget. Many keys keep each search short.
 FENCED_LOG = ("--workload custom --model-command examples/models/fenced_log.py --plan examples/plans/fenced-log.json "
-              "--time 15s --concurrency 4 --rate 100 --keys 8 --ops-per-key 1000 --key-popularity uniform")
+              "--time 10s --concurrency 4 --rate 100 --keys 32 --ops-per-key 1000 --key-popularity uniform --check-time 60s")
 MMAP = "--workload set --plan examples/plans/one-power-loss.json --time 6s --rate 300 --concurrency 4"
 ZOOKEEPER = ("--workload register --plan examples/plans/isolate-each-node.json --time 30s --rate 100 --concurrency 6 --keys 4 "
              "--timeout 1s --recovery 60s")
