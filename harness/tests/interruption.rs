@@ -69,11 +69,13 @@ fn two_interruptions_in_a_row_end_it_at_once_and_still_leave_nothing_behind() {
 fn a_killed_harness_leaves_a_history_that_can_be_checked_and_no_process() {
     let out = tempfile::tempdir().unwrap();
     let dir = out.path().to_str().unwrap();
-    let arguments = ["test", "--faults", "pause", "--time", "10s", "--seed", "5", "--out", dir];
+    let arguments = ["test", "--faults", "pause", "--time", "90s", "--seed", "5", "--out", dir];
     let mut running = Running::start(&arguments);
     running.wait_for_line("main");
     let nodes = children_of(running.pid());
     assert_eq!(nodes.len(), 3, "three nodes run");
+    let history = || std::fs::read_to_string(latest(out.path()).join("history.jsonl")).unwrap_or_default();
+    eventually("operations are recorded", || history().matches(r#""type":"ok""#).count() > 100);
     eventually("a node is stopped", || nodes.iter().any(|n| state_of(*n) == Some('T')));
     running.signal(Signal::SIGKILL);
     let (status, _) = running.wait();
