@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::runs::namespaces::is_skipped;
 use crate::support::{growler, json, latest, stderr, stdout};
@@ -29,10 +29,11 @@ const DURABLE: [&str; 11] = [
 const VOLATILE: [&str; 7] =
     ["write", "write, sync_file_range", "O_DIRECT", "append", "mmap", "mmap, MS_ASYNC", "mmap, munmap"];
 
-/// Runs the example plan of one power loss. Returns the results and the output.
-fn lose_power(directory: &Path, cluster: &str, options: &[&str]) -> (Value, String) {
-    let plan = format!("{ROOT}/examples/plans/one-power-loss.json");
-    let output = growler(&["test", "--workload", "set", "--cluster", cluster, "--plan", &plan])
+const ONE_POWER_LOSS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/plans/one-power-loss.json");
+
+/// Runs a plan of 4 s. Returns the results and the output.
+fn run_plan(directory: &Path, cluster: &str, plan: &str, options: &[&str]) -> (Value, String) {
+    let output = growler(&["test", "--workload", "set", "--cluster", cluster, "--plan", plan])
         .args([
             "--time",
             "4s",
@@ -60,19 +61,27 @@ fn a_first_power_loss_keeps_exactly_what_was_synced() {
     if is_skipped(&["fuse"]) {
         return;
     }
-    for flag in ["", "syncfs"] {
+    // The custom fault tells the node that growler's own sync is over, which would hide a failure of the node's.
+    let plan = json!({"main_start_ns": 0, "faults": [
+        {"fault": "custom", "targets": [], "detail": {"name": "go"}, "planned": [0, 2_000_000_000_u64]},
+        {"fault": "power-loss", "targets": ["n1"], "detail": {}, "planned": [3_000_000_000_u64, 3_500_000_000_u64]},
+    ]});
+    for flag in ["", "syncfs", "sync"] {
         let directory = tempfile::tempdir().unwrap();
         let path = |name: &str| directory.path().join(name);
         let support = format!("{ROOT}/harness/tests/support");
         let cluster = format!(
             r#"disks = true
             client = "exec python3 '{support}/file_client.py' ."
+            deadline = "90s"
+            faults.go = {{ begin = "touch go", end = "true", proof = "test -e go" }}
             [nodes.n1]
             ports = ["client"]
             run = "exec python3 '{support}/writing_node.py' {{{{ data }}}} . {{{{ port.client }}}} {flag}""#
         );
         fs::write(path("cluster.toml"), cluster).unwrap();
-        let (_, said) = lose_power(directory.path(), "cluster.toml", &[]);
+        fs::write(path("plan.json"), plan.to_string()).unwrap();
+        let (_, said) = run_plan(directory.path(), "cluster.toml", "plan.json", &[]);
         assert!(!said.contains("discarded nothing"), "{said}");
 
         let written: u64 = fs::read_to_string(path("written")).unwrap().trim().parse().unwrap();
@@ -86,9 +95,8 @@ fn a_first_power_loss_keeps_exactly_what_was_synced() {
         }
         assert_eq!(survived["rename"], 0, "the file is empty: {context}");
         assert_eq!(survived["mmap, before the main phase"], 1, "{context}");
-        if path("syncfs").exists() {
-            assert_eq!(survived["mmap, before syncfs"], 1, "{context}");
-            assert!(VOLATILE.iter().all(|way| survived[*way] >= 19), "{context}");
+        for way in ["mmap, once", "write, once"] {
+            assert_eq!(survived[way], u64::from(!flag.is_empty()), "{way}: {context}");
         }
     }
 }
@@ -99,11 +107,11 @@ fn the_mmap_example_loses_writes_unless_it_calls_msync() {
         return;
     }
     let (directory, cluster) = (tempfile::tempdir().unwrap(), format!("{ROOT}/examples/clusters/mmap.toml"));
-    let (results, said) = lose_power(directory.path(), &cluster, &[]);
+    let (results, said) = run_plan(directory.path(), &cluster, ONE_POWER_LOSS, &[]);
     assert!(results["verdict"] == "violation" && said.contains("lost-element"), "{said}");
     assert!(!said.contains("discarded nothing"), "{said}");
 
-    let (results, said) = lose_power(directory.path(), &cluster, &["--var", "sync=msync"]);
+    let (results, said) = run_plan(directory.path(), &cluster, ONE_POWER_LOSS, &["--var", "sync=msync"]);
     assert_eq!(results["verdict"], "pass", "{said}");
 }
 
@@ -122,7 +130,7 @@ fn the_verdict_says_that_a_power_loss_discarded_nothing() {
         run = "date > {{{{ data }}}}/started; exec python3 '{ROOT}/examples/servers/mmap_server.py' {{{{ shared }}}} {{{{ port.client }}}} none""#
     );
     fs::write(directory.path().join("cluster.toml"), cluster).unwrap();
-    let (results, said) = lose_power(directory.path(), "cluster.toml", &[]);
+    let (results, said) = run_plan(directory.path(), "cluster.toml", ONE_POWER_LOSS, &[]);
     let note = "the power loss discarded nothing";
     assert!(results["verdict"] == "pass" && said.contains(note), "{said}");
     assert!(results["notes"].to_string().contains(note), "{results}");

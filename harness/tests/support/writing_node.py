@@ -1,6 +1,7 @@
-"""A node that writes a counter in every way, each to its own file: `writing_node.py DATA REPORTS PORT [syncfs]`.
+"""A node that writes a counter in every way, each to its own file: `writing_node.py DATA REPORTS PORT [sync|syncfs]`.
 
 At its first start it writes 1, and then keeps counting. REPORTS/written has the last number that every way has completed.
+When REPORTS/go appears, it writes two more files once, and makes the given call.
 At its second start it writes what each file holds to REPORTS/survived.json.
 """
 import ctypes
@@ -9,10 +10,11 @@ import mmap
 import os
 import socket
 import sys
+import threading
 import time
 from pathlib import Path
 
-data, reports, port, calls_syncfs = Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3]), sys.argv[4:] == ["syncfs"]
+data, reports, port, calls = Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3]), sys.argv[4:]
 libc = ctypes.CDLL(None)
 PAGE = mmap.PAGESIZE
 
@@ -115,16 +117,24 @@ def open_and_sync(name):
         os.fsync(file)
 
 
+def sync_disk():
+    if calls == ["sync"]:
+        os.sync()
+    elif calls == ["syncfs"]:
+        assert libc.syncfs(os.open(data, os.O_RDONLY)) == 0
+
+
 progress = os.open(reports / "written", os.O_WRONLY | os.O_CREAT)
-# These two are never written again, so only a sync of the whole disk saves them.
-write_at_start, write_before_syncfs = mapped("mmap, before the main phase"), mapped("mmap, before syncfs")
-write_at_start(b"1\n")
+# These are never written again, so only a sync of the whole disk saves them.
+mapped_at_start, once = mapped("mmap, before the main phase"), [mapped("mmap, once"), written("write, once")]
+mapped_at_start(b"1\n")
 for number in range(1, 60_000):
     text = b"%08d\n" % number
-    if number == 20 and calls_syncfs:
-        write_before_syncfs(b"1\n")
-        assert libc.syncfs(os.open(data, os.O_RDONLY)) == 0
-        (reports / "syncfs").touch()
+    if once and (reports / "go").exists():
+        while once:
+            once.pop()(b"1\n")
+        # The counting goes on while `sync` waits for the machine's other disks.
+        threading.Thread(target=sync_disk).start()
     for write in ways:
         write(text)
     os.pwrite(progress, text, 0)

@@ -204,9 +204,10 @@ impl Device {
         Ok(())
     }
 
-    /// Begins a sync of the whole disk: see [`super::writeback`].
-    pub(super) fn begin_sync_all(&mut self) {
+    /// Begins a sync of the whole disk, and returns its [awaited files](Self::awaited_files): see [`super::writeback`].
+    pub(super) fn begin_sync_all(&mut self) -> Vec<PathBuf> {
         self.awaited = self.mappable.keys().copied().collect();
+        self.awaited_files()
     }
 
     /// The files whose changed pages that sync still needs, one name for each.

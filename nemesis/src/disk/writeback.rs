@@ -19,26 +19,24 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// Makes all that was written before the call durable.
 pub(super) fn sync_all(disk: &Shared) -> io::Result<()> {
     let _turn = disk.syncing.lock();
-    disk.with(|device| {
-        device.begin_sync_all();
-        Ok(())
-    })?;
-    let written = write_back(disk);
+    // Listed at once: a node's own `fsync` ends the wait for a file, but may have begun before the last change to it.
+    let files = disk.with(|device| Ok(device.begin_sync_all()))?;
+    let written = write_back(disk, files);
     disk.with(|device| {
         device.finish_sync_all();
         written
     })
 }
 
-fn write_back(disk: &Shared) -> io::Result<()> {
-    let pending = || disk.with(|device| Ok(device.awaited_files()));
+fn write_back(disk: &Shared, mut pending: Vec<PathBuf>) -> io::Result<()> {
     for _ in 0..ATTEMPTS {
-        for files in pending()?.chunks(FILES_PER_COMMAND) {
+        for files in pending.chunks(FILES_PER_COMMAND) {
             fsync(files.iter().map(|file| disk.path.join(file)))
                 .map_err(|error| io::Error::other(format!("cannot run `sync`: {error}")))?;
         }
+        pending = disk.with(|device| Ok(device.awaited_files()))?;
     }
-    match pending()?.first() {
+    match pending.first() {
         Some(file) => Err(io::Error::other(format!("`sync` did not sync {}", file.display()))),
         None => Ok(()),
     }
@@ -47,7 +45,8 @@ fn write_back(disk: &Shared) -> io::Result<()> {
 /// Ignores the exit code: a file may be gone by now, and the device knows which ones were synced.
 fn fsync(files: impl Iterator<Item = PathBuf>) -> io::Result<()> {
     let mut command = Command::new("sync");
-    let mut child = command.args(files).stdin(Stdio::null()).stderr(Stdio::null()).spawn()?;
+    // Without `-d`, some implementations ignore the files and call `sync`, which would wait for this very function.
+    let mut child = command.arg("-d").args(files).stdin(Stdio::null()).stderr(Stdio::null()).spawn()?;
     let deadline = Instant::now() + TIMEOUT;
     while child.try_wait()?.is_none() {
         if Instant::now() > deadline {
