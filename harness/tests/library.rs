@@ -171,6 +171,19 @@ fn an_operation_whose_client_fails_may_have_taken_effect() {
 }
 
 #[test]
+fn under_sequential_consistency_a_new_connection_is_a_new_session() {
+    let test = Test::new(Memory { bug: Bug::Error, ..Memory::default() });
+    let (outcome, _out) = run(&test, &["--workload", "register", "--promise", "sequential"]);
+    let history = std::fs::read_to_string(outcome.unwrap().directory.join("history.jsonl")).unwrap();
+    let events: Vec<Value> = history.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let reset = events.iter().position(|event| event["error"] == "client:reset").unwrap();
+    let client = events[reset]["client"].as_u64().unwrap();
+    let is_later_session = |event: &Value| event["client"] == client + 1000;
+    assert!(events[reset + 1..].iter().all(|event| event["client"] != client));
+    assert!(events[reset + 1..].iter().any(is_later_session));
+}
+
+#[test]
 fn a_write_that_returns_false_is_not_taken_for_applied() {
     struct Refuses;
     impl Client for Refuses {

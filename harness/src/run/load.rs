@@ -308,7 +308,12 @@ impl Load {
             Next::Done => NextRequest::Done,
             Next::Wait(longest) => NextRequest::Wait(longest.max(Duration::from_millis(1))),
             Next::Op(mut op) => {
-                op.node = Some(source.outages.route(client as usize, op.node.unwrap_or(home), context.nodes));
+                let node = op.node.unwrap_or(home);
+                // A worker that left would borrow clients, and so cut its own session and theirs into pieces.
+                op.node = Some(match self.session_step {
+                    Some(_) => node,
+                    None => source.outages.route(client as usize, node, context.nodes),
+                });
                 NextRequest::Op(Box::new(self.invoke(&mut source, op, &context, processes, intended)))
             }
         }

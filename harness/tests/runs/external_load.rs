@@ -76,7 +76,7 @@ fn replicas(habit: &str, cut: Option<&str>, options: &str) -> Ran {
     let cut = cut.unwrap_or("cut");
     let file = format!(
         "failover = '300ms'\n[node]\nendpoint = 'files://{address}'\n[nodes.n1]\n[nodes.n2]\n[faults.cut]\n\
-         begin = 'touch {data}/{cut}'\nend = 'rm -f {data}/{cut}'\nproof = 'test -e {data}/{cut}'\n"
+         begin = 'echo {{{{ node }}}} > {data}/{cut}'\nend = 'rm -f {data}/{cut}'\nproof = 'test -e {data}/{cut}'\n"
     );
     std::fs::write(home.path().join("cluster.toml"), file).unwrap();
     let options =
@@ -141,6 +141,20 @@ fn each_session_has_its_own_processes_and_client_from_its_first_operation_on() {
     }
     let sent = ran.main_phase().iter().filter(|event| event["type"] == "invoke").count();
     assert_eq!(ran.figure("availability")["samples"], sent, "every session is in the figures");
+}
+
+#[test]
+fn workers_with_sessions_stay_at_their_node_during_its_outage() {
+    let home = tempfile::tempdir().unwrap();
+    let plan = plan(&home, "pause", &json!({}));
+    let options =
+        format!("--nodes 3 --workload register --promise sequential --concurrency 6 --rate 100 {plan}");
+    let client = format!("python3 -S {SUPPORT}/file_client.py {}", home.path().display());
+    let ran = Ran::new(home, &options, &client);
+    let main = ran.main_phase();
+    let places = main.iter().map(|event| (event["client"].as_u64().unwrap() % 1000, event["node"].as_str()));
+    let places: BTreeSet<_> = places.filter(|(client, _)| *client < 6).collect();
+    assert_eq!(places.len(), 6, "{places:?}: {}", ran.said);
 }
 
 #[test]

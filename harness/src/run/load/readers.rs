@@ -15,13 +15,14 @@ use growler_nemesis::stage::Capability;
 use growler_results::plan::PlanFile;
 use growler_workloads::dynamodb::exchange;
 use growler_workloads::workload::{BACK_OFF, Context, Invocation};
+use parking_lot::MutexGuard;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 use tokio::task::JoinSet;
 
 use super::process_ids::Processes;
-use super::{Invoked, Load, Member, Mode};
+use super::{Invoked, Load, Member, Mode, Source};
 use crate::spec::{TestSpec, needs};
 
 /// A reader's pause after each read.
@@ -74,47 +75,73 @@ pub(crate) fn start(load: &Arc<Load>, seed: u64, members: Vec<Member>, workers: 
 }
 
 async fn keep_reading(load: Arc<Load>, (client, mut processes, executor): Member, mut rng: ChaCha8Rng) {
-    while is_main(&load) && load.prepare(&executor).await {
-        let is_served = match begin(&load, client, &mut processes, executor.home(), &mut rng) {
-            Some(begun) => load.complete(begun, client, &mut processes, &executor).await,
-            None => true,
-        };
-        tokio::time::sleep(if is_served { PAUSE } else { BACK_OFF }).await;
+    let node = executor.home();
+    while is_main(&load, &load.source.lock()) {
+        let mut pause = PAUSE;
+        // The draw comes first, so that no client is started for a node that is down, or for a workload without reads.
+        if let Some(op) = draw(&load, node, &mut rng)
+            && load.prepare(&executor).await
+            && let Some(begun) = begin(&load, op, client, &mut processes, node)
+            && !load.complete(begun, client, &mut processes, &executor).await
+        {
+            pause = BACK_OFF;
+        }
+        tokio::time::sleep(pause).await;
     }
 }
 
-fn is_main(load: &Load) -> bool {
-    !load.source.lock().is_ending && *load.mode.borrow() == Mode::Go
+fn is_main(load: &Load, source: &Source) -> bool {
+    !source.is_ending && *load.mode.borrow() == Mode::Go
 }
 
-/// Takes a read of a recently written key from the generator, and records its invocation.
+/// The source of operations, if a reader may send one to this node now.
+fn source_for(load: &Load, node: usize) -> Option<MutexGuard<'_, Source>> {
+    Some(load.source.lock()).filter(|source| is_main(load, source) && !source.outages.is_unreachable(node))
+}
+
+/// Takes a read of a recently written key from the generator.
+fn draw(load: &Load, node: usize, rng: &mut ChaCha8Rng) -> Option<Invocation> {
+    let mut source = source_for(load, node)?;
+    let mut ops = (0..DRAWS).map_while(|_| source.generator.burst(rng.random()));
+    Some(Invocation { node: Some(node), ..ops.find(|op| is_read(&op.f, &op.value))? })
+}
+
+/// Records the invocation of a read.
 fn begin(
     load: &Load,
+    op: Invocation,
     client: u64,
     processes: &mut Processes,
     node: usize,
-    rng: &mut ChaCha8Rng,
 ) -> Option<Invoked> {
     let context = Context { time: load.clock.elapsed(), client, nodes: load.nodes.len() };
-    let mut source = load.source.lock();
-    if source.is_ending || *load.mode.borrow() != Mode::Go || source.outages.is_unreachable(node) {
-        return None;
+    Some(load.invoke(&mut *source_for(load, node)?, op, &context, processes, None))
+}
+
+/// The start and the end of each read that was sent, by node and in order. None if the workload has no reads.
+fn sent_reads<'h>(operations: &[Operation<'h>]) -> Option<BTreeMap<&'h str, Vec<(u64, u64)>>> {
+    let mut reads = operations.iter().filter(|op| is_read(op.f(), op.argument())).peekable();
+    reads.peek()?;
+    let mut sent: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for read in
+        reads.filter(|op| op.completion.and_then(Event::error_name).is_none_or(|e| !UNSENT.contains(&e)))
+    {
+        if let Some(node) = read.node() {
+            sent.entry(node).or_default().push((read.start_ns(), read.end_ns().unwrap_or(u64::MAX)));
+        }
     }
-    let op = (0..DRAWS)
-        .map_while(|_| source.generator.burst(rng.random()))
-        .find(|op| is_read(&op.f, &op.value))?;
-    Some(load.invoke(&mut source, Invocation { node: Some(node), ..op }, &context, processes, None))
+    Some(sent)
+}
+
+/// Whether a read began in the window or waited through all of it. One that only ended there could not be stale.
+fn is_reached(reads: &[(u64, u64)], from: u64, to: u64) -> bool {
+    let (earlier, later) = reads.split_at(reads.partition_point(|&(start, _)| start < from));
+    later.first().is_some_and(|&(start, _)| start <= to) || earlier.iter().rev().any(|&(_, end)| end >= to)
 }
 
 /// A note for each node that clients could reach during a fault, and that no read did. `written` is `plan` as stored.
 pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: &[Operation<'_>]) -> Vec<String> {
-    let mut reads = operations.iter().filter(|op| is_read(op.f(), op.argument())).peekable();
-    if reads.peek().is_none() {
-        return Vec::new();
-    }
-    let was_sent =
-        |op: &&Operation<'_>| op.completion.and_then(Event::error_name).is_none_or(|e| !UNSENT.contains(&e));
-    let reads: Vec<_> = reads.filter(was_sent).collect();
+    let Some(reads) = sent_reads(operations) else { return Vec::new() };
     // A fault that was never healed lasts as long as the load.
     let end_ns = operations.last().map_or(0, Operation::start_ns);
     let mut unread: BTreeMap<&str, Vec<String>> = BTreeMap::new();
@@ -125,12 +152,7 @@ pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: &[Operat
             fault.window(end_ns).filter(|(from, to)| to.min(&end_ns).saturating_sub(*from) >= SHORTEST_NS);
         let Some((from, to)) = window.filter(|_| hits_nodes(&fault.fault) && !is_absent) else { continue };
         for node in &fault.targets {
-            let reached = |op: &&Operation<'_>| {
-                op.start_ns() <= to
-                    && op.end_ns().is_none_or(|end| end >= from)
-                    && op.node() == Some(node.as_str())
-            };
-            if !reads.iter().any(reached) {
+            if !reads.get(node.as_str()).is_some_and(|reads| is_reached(reads, from, to)) {
                 unread.entry(node).or_default().push(format!(
                     "{} at {:.1} s",
                     fault.name(),
@@ -147,4 +169,18 @@ pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: &[Operat
         )
     };
     unread.into_iter().map(note).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_reached;
+
+    #[test]
+    fn a_read_must_begin_in_the_window_or_outlast_it() {
+        for (read, expected) in
+            [((1, 9), false), ((9, 11), false), ((10, 30), true), ((9, 20), true), ((21, 22), false)]
+        {
+            assert_eq!(is_reached(&[(0, 1), read, (40, 41)], 10, 20), expected, "{read:?}");
+        }
+    }
 }

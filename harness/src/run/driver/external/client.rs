@@ -202,6 +202,10 @@ impl Client {
     pub(super) async fn call(&mut self, call: &Call, within: Duration) -> Result<Reply, ClientError> {
         let reply = match &mut self.linked {
             Some(linked) => {
+                if !linked.is_open() {
+                    // A new connection is a new session, like a new process.
+                    self.session = self.launcher.sessions.fresh();
+                }
                 let reply = linked.call(call, self.launcher.timeout, self.launcher.patience).await;
                 reply.map_err(|what| self.failed(Trouble::Bug, self.launcher.secrets.redact(&what)))?
             }

@@ -77,6 +77,10 @@ impl LinkedConnection {
         Ok(reply)
     }
 
+    pub(super) fn is_open(&self) -> bool {
+        self.open.is_some()
+    }
+
     pub(super) fn close(&mut self) {
         self.open = None;
     }
