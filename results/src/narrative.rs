@@ -110,8 +110,9 @@ pub(crate) fn label(op: &Operation<'_>) -> String {
     match (op.invocation.f.as_str(), pair) {
         ("write", _) if argument.is_null() => "delete".to_owned(),
         ("cas", Some(pair)) => format!("cas {} → {}", brief(&pair[0]), brief(&pair[1])),
-        ("read" | FINAL_READ, _) => format!("read {}", returned(op).map_or_else(|| "?".to_owned(), brief)),
-        (REPLICA_READ, _) => format!("holds {}", returned(op).map_or_else(|| "?".to_owned(), brief)),
+        ("read" | FINAL_READ, _) => format!("read {}", found(op)),
+        (REPLICA_READ, _) => format!("holds {}", found(op)),
+        (POLL, _) if is_log_poll(op) => format!("poll from {argument} → {}", offsets(op)),
         (RESTORE, _) => format!("restore {}", source(argument)),
         (POLL, _) => "poll".to_owned(),
         (INDEX_READ, _) => clipped(&format!("read {}", op.via().unwrap_or("index"))),
@@ -136,14 +137,37 @@ fn source(argument: &Value) -> String {
     }
 }
 
-/// A short form of a value: balances become their total, and a long list its length.
+/// A short form of what a read returned: balances become their total.
+fn found(op: &Operation<'_>) -> String {
+    let Some(value) = returned(op) else { return "?".to_owned() };
+    let total = op.completion.and_then(|end| total_read(op, end));
+    total.map_or_else(|| brief(value), |total| format!("a total of {total}"))
+}
+
+/// Whether a poll is of a log from an offset, and not of a table's stream.
+fn is_log_poll(op: &Operation<'_>) -> bool {
+    op.argument().is_u64() && op.key().is_some()
+}
+
+/// The offsets that a poll of a log returned: `4 records, 3 to 9`.
+fn offsets(op: &Operation<'_>) -> String {
+    match returned(op).and_then(Value::as_array).map(Vec::as_slice) {
+        None => "?".to_owned(),
+        Some([]) => "nothing".to_owned(),
+        Some([only]) => brief(&only[0]),
+        Some(records @ [first, .., last]) => {
+            format!("{} records, {} to {}", records.len(), brief(&first[0]), brief(&last[0]))
+        }
+    }
+}
+
+/// A short form of a value: a long list becomes its length.
 fn brief(value: &Value) -> String {
     if value.is_null() {
         return "nothing".to_owned();
     }
     let text = value.to_string();
     match value {
-        _ if total(value).is_some() => format!("a total of {}", total(value).unwrap_or_default()),
         Value::Array(items) if text.chars().count() > LABEL_CHARS_MAX => format!("{} elements", items.len()),
         _ => clipped(&text),
     }
@@ -197,6 +221,10 @@ impl Phrases {
             ("read" | FINAL_READ, _) => format!("read{}", on(" ")),
             (BACKUP, id) => format!("took backup {}", self.value(id)),
             (RESTORE, request) => format!("restored {}", source(request)),
+            (POLL, from) if is_log_poll(op) => format!("polled{} from offset {from}", on(" ")),
+            ("acquire", lease) if lease["lease_ms"].is_u64() => {
+                format!("asked for the lock{} for {} ms", on(" "), lease["lease_ms"])
+            }
             (POLL, _) => "polled the stream".to_owned(),
             (INDEX_READ, _) => format!("read index{}", on(" ")),
             ("add", value) => format!("added {}{}", self.value(value), on(" to ")),
@@ -251,6 +279,7 @@ impl Phrases {
                 None => format!("found {}", self.present(&end.value)),
             },
             RESTORE => format!("{} items", length(&end.value[0]["items"])),
+            POLL if is_log_poll(op) => format!("found {}", self.value(&end.value)),
             POLL => format!("{} records", length(&end.value)),
             INDEX_READ => {
                 let pages = end.value.as_array().into_iter().flatten();

@@ -7,8 +7,9 @@ use growler_checker::anomaly::descriptor::Descriptor;
 use growler_checker::anomaly::{self, admits, dynamodb};
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::finding::Facts;
-use growler_checker::history::{Operation, Outcome};
+use growler_checker::history::{Operation, Outcome, POLL};
 use growler_checker::internal::Op;
+use growler_checker::internal::facts::log::LogFacts;
 use growler_checker::internal::facts::register::{Missed, Order, RegisterFacts, Source};
 use growler_checker::verdict::{Anomaly, Facet};
 use serde_json::Value;
@@ -51,6 +52,9 @@ pub(super) fn find(anomaly: &Anomaly, facts: &Facts, story: &Story<'_>) -> Optio
     };
     if let Facts::Register(facts) = facts {
         return case.alone().or_else(|| case.of_register(facts)).or_else(|| case.excluded());
+    }
+    if let Facts::Log(facts) = facts {
+        return case.of_log(facts).or_else(|| case.excluded());
     }
     let rules =
         [Case::alone, Case::unwritten, Case::rivals, Case::outdated, Case::lock, Case::queue, Case::excluded];
@@ -159,6 +163,22 @@ impl<'h> Case<'_, 'h> {
             }
             _ => None,
         }
+    }
+
+    /// The poll that lacks a record.
+    fn of_log(&self, facts: &LogFacts) -> Option<Contradiction> {
+        let (record, miss) = match facts {
+            LogFacts::Lost { record, missed_by } => (record, missed_by.last()?),
+            LogFacts::Skipped { record, missed_by } => (record, missed_by),
+            _ => return None,
+        };
+        let (witness, poll) = (self.get(record.op.index()?)?, self.get(miss.poll.index()?)?);
+        let at = record.offset.map(|offset| format!(" at offset {offset}")).unwrap_or_default();
+        let record = format!("{}{at}", text(&record.value));
+        let seen = if witness.f() == POLL { "polled" } else { "appended" };
+        let headline = format!("A poll of {} missed the record {record}", self.key);
+        let callout = format!("lacks {record}, which {} {seen}", client(witness));
+        Some(Contradiction::new(poll, headline, callout).citing(witness, poll))
     }
 
     /// A response that contradicts itself.
@@ -322,9 +342,10 @@ impl<'h> Case<'_, 'h> {
     fn lock(&self) -> Option<Contradiction> {
         let acquires = self.all.iter().filter(|op| op.f() == "acquire" && op.outcome() == Outcome::Ok);
         let mut acquires: Vec<_> = acquires.filter(|_| self.kind == dynamodb::LOCK_HELD_TWICE).collect();
-        // Tokens order acquires that overlap.
+        // Tokens order only acquires that overlap: after a failover, they may go backwards.
         acquires.sort_by_key(|op| (op.result().and_then(Value::as_u64), op.call));
-        let [holder, op] = acquires[..] else { return None };
+        let [one, other] = acquires[..] else { return None };
+        let (holder, op) = if precedes(other, one) { (other, one) } else { (one, other) };
         let (key, holds) = (&self.key, client(holder));
         let headline = format!("{} gave lock {key} to {} while {holds} held it", name(op), client(op));
         let callout = format!("acquired the lock, which {holds} had not released");
