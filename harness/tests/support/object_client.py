@@ -1,6 +1,6 @@
 """An external client of locks, queues, logs and IDs, kept in a directory: `object_client.py DIRECTORY HABIT`.
 
-One file lock makes it linearizable. Each habit but `honest`, `owners`, `no-tokens` and `no-offsets` is a bug.
+One file lock makes it linearizable. Each habit but `honest`, `owners` and `no-offsets` is a bug.
 """
 import fcntl
 import json
@@ -22,7 +22,7 @@ def acquire(state, argument, bug):
     if habit in ("owners", "ignores-holder"):
         state["token"] = f"owner-{state['grants']}"
     else:
-        state["token"] = None if habit == "no-tokens" else state["grants"] - (bug == "repeats-token")
+        state["token"] = state["grants"] - (bug == "repeats-token")
     return state["token"]
 
 
@@ -71,6 +71,8 @@ for request in map(json.loads, sys.stdin):
     if os.path.exists(path):
         with open(path) as file:
             state = json.load(file)
+    if request.get("final") and habit == "forgets-at-the-end":
+        state = {"items": []}
     result = functions[request["f"]](state, request["value"], habit if request["id"] % 3 == 0 else None)
     with open(path, "w") as file:
         json.dump(state, file)

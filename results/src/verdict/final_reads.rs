@@ -61,8 +61,13 @@ fn touched<'h>(operation: &Operation<'h>, reads: &[&str]) -> Vec<(Object<'h>, bo
             objects.map(|(name, is_written)| (Object::OfSteps(name), is_written)).collect()
         }
         _ if operation.is_on_index() => Vec::new(),
-        f => vec![(Object::Key(operation.key()), !reads.contains(&f))],
+        // Locks and IDs have no reads: their final requests show their state.
+        f => vec![(Object::Key(operation.key()), !reads.contains(&f) && !is_final(operation))],
     }
+}
+
+fn is_final(operation: &Operation<'_>) -> bool {
+    operation.invocation.via.as_deref() == Some(FINAL)
 }
 
 impl Ending {
@@ -84,8 +89,7 @@ impl Ending {
         }
         for operation in operations.iter().filter(|operation| operation.invocation.time >= from_ns) {
             // A log or a queue is read in many requests, and to its end only once one of them returns nothing.
-            let is_final = operation.invocation.via.as_deref() == Some(FINAL);
-            let is_partial = is_final && matches!(operation.f(), POLL | DEQUEUE);
+            let is_partial = is_final(operation) && matches!(operation.f(), POLL | DEQUEUE);
             let is_empty = |result: &Value| result.is_null() || result.as_array().is_some_and(Vec::is_empty);
             let answered = operation.outcome() == Outcome::Ok
                 && (!is_partial || operation.result().is_some_and(is_empty));
@@ -104,7 +108,7 @@ impl Ending {
                 keys.get_mut(&object).into_iter().for_each(mark);
             }
         }
-        // Some workloads, such as locks, have no reads.
+        // Some workloads, such as DynamoDB's locks, have no reads.
         let is_read =
             |operation: &Operation<'_>| touched(operation, reads).iter().any(|(_, is_written)| !is_written);
         if !operations.iter().any(is_read) {

@@ -2,12 +2,14 @@
 //!
 //! Clients compete for a few locks. Some are released at once, so that they are granted often. The others are held for
 //! much of the lease, so that a holder spans a fault, and sometimes beyond it, so that a late release meets the next holder.
+//! After the recovery, each lock is granted again, or a fault that lasts until the end of the load would be untested.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::descriptor::{ExternalOnly, Object, Scenario, model_checks};
 use crate::generator::prelude::*;
+use crate::generator::{FinalSweeps, Progress, Sweep};
 use crate::workload::Description;
 
 pub(crate) static MUTEX: ExternalOnly = ExternalOnly {
@@ -48,6 +50,10 @@ fn lease() -> Value {
     json!({"lease_ms": LEASE_MS})
 }
 
+fn lock(number: usize) -> Key {
+    Key::from(format!("m{number}"))
+}
+
 /// A client's attempt to hold a lock.
 struct Hold {
     lock: Key,
@@ -61,11 +67,17 @@ struct HoldGenerator {
     rng: ChaCha8Rng,
     holds: BTreeMap<u64, Hold>,
     is_over: bool,
+    final_grants: FinalSweeps<FinalGrant>,
 }
 
 impl HoldGenerator {
     fn new(shape: &Shape) -> Self {
-        Self { rng: ChaCha8Rng::seed_from_u64(shape.seed), holds: BTreeMap::new(), is_over: false }
+        Self {
+            rng: ChaCha8Rng::seed_from_u64(shape.seed),
+            holds: BTreeMap::new(),
+            is_over: false,
+            final_grants: FinalSweeps::new(),
+        }
     }
 
     fn acquire(&mut self, context: &Context) -> Invocation {
@@ -75,7 +87,7 @@ impl HoldGenerator {
             true if self.rng.random_ratio(1, OVERSTAYS) => OVERSTAY_MS,
             true => self.rng.random_range(0..LONG_HOLD_MS),
         });
-        let lock = Key::from(format!("m{number}"));
+        let lock = lock(number);
         self.holds
             .insert(context.client, Hold { lock: lock.clone(), began: context.time, length, token: None });
         invocation("acquire", lease()).on(lock)
@@ -89,22 +101,19 @@ impl HoldGenerator {
             return Some(Next::Wait(hold.length.saturating_sub(age)));
         }
         let Hold { lock, token, .. } = self.holds.remove(&context.client)?;
-        // Without a token, a client could not tell a late release from that of the next holder.
-        let token = token.filter(|token| !token.is_null() || age <= Duration::from_millis(LONG_HOLD_MS))?;
-        Some(Next::Op(invocation("release", token).on(lock)))
+        Some(Next::Op(invocation("release", token?).on(lock)))
     }
 }
 
 impl Generator for HoldGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        match self.hold_or_release(context) {
-            Some(next) => next,
-            None if self.is_over => Next::Done,
-            None => Next::Op(self.acquire(context)),
-        }
+        let grants = || (0..LOCKS).map(|number| FinalGrant { lock: lock(number), token: None }).collect();
+        let next = self.hold_or_release(context).or_else(|| self.final_grants.next(context, grants));
+        next.unwrap_or_else(|| Next::Op(self.acquire(context)))
     }
 
     fn update(&mut self, event: &Event) {
+        self.final_grants.update(event);
         let hold = event.session().and_then(|client| self.holds.get_mut(&client));
         if let Some(hold) = hold.filter(|_| event.kind == EventType::Ok && event.f == "acquire") {
             hold.token = Some(event.value.to_value());
@@ -117,5 +126,28 @@ impl Generator for HoldGenerator {
 
     fn finish(&mut self) {
         self.is_over = true;
+        self.final_grants.end_load();
+    }
+}
+
+/// Acquires a lock as soon as it is free, and releases it.
+#[derive(Clone)]
+struct FinalGrant {
+    lock: Key,
+    token: Option<Value>,
+}
+
+impl Sweep for FinalGrant {
+    fn request(&self) -> Invocation {
+        let release = self.token.clone().map(|token| invocation("release", token));
+        release.unwrap_or_else(|| invocation("acquire", lease())).on(self.lock.clone())
+    }
+
+    fn advance(&mut self, result: &Value, _now: Duration) -> Progress {
+        if self.token.replace(result.clone()).is_none() { Progress::More } else { Progress::Done }
+    }
+
+    fn insists(&self) -> bool {
+        self.token.is_none()
     }
 }

@@ -34,8 +34,8 @@ const LOGS_MAX: usize = 4;
 
 struct Log {
     key: Key,
-    /// The values of the successful appends.
-    acknowledged: BTreeSet<i64>,
+    /// The values that were acknowledged or polled. The check requires each in the final polls.
+    known: BTreeSet<i64>,
     /// The offset from which each client polls next.
     positions: BTreeMap<u64, u64>,
     /// The offset of the record that was polled last.
@@ -54,7 +54,7 @@ impl LogGenerator {
     fn new(shape: &Shape) -> Self {
         let log = |number| Log {
             key: Key::from(format!("l{number}")),
-            acknowledged: BTreeSet::new(),
+            known: BTreeSet::new(),
             positions: BTreeMap::new(),
             recent: 0,
         };
@@ -96,7 +96,7 @@ impl Generator for LogGenerator {
         let replay = |log: &Log| Replay {
             log: log.key.clone(),
             from: 0,
-            missing: log.acknowledged.clone(),
+            missing: log.known.clone(),
             patience: self.patience,
             stalled_since: None,
         };
@@ -112,8 +112,9 @@ impl Generator for LogGenerator {
             let position = log.positions.entry(client).or_default();
             *position = position_after(&event.value, *position);
             log.recent = records(&event.value).last().map_or(log.recent, |(offset, _)| offset);
+            log.known.extend(records(&event.value).map(|(_, value)| value));
         } else {
-            log.acknowledged.extend(event.value[1].as_i64());
+            log.known.extend(event.value[1].as_i64());
         }
     }
 
@@ -132,7 +133,7 @@ impl Generator for LogGenerator {
 struct Replay {
     log: Key,
     from: u64,
-    /// The acknowledged values that it has not seen.
+    /// The known values that it has not seen.
     missing: BTreeSet<i64>,
     /// How long it waits for those. An empty poll may only mean that the node is behind.
     patience: Duration,

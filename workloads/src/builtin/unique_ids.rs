@@ -1,7 +1,12 @@
 //! The workload `unique-ids`: clients ask for IDs, and no ID may be returned twice.
+//!
+//! They ask once more after the recovery, or a fault that lasts until the end of the load would be untested.
+
+use std::time::Duration;
 
 use crate::descriptor::{ExternalOnly, Object, Scenario, model_checks};
 use crate::generator::prelude::*;
+use crate::generator::{FinalSweeps, Progress, Sweep};
 use crate::workload::Description;
 
 pub(crate) static UNIQUE_IDS: ExternalOnly = ExternalOnly {
@@ -16,23 +21,43 @@ pub(crate) static UNIQUE_IDS: ExternalOnly = ExternalOnly {
     },
     scenario: Scenario { functions: &[GENERATE], races: true, checks: model_checks },
     object: Object::IdSource,
-    generator: |_| Box::new(Requests { is_over: false }),
+    generator: |_| Box::new(Requests(FinalSweeps::new())),
 };
 
 const GENERATE: &str = "generate";
 
-struct Requests {
-    is_over: bool,
-}
+/// The final IDs through each node. A source that starts over first repeats those of the probes, which are not recorded.
+const FINAL_IDS: u32 = 50;
+
+struct Requests(FinalSweeps<FinalIds>);
 
 impl Generator for Requests {
-    fn next(&mut self, _context: &Context) -> Next {
-        if self.is_over { Next::Done } else { Next::Op(invocation(GENERATE, Value::Null)) }
+    fn next(&mut self, context: &Context) -> Next {
+        let next = self.0.next(context, || vec![FinalIds { left: FINAL_IDS }]);
+        next.unwrap_or_else(|| Next::Op(invocation(GENERATE, Value::Null)))
     }
 
-    fn update(&mut self, _event: &Event) {}
+    fn update(&mut self, event: &Event) {
+        self.0.update(event);
+    }
 
     fn finish(&mut self) {
-        self.is_over = true;
+        self.0.end_load();
+    }
+}
+
+#[derive(Clone)]
+struct FinalIds {
+    left: u32,
+}
+
+impl Sweep for FinalIds {
+    fn request(&self) -> Invocation {
+        invocation(GENERATE, Value::Null)
+    }
+
+    fn advance(&mut self, _id: &Value, _now: Duration) -> Progress {
+        self.left -= 1;
+        if self.left == 0 { Progress::Done } else { Progress::More }
     }
 }

@@ -155,7 +155,9 @@ impl Call {
             Returns::Anything => return Ok(value),
             Returns::Integer => (value.as_ref().and_then(integer), "an integer or null"),
             Returns::Members => (value.as_ref().and_then(members), "a list of integers"),
-            Returns::Token => (value.filter(is_token), "an integer, a string or null"),
+            Returns::Token => {
+                (value.filter(is_token), "an integer fencing token, or a string that names this grant")
+            }
             Returns::Offset => {
                 (value.filter(|value| is_offset(value) || value.is_null()), "a non-negative integer or null")
             }
@@ -191,8 +193,9 @@ fn members(value: &Value) -> Option<Value> {
     Some(members.into())
 }
 
+/// Not null: workers share client processes and change sessions, so only a token tells which grant a release ends.
 fn is_token(value: &Value) -> bool {
-    value.is_i64() || value.is_u64() || value.is_string() || value.is_null()
+    value.is_i64() || value.is_u64() || value.is_string()
 }
 
 fn is_offset(value: &Value) -> bool {

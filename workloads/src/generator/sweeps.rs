@@ -1,4 +1,4 @@
-//! Final reads that take many requests: the drain of a queue, or the polls of a log from its start to its end.
+//! Final reads that take many requests: the drain of a queue, the polls of a log, or the last grants of a lock or of IDs.
 //!
 //! Each object is swept through several nodes. A failed request is retried on the next node, until none has succeeded for
 //! [`GIVE_UP_AFTER`].
@@ -20,6 +20,11 @@ pub(crate) trait Sweep: Clone {
 
     /// Takes the result of that request.
     fn advance(&mut self, result: &Value, now: Duration) -> Progress;
+
+    /// Whether that request is repeated until it succeeds. If not, its failure ends the sweep.
+    fn insists(&self) -> bool {
+        true
+    }
 }
 
 /// What follows a successful request of a [`Sweep`].
@@ -80,8 +85,10 @@ impl<S: Sweep> Sweeps<S> {
                 Progress::Stalled => pass.due = self.now + BACK_OFF,
                 Progress::Done => return,
             }
+        } else if pass.sweep.insists() {
+            (pass.node, pass.due) = (pass.node + 1, self.now + BACK_OFF);
         } else {
-            pass.node += 1;
+            return;
         }
         self.pending.push_back(pass);
     }

@@ -91,8 +91,6 @@ fn locks_are_held_briefly_for_long_and_beyond_the_lease() {
     for range in [0..10, 2_000..3_000, 3_000..5_000] {
         assert!(with_token.iter().any(|hold| range.contains(&hold.as_millis())), "{range:?}");
     }
-    let without = holds(&Value::Null);
-    assert!(without.len() > 100 && without.iter().all(|hold| hold.as_millis() < 3_000));
 }
 
 /// The final polls of a log of 20 operations, whose node is `behind` for so long: the records left unread, and the time taken.
@@ -130,6 +128,31 @@ fn final_polls_wait_for_acknowledged_records_until_the_deadline() {
 }
 
 #[test]
+fn final_polls_wait_for_a_record_that_was_polled_but_never_acknowledged() {
+    let (mut client, mut appended) = (Client::new("log", 1), None);
+    let records = loop {
+        let op = client.invoke().unwrap();
+        match (op.f.as_str(), &appended) {
+            ("append", _) => {
+                client.record(&op, EventType::Info, op.value.clone());
+                appended = Some(json!([[0, op.value]]));
+            }
+            (_, None) => client.record(&op, EventType::Ok, json!([])),
+            (_, Some(records)) => {
+                client.record(&op, EventType::Ok, records.clone());
+                break records.clone();
+            }
+        }
+    };
+    client.generator.finish();
+    for result in [json!([]), json!([]), records, json!([])] {
+        let op = client.invoke().expect("the node is only behind");
+        client.record(&op, EventType::Ok, result);
+    }
+    assert!(client.invoke().is_none());
+}
+
+#[test]
 fn a_drain_waits_for_the_load_and_tries_every_node_before_it_gives_up() {
     let mut client = Client::new("queue", 5);
     let open = client.invoke().unwrap();
@@ -148,7 +171,7 @@ fn a_drain_waits_for_the_load_and_tries_every_node_before_it_gives_up() {
 #[test]
 fn results_must_have_the_type_of_their_function() {
     let cases: [(&str, &str, &[&str], &[&str]); 5] = [
-        ("mutex", "acquire", &["7", "null", "\"me\""], &["true", "1.5", "[7]"]),
+        ("mutex", "acquire", &["7", "\"me\""], &["null", "true", "1.5", "[7]"]),
         ("queue", "dequeue", &["7", "null"], &["\"7\"", "[]"]),
         ("log", "append", &["0", "null"], &["-1", "\"0\"", "1.5"]),
         (

@@ -33,9 +33,9 @@ fn assert_swept(place: &Place) {
 }
 
 #[test]
-fn correct_locks_pass_with_tokens_with_owners_and_with_neither() {
-    for habit in ["honest", "owners", "no-tokens"] {
-        test("mutex", habit, 0);
+fn correct_locks_pass_with_fencing_tokens_and_with_owners() {
+    for habit in ["honest", "owners"] {
+        assert_swept(&test("mutex", habit, 0).0);
     }
 }
 
@@ -43,6 +43,25 @@ fn correct_locks_pass_with_tokens_with_owners_and_with_neither() {
 fn broken_locks_are_caught() {
     assert_finds("mutex", "ignores-holder", "lock-held-twice");
     assert_finds("mutex", "repeats-token", "stale-fencing-token");
+}
+
+#[test]
+fn the_picture_blames_the_later_acquire_even_if_its_token_is_less() {
+    let directory = tempfile::tempdir().unwrap();
+    let (history, page) = (directory.path().join("history.jsonl"), directory.path().join("page.html"));
+    let lease = r#"{"lease_ms":3000}"#;
+    let events = [(3, "invoke", lease), (3, "ok", "9"), (0, "invoke", lease), (0, "ok", "5")];
+    let line = |((client, kind, value), index): ((u8, &str, &str), u8)| {
+        format!(
+            r#"{{"index":{index},"time":{index},"process":{client},"type":"{kind}","f":"acquire","key":"m0","value":{value}}}"#
+        )
+    };
+    std::fs::write(&history, events.into_iter().zip(0..).map(line).collect::<Vec<_>>().join("\n") + "\n")
+        .unwrap();
+    let (code, said) = outcome(&["check", history.to_str().unwrap(), "--page", page.to_str().unwrap()]);
+    assert_eq!(code, 1, "{said}");
+    let page = std::fs::read_to_string(page).unwrap();
+    assert!(page.contains("gave lock m0 to client 0 while client 3 held it") && !page.contains("a total of"));
 }
 
 #[test]
@@ -94,7 +113,18 @@ fn correct_logs_pass_with_and_without_offsets() {
 
 #[test]
 fn broken_logs_are_caught() {
-    assert_finds("log", "loses", "lost-");
+    let (place, said) = test("log", "loses", 1);
+    let page = std::fs::read_to_string(place.run_directory().join("index.html")).unwrap();
+    assert!(said.contains("lost-"), "{said}");
+    assert!(
+        page.contains("missed the record")
+            && page.contains("poll from ")
+            && !page.contains("polled the stream")
+    );
+    let appends =
+        place.history().into_iter().filter(|event| event["type"] == "invoke" && event["f"] == "append");
+    let exposure = &json(&place.run_directory().join("results.json"))["exposure"];
+    assert_eq!(exposure["blind"]["operations"], appends.count(), "polls are no writes");
     assert_finds("log", "skips", "skipped-");
 }
 
@@ -102,6 +132,12 @@ fn broken_logs_are_caught() {
 fn ids_must_be_unique() {
     test("unique-ids", "honest", 0);
     assert_finds("unique-ids", "repeats-id", "duplicate-id");
+}
+
+#[test]
+fn locks_and_ids_are_asked_for_again_after_the_load() {
+    assert_finds("mutex", "forgets-at-the-end", "stale-fencing-token");
+    assert_finds("unique-ids", "forgets-at-the-end", "duplicate-id");
 }
 
 #[test]
