@@ -12,7 +12,7 @@
 //! The EDN parser on crates.io is not used: it needs the whole file in one string, which may not fit in memory beside the
 //! events, and counts lines only from where it was called.
 
-mod broadcast;
+pub(crate) mod broadcast;
 mod collect;
 mod edn;
 mod export;
@@ -200,9 +200,7 @@ pub fn read_from(mut input: impl BufRead, file: &Path, format: Format) -> Result
     match format {
         Format::Jsonl | Format::JsonlZst => read_lines(file, input).map(collect::number_json_names),
         Format::JsonArray => json_array::read(input, file).map(collect::number_json_names),
-        Format::JepsenEdn => {
-            named(file, jepsen_edn::read(input, size(), Dialect::Jepsen)).map(kafka::convert)
-        }
+        Format::JepsenEdn => named(file, jepsen_edn::read(input, size(), Dialect::Jepsen)),
         Format::PorcupineKv => named(file, jepsen_edn::read(input, size(), Dialect::KeyValue)),
         Format::JepsenTxt => named(file, porcupine::read(input, LineFormat::Plain)),
         Format::PorcupineEtcd => named(file, porcupine::read(input, LineFormat::Log)),

@@ -61,3 +61,39 @@ fn a_send_keeps_its_outcome() {
     assert!(polled("info").is_empty());
     assert_eq!(polled("fail"), ["aborted-read"]);
 }
+
+#[test]
+fn a_process_that_seeks_to_the_beginning_must_get_the_first_record() {
+    let rewind = operation(1, "assign", r#"["8"], :seek-to-beginning? true"#, "ok", r#"["8"]"#);
+    assert!(anomalies(&[rewind.clone(), poll(r#""8" [[0 1] [1 2]]"#)]).is_empty());
+    assert_eq!(anomalies(&[rewind, poll(r#""8" [[1 2]]"#)]), ["skipped-record"]);
+}
+
+#[test]
+fn nil_is_no_records() {
+    assert!(anomalies(&[poll(r#""8" nil, "9" [[1 2]]"#), poll(r#""8" [[1 2]]"#)]).is_empty());
+}
+
+#[test]
+fn a_malformed_operation_is_rejected_with_its_line() {
+    let step = r#"[[:send "9" 4]]"#;
+    for (malformed, line) in [
+        (operation(0, "send", "4", "ok", "4"), 3),
+        (operation(0, "send", step, "ok", step), 4),
+        (operation(0, "send", step, "ok", r#"[[:send "9" [1 5]]]"#), 4),
+        (poll(r#""9" [[-1 1]]"#), 4),
+        (poll(r#""9" [1]"#), 4),
+    ] {
+        let text = send("9", 0, 1) + &malformed;
+        let error = read_from(text.as_bytes(), Path::new("history.edn"), Format::JepsenEdn).unwrap_err();
+        assert!(error.line == Some(line) && error.reason.contains("should"), "{malformed}: {error}");
+    }
+}
+
+#[test]
+fn the_text_form_is_read_too_and_says_what_it_lacks() {
+    let text = "0\t:invoke\t:send\t[[:send \"9\" 1]]\n0\t:ok\t:send\t[[:send \"9\" [0 1]]]\n";
+    let read = read_from(text.as_bytes(), Path::new("history.txt"), Format::JepsenTxt).unwrap();
+    assert!(read.events.len() == 2 && read.events.iter().all(|event| event.f == "append"));
+    assert!(read.warnings[0].contains("may go unnoticed"), "{:?}", read.warnings);
+}

@@ -5,12 +5,13 @@ use std::path::Path;
 use growler_checker::history::History;
 use growler_checker::{Options, evaluate};
 use growler_results::formats::{Format, read_from};
+use growler_results::internal::broadcast_as_set;
 
 /// The inferred model, whether the history passes, and its anomalies.
-fn checked(format: Format, text: &str, promise: Option<&str>) -> (String, bool, Vec<String>) {
-    let read = read_from(text.as_bytes(), Path::new("history"), format).unwrap();
+fn checked(format: Format, text: &str) -> (String, bool, Vec<String>) {
+    let mut read = read_from(text.as_bytes(), Path::new("history"), format).unwrap();
     let mut options = Options::default();
-    options.promise = promise.map(str::to_owned);
+    options.promise = broadcast_as_set(&mut read).map(str::to_owned);
     let evaluation = evaluate(&History::new(&read.events).unwrap(), &options).unwrap();
     let names = evaluation.findings().map(|finding| finding.name().to_owned()).collect();
     (evaluation.model.clone(), evaluation.passes(&[]), names)
@@ -29,7 +30,7 @@ fn a_broadcast_may_arrive_late_but_must_arrive() {
              {{:type :invoke, :f :read, :final? true, :value nil, :time 10000002000, :process 1}}
              {{:type :ok, :f :read, :final? true, :value {last}, :time 10000003000, :process 1}}"
         );
-        checked(Format::JepsenEdn, &text, Some("eventual"))
+        checked(Format::JepsenEdn, &text)
     };
     assert_eq!(history("[0]"), ("set".to_owned(), true, Vec::new()));
     let (_, passes, names) = history("[]");
@@ -37,10 +38,17 @@ fn a_broadcast_may_arrive_late_but_must_arrive() {
 }
 
 #[test]
+fn reading_alone_keeps_the_names_for_a_users_own_model() {
+    let text = "0\t:invoke\t:broadcast\t1\n0\t:ok\t:broadcast\t1\n";
+    let read = read_from(text.as_bytes(), Path::new("history"), Format::JepsenTxt).unwrap();
+    assert!(read.events.len() == 2 && read.events.iter().all(|event| event.f == "broadcast"));
+}
+
+#[test]
 fn ids_of_any_type_must_differ() {
     let history = |second: &str| {
         let call = |id| format!("0\t:invoke\t:generate\tnil\n0\t:ok\t:generate\t{id}\n");
-        checked(Format::JepsenTxt, &["[\"n1\" 1]", "\"a\"", second].map(call).concat(), None)
+        checked(Format::JepsenTxt, &["[\"n1\" 1]", "\"a\"", second].map(call).concat())
     };
     assert_eq!(history("[\"n1\" 2]"), ("unique-ids".to_owned(), true, Vec::new()));
     assert_eq!(history("[\"n1\" 1]").2, ["duplicate-id"]);

@@ -83,6 +83,14 @@ pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
     if fitting == ["mutex"] && calls().any(|event| event.value.get(LEASE_MS).is_some()) {
         fitting = vec!["leased-mutex"];
     }
+    // A log that nobody polled has only `append`, like `kv`. That one appends strings, and returns no offsets.
+    if fitting == ["kv"] && functions.iter().eq(["append"].iter()) {
+        let mut values =
+            events.iter().filter(|event| matches!(event.kind, EventType::Invoke | EventType::Ok));
+        if values.any(|event| event.value.is_number() || event.value.is_array()) {
+            fitting = vec!["log"];
+        }
+    }
     // With only reads, the shape of the result decides.
     if functions.iter().eq(["read"].iter()) && !calls().all(is_txn) {
         let is_read = |event: &&Event| event.kind == EventType::Ok && event.process != Process::Nemesis;

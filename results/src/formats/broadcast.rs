@@ -1,13 +1,26 @@
 //! Maelstrom's `broadcast` histories, which are those of a set: `broadcast` adds a message, and `read` lists them.
+//!
+//! The readers leave these names alone, because a user's own model may have them too.
 
 use growler_checker::history::{Event, Process};
 
-/// Renames `broadcast` to `add`, if the clients call only that and `read`. Returns whether it did.
-pub(super) fn rename_broadcasts(events: &mut [Event]) -> bool {
+use crate::history::ReadHistory;
+
+/// Renames `broadcast` to `add`, if the clients call only that and `read`. Returns the consistency model that Maelstrom
+/// requires if it did.
+pub fn broadcast_as_set(history: &mut ReadHistory) -> Option<&'static str> {
     let is_client = |event: &Event| event.process != Process::Nemesis;
-    if !events.iter().all(|event| !is_client(event) || event.f == "broadcast" || event.f == "read") {
-        return false;
+    let calls = || history.events.iter().filter(|event| is_client(event));
+    if !calls().all(|event| event.f == "broadcast" || event.f == "read") {
+        return None;
     }
-    let broadcasts = events.iter_mut().filter(|event| is_client(event) && event.f == "broadcast");
-    broadcasts.map(|event| event.f = "add".into()).count() > 0
+    calls().find(|event| event.f == "broadcast")?;
+    for event in history.events.iter_mut().filter(|event| is_client(event) && event.f == "broadcast") {
+        event.f = "add".into();
+    }
+    history.warnings.push(
+        "this is a history of Maelstrom's broadcast workload: `broadcast` is treated as the `add` of a set"
+            .to_owned(),
+    );
+    Some("eventual")
 }

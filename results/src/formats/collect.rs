@@ -11,7 +11,7 @@ use growler_checker::history::{
 };
 
 use super::edn::{ParseError, Position};
-use super::{broadcast, independent};
+use super::{independent, kafka};
 use crate::history::{ReadHistory, timestamp};
 
 /// Collects events in the order of the file.
@@ -31,6 +31,8 @@ pub(super) struct Collector {
     named_events: Vec<(usize, usize)>,
     /// The number after the highest process so far. The nemesis counts as 0.
     next_process: u64,
+    /// The positions of the events with `:seek-to-beginning? true`.
+    rewinds: Vec<usize>,
 }
 
 /// The most names that a warning lists.
@@ -50,6 +52,8 @@ pub(super) struct OptionalFields {
     pub(super) index: Option<u64>,
     pub(super) time: Option<u64>,
     pub(super) process: Option<ProcessId>,
+    /// Whether it has `:seek-to-beginning? true`.
+    pub(super) rewinds: bool,
 }
 
 impl Collector {
@@ -80,6 +84,7 @@ impl Collector {
         event.time = optional.time.or(before.map(|before| before.time)).unwrap_or(0);
         timestamp::check(event.time).map_err(|reason| ParseError::new(at, reason))?;
         self.name_process(&mut event, optional.process, at)?;
+        self.rewinds.extend(optional.rewinds.then_some(self.lines.len()));
         self.lines.push(u32::try_from(at.line).unwrap_or(u32::MAX));
         self.history.events.push(event);
         Ok(())
@@ -161,12 +166,6 @@ impl Collector {
         if rename_transactions(&mut self.history.events) {
             self.warn("every value is a list of steps: all functions are treated as `txn`".to_owned());
         }
-        if broadcast::rename_broadcasts(&mut self.history.events) {
-            self.warn(
-                "`broadcast` is treated as the `add` of a set; Maelstrom requires only --promise eventual"
-                    .to_owned(),
-            );
-        }
         if independent::split(&mut self.history.events) {
             self.warn(
                 "every value is a pair [key value], as jepsen.independent writes them: each key is a \
@@ -174,15 +173,21 @@ impl Collector {
                     .to_owned(),
             );
         }
-        match pair(&self.history.events) {
-            Ok(_) => Ok(self.history),
-            Err(error) => {
-                let index = index_of(&error);
-                let position = self.history.events.partition_point(|event| event.index < index);
-                let line = self.lines.get(position).copied().unwrap_or(0);
-                Err(ParseError::new(Position { line: line.into(), column: 1 }, error.to_string()))
-            }
+        let events = &self.history.events;
+        let error_at = |position: usize, reason: String| {
+            let line = self.lines.get(position).copied().unwrap_or(0);
+            ParseError::new(Position { line: line.into(), column: 1 }, reason)
+        };
+        let operations = pair(events).map_err(|error| {
+            error_at(events.partition_point(|event| event.index < index_of(&error)), error.to_string())
+        })?;
+        if kafka::is_recognised(&operations) {
+            let (events, warning) = kafka::as_logs(events, &operations, &self.rewinds)
+                .map_err(|(position, reason)| error_at(position, reason))?;
+            self.history.events = events;
+            self.warn(warning);
         }
+        Ok(self.history)
     }
 
     /// Gives the named clients the numbers after the highest one in use. A name that has only `:info` events, none of them a

@@ -126,6 +126,7 @@ struct Fields {
     node: Option<Form>,
     consistency: Option<Form>,
     is_final: Option<Form>,
+    rewinds: Option<Form>,
 }
 
 impl Fields {
@@ -151,6 +152,7 @@ impl Fields {
                 "node" => &mut fields.node,
                 "consistency" => &mut fields.consistency,
                 "final?" => &mut fields.is_final,
+                "seek-to-beginning?" => &mut fields.rewinds,
                 _ => continue,
             };
             *place = Some(value).filter(|value| value.node != Node::Nil || name == "value");
@@ -205,6 +207,7 @@ fn event_of(form: Form, words: &mut Converter) -> Result<(Event, OptionalFields)
         },
         time: fields.time.as_ref().map(time_of).transpose()?,
         process: who,
+        rewinds: fields.rewinds.is_some_and(|form| form.node == Node::Bool(true)),
     };
     Ok((event, optional))
 }

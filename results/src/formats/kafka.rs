@@ -2,14 +2,13 @@
 //!
 //! There, `send` has the value `[[:send key value]]` and completes with `[[:send key [offset value]]]`. `poll` has `[[:poll]]`
 //! and completes with `[[:poll {key [[offset value] …]}]]`. A poll does not record where it started: a process continues
-//! after the highest offset that it has polled, and starts at an unknown one after `assign` or a poll that did not succeed.
+//! after the highest offset that it has polled, and at 0 after an `assign` with `:seek-to-beginning? true`. After another
+//! `assign`, or a poll that did not succeed, its offset is unknown.
 
 use std::collections::HashMap;
 
-use growler_checker::history::{Event, Number, Operation, Outcome, POLL, Process, pair};
+use growler_checker::history::{Event, Number, Operation, Outcome, POLL, Process};
 use serde_json::Value;
-
-use crate::history::ReadHistory;
 
 /// An operation on one log.
 struct Call {
@@ -22,28 +21,26 @@ struct Call {
 /// The offset from which each process polls each log next, where that is known.
 type Positions = HashMap<Process, HashMap<String, u64>>;
 
-/// Converts the history if it is one of that workload, and otherwise returns it unchanged.
-pub(super) fn convert(mut history: ReadHistory) -> ReadHistory {
-    if history.events.iter().any(|event| event.f == "send")
-        && let Some((events, left_out)) = log_events(&history.events)
-    {
-        history.events = events;
-        history.warnings.push(format!(
-            "this is a history of Maelstrom's kafka workload: a send is treated as an `append`, and a poll as one \
-             `poll` for each key that it returned, so events are renumbered; operations that show no log (assign, \
-             crash, polls without a key) are left out: {left_out}"
-        ));
-    }
-    history
+/// The position of an event that does not fit the workload, and why.
+type Misfit = (usize, String);
+
+/// Whether these are the workload's functions, and a `send` has its form.
+pub(super) fn is_recognised(operations: &[Operation<'_>]) -> bool {
+    operations.iter().all(|operation| matches!(operation.f(), "send" | POLL | "assign" | "crash"))
+        && operations.iter().any(|operation| step(operation.argument(), "send").is_some())
 }
 
-/// The new events, and the number of operations that have none.
-fn log_events(events: &[Event]) -> Option<(Vec<Event>, usize)> {
+/// The new events, and a warning that says what changed. `rewinds` has the positions of the events that seek to the beginning.
+pub(super) fn as_logs(
+    events: &[Event],
+    operations: &[Operation<'_>],
+    rewinds: &[usize],
+) -> Result<(Vec<Event>, String), Misfit> {
     let nemesis = events.iter().cloned().enumerate().filter(|(_, event)| event.process == Process::Nemesis);
     let mut placed: Vec<(usize, Event)> = nemesis.collect();
     let (mut positions, mut processes, mut left_out) = (Positions::new(), 0.., 0);
-    for operation in pair(events).ok()? {
-        let calls = calls(&operation, &mut positions)?;
+    for operation in operations {
+        let calls = calls(operation, rewinds.binary_search(&operation.call).is_ok(), &mut positions)?;
         left_out += usize::from(calls.is_empty());
         // The parts of a poll are concurrent, so each needs a process. `client` keeps the original one.
         for (Call { f, key, argument, result }, process) in calls.into_iter().zip(&mut processes) {
@@ -62,7 +59,16 @@ fn log_events(events: &[Event]) -> Option<(Vec<Event>, usize)> {
     }
     placed.sort_by_key(|&(at, _)| at);
     let numbered = placed.into_iter().zip(0..).map(|((_, event), index)| Event { index, ..event });
-    Some((numbered.collect(), left_out))
+    let mut warning = format!(
+        "this is a history of Maelstrom's kafka workload: a send is treated as an `append`, and a poll as one `poll` \
+         for each key that it returned, so events are renumbered; operations that show no log (assign, crash, polls \
+         without a key) are left out: {left_out}"
+    );
+    if rewinds.is_empty() {
+        warning += "; no assign has :seek-to-beginning?, which only history.edn records, so the loss of a log's first \
+                    records may go unnoticed";
+    }
+    Ok((numbered.collect(), warning))
 }
 
 /// The only step of a value, if it has this function.
@@ -72,39 +78,71 @@ fn step<'v>(value: &'v Value, f: &str) -> Option<&'v [Value]> {
     (name == f).then_some(rest)
 }
 
-/// None if the operation is not one of the workload's.
-fn calls(operation: &Operation<'_>, positions: &mut Positions) -> Option<Vec<Call>> {
+/// A key, as it appears in the response to a poll.
+fn name(key: &Value) -> String {
+    key.as_str().map_or_else(|| key.to_string(), str::to_owned)
+}
+
+fn calls(operation: &Operation<'_>, rewinds: bool, positions: &mut Positions) -> Result<Vec<Call>, Misfit> {
     let process = operation.invocation.process;
-    let response = operation.result().filter(|_| operation.outcome() == Outcome::Ok);
+    let response = operation.result().zip(operation.ret).filter(|_| operation.outcome() == Outcome::Ok);
     match (operation.f(), response) {
-        ("send", _) => {
-            let [key, value] = step(operation.argument(), "send")? else { return None };
-            let result = match response {
-                Some(response) => match step(response, "send")? {
-                    [same, pair] if same == key && pair.get(1) == Some(value) => pair,
-                    _ => return None,
-                },
-                None => value,
-            };
-            let key = key.as_str().map_or_else(|| key.to_string(), str::to_owned);
-            Some(vec![Call { f: "append", key, argument: value.clone(), result: result.clone() }])
+        ("send", _) => Ok(vec![append(operation, response)?]),
+        (POLL, Some((response, at))) => {
+            polls(response, positions.entry(process).or_default()).ok_or_else(|| {
+                (
+                    at,
+                    "a poll should complete with [[:poll {key [[offset value] …]}]], with offsets from 0"
+                        .to_owned(),
+                )
+            })
         }
-        (POLL, Some(response)) => {
-            let [Value::Object(logs)] = step(response, POLL)? else { return None };
-            let next = positions.entry(process).or_default();
-            let call = |(key, records): (&String, &Value)| {
-                let from = next.get(key).copied();
-                let offsets = records.as_array().into_iter().flatten().filter_map(|pair| pair[0].as_u64());
-                let after = offsets.max().map(|highest| highest.saturating_add(1));
-                next.extend(from.max(after).map(|offset| (key.clone(), offset)));
-                Call { f: POLL, key: key.clone(), argument: from.into(), result: records.clone() }
-            };
-            Some(logs.iter().map(call).collect())
+        ("assign", Some(_)) if rewinds => {
+            let keys = operation.argument().as_array().into_iter().flatten();
+            positions.insert(process, keys.map(|key| (name(key), 0)).collect());
+            Ok(Vec::new())
         }
-        (POLL | "assign" | "crash", _) => {
+        _ => {
             positions.remove(&process);
-            Some(Vec::new())
+            Ok(Vec::new())
         }
-        _ => None,
     }
+}
+
+fn append(send: &Operation<'_>, response: Option<(&Value, usize)>) -> Result<Call, Misfit> {
+    let Some([key, value]) = step(send.argument(), "send") else {
+        return Err((send.call, "a send should have the value [[:send key value]]".to_owned()));
+    };
+    let is_record = |pair: &Value| match pair.as_array().map(Vec::as_slice) {
+        Some([offset, same]) => same == value && (offset.is_u64() || offset.is_null()),
+        _ => false,
+    };
+    let result = match response.map(|(response, at)| (step(response, "send"), at)) {
+        None => value,
+        Some((Some([same, pair]), _)) if same == key && is_record(pair) => pair,
+        Some((_, at)) => {
+            let reason = "a send should complete with [[:send key [offset value]]], with the key and value of its \
+                          invocation and an offset from 0";
+            return Err((at, reason.to_owned()));
+        }
+    };
+    Ok(Call { f: "append", key: name(key), argument: value.clone(), result: result.clone() })
+}
+
+/// One poll for each key of a response, and moves the process on. None if the response is malformed.
+fn polls(response: &Value, next: &mut HashMap<String, u64>) -> Option<Vec<Call>> {
+    let [Value::Object(logs)] = step(response, POLL)? else { return None };
+    let poll = |(key, records): (&String, &Value)| {
+        // Maelstrom accepts null for no records, which is how Go writes an empty slice.
+        let records = if records.is_null() { Vec::new() } else { records.as_array()?.clone() };
+        let from = next.get(key).copied();
+        let mut after = from;
+        for record in &records {
+            let [offset, _] = record.as_array()?.as_slice() else { return None };
+            after = after.max(Some(offset.as_u64()?.saturating_add(1)));
+        }
+        next.extend(after.map(|offset| (key.clone(), offset)));
+        Some(Call { f: POLL, key: key.clone(), argument: from.into(), result: records.into() })
+    };
+    logs.iter().map(poll).collect()
 }

@@ -65,6 +65,7 @@ pub(super) fn event(
         index: index.and_then(|index| u64::try_from(index).ok()),
         time: time.map(|time| u64::try_from(time).unwrap_or(0)),
         process: Some(ProcessId::Numbered(process?)),
+        rewinds: false,
     };
     others.fill_in(&mut event, &mut compared, &mut words.names)?;
     // Only now is it known to be a client's event, whose words must be recorded.
