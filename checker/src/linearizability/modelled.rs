@@ -164,6 +164,12 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
         None
     }
 
+    /// Whether a step may ask another process. Then an object's findings after its first get only a small budget.
+    #[doc(hidden)]
+    fn has_slow_steps(&self) -> bool {
+        false
+    }
+
     /// The jobs at fault in violations of this kind, as far as one pass finds them. They are counted without proofs.
     #[doc(hidden)]
     fn at_fault(&self, _jobs: &[Job<Self::Op>], _kind: &str) -> Vec<usize> {

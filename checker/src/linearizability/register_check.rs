@@ -192,6 +192,11 @@ impl CheckProgress {
         }
     }
 
+    /// Lowers the budgets of the searches that follow the first finding.
+    pub(crate) fn limit_later(&mut self, steps: u64) {
+        (self.to_order, self.to_prove) = (self.to_order.min(steps), self.to_prove.min(steps));
+    }
+
     /// What the next search for an order may cost.
     pub(crate) fn to_order(&self) -> Limits {
         if self.steps == 0 { self.limits } else { Limits { steps: self.to_order, ..self.limits } }

@@ -36,6 +36,10 @@ use crate::verdict::{Dropped, Facet};
 const PROOF_EACH: u64 = 200;
 const PROOF_LEAST: u64 = 100_000;
 
+/// The budget for all findings after an object's first, if steps are slow: steps per operation, and a minimum.
+const SLOW_EACH: u64 = 20;
+const SLOW_LEAST: u64 = 10_000;
+
 /// After this many failed proofs of causes, no more are attempted.
 const FAILED_ATTEMPTS: usize = 100;
 
@@ -50,7 +54,10 @@ struct ObjectCheck<'a, V> {
 
 impl<V: Vocabulary> Modelled<V> {
     pub(super) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> (ObjectReport, Tally) {
-        let progress = CheckProgress::new(limits, object.entries.len());
+        let mut progress = CheckProgress::new(limits, object.entries.len());
+        if self.vocabulary.has_slow_steps() {
+            progress.limit_later(SLOW_LEAST.max(SLOW_EACH * object.entries.len() as u64));
+        }
         let mut check = ObjectCheck {
             check: self,
             progress,
