@@ -15,18 +15,10 @@ use serde_json::Value;
 use crate::anomaly::Anomaly;
 use crate::collections::ids::Id;
 use crate::finding::Op;
-use crate::history::{Event, EventType, Key, Objects, Operation, Process};
+use crate::history::{Event, EventType, INITIAL_NODE, Key, Objects, Process};
 use crate::model::built_in;
 use crate::model::descriptor::{Calls, Initial};
 use crate::verdict::Report;
-
-/// The `node` of the read that states a bank's initial balances.
-const INITIAL: &str = "(initial state)";
-
-/// Whether this read only states initial balances, and so is no response of the system.
-pub(crate) fn is_initial(read: &Operation<'_>) -> bool {
-    read.invocation.node.as_deref() == Some(INITIAL)
-}
 
 /// A history with its initial values prepended.
 #[derive(Debug, Clone)]
@@ -101,7 +93,7 @@ impl Begun {
             for kind in [EventType::Invoke, EventType::Ok] {
                 let mut event = Event::new(Process::Client(process), kind, f, value.clone());
                 (event.index, event.time, event.key) = (first + begun.events.len() as u64, time, key.clone());
-                event.node = (f == "read").then(|| INITIAL.into());
+                event.node = (f == "read").then(|| INITIAL_NODE.into());
                 begun.events.push(event);
             }
         }

@@ -344,8 +344,9 @@ mod tests {
         for Descriptor { name: model, promises, default_promise: default, .. } in MODELS {
             for promise in *promises {
                 let checks = checks_for(model, promise).unwrap();
-                // These checks cover provenance themselves.
-                let complete = ["isolation", "stream", "global-table", "restore", "log"];
+                // These checks cover provenance themselves, or their models have no written values.
+                let complete =
+                    ["isolation", "stream", "global-table", "restore", "log", "leases", "unique-ids"];
                 let traces =
                     |check: &dyn Check| check.name() == "provenance" || complete.contains(&check.name());
                 if ["api", "api-concurrent"].contains(model) {

@@ -2,7 +2,7 @@
 
 mod oracle;
 
-use growler_checker::history::{Event, EventType, History, HistoryBuilder, Process};
+use growler_checker::history::{Event, EventType, History, HistoryBuilder, Number, Process};
 use growler_checker::verdict::Validity;
 use growler_checker::{Evaluation, Options, evaluate};
 use serde_json::{Value, json};
@@ -66,6 +66,38 @@ fn only_the_holders_release_ends_its_hold() {
     ] {
         let released = call(held(), client, "release", (token.clone(), Value::Null), 20);
         assert_eq!(names(&acquire(released, 1, 2, 30).events()).is_empty(), ends, "{client} {token}");
+    }
+}
+
+#[test]
+fn an_indeterminate_release_may_end_a_later_hold_that_it_fits() {
+    for (old, new, fits) in
+        [(json!("me"), json!("me"), true), (Value::Null, Value::Null, true), (json!("a"), json!("b"), false)]
+    {
+        let released = acquire(HistoryBuilder::new(), 0, old.clone(), 10).invoke(0, "release", old).info(0);
+        let mut events = acquire(acquire(released, 2, new, 200), 1, "other", 210).events();
+        for event in &mut events {
+            event.client = event.session().and_then(|process| Number::new(process % 2));
+        }
+        (events[2].time, events[3].time) = (20 * MS, 30 * MS);
+        assert_eq!(names(&events).is_empty(), fits);
+        let evaluation = evaluated(None, &events);
+        assert_eq!(evaluation.notes().any(|note| note.text.contains("an earlier release")), fits);
+    }
+}
+
+#[test]
+fn any_fault_that_is_named_after_clocks_may_shorten_leases() {
+    for (f, value, shortens) in [
+        ("custom", json!({"fault": 0, "name": "jump-clocks"}), true),
+        ("custom", json!({"fault": 0, "name": "failover"}), false),
+        ("start-clock-skew", Value::Null, true),
+        ("check-clock-offsets", Value::Null, false),
+    ] {
+        let mut events = with_clock_fault(acquire(held(), 1, 2, 20).events());
+        let fault = events.last_mut().unwrap();
+        (fault.f, fault.value) = (f.into(), value.into());
+        assert_eq!(names(&events).is_empty(), shortens, "{f}");
     }
 }
 

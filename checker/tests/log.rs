@@ -52,6 +52,21 @@ fn a_log_may_have_gaps_and_its_polls_may_lag() {
 }
 
 #[test]
+fn a_node_that_never_catches_up_is_noted() {
+    let through = |history: HistoryBuilder, node: &'static str, from, records: &[(u64, u64)]| {
+        history.final_poll(from, records).edit(|event| event.node = Some(node.into()))
+    };
+    let behind = through(through(two(), "n2", 0, &[(1, 10)]), "n2", 2, &[]);
+    let behind = through(through(behind, "n1", 0, &[(1, 10), (3, 20)]), "n1", 4, &[]);
+    let caught_up = through(behind.clone(), "n2", 2, &[(3, 20)]);
+    for (history, is_noted) in [(behind, true), (caught_up, false)] {
+        let evaluation = evaluated(&history.events());
+        assert!(evaluation.passes(&[]));
+        assert_eq!(evaluation.notes().any(|note| note.text.contains("still lacked")), is_noted);
+    }
+}
+
+#[test]
 fn each_violation_has_its_name_and_its_sentence() {
     let both = [(1, 10), (3, 20)];
     let cases: Vec<(HistoryBuilder, &[&str], &str)> = vec![
@@ -109,6 +124,13 @@ fn what_cannot_be_checked_does_not_pass() {
     assert!(evaluated(&two().poll(0, &[]).events()).vacuity().is_some());
     let unfinished = evaluated(&two().poll(0, &[(1, 10)]).events());
     assert!(unfinished.passes(&[]) && unfinished.notes().count() == 1);
+}
+
+#[test]
+fn a_log_is_inferred_even_without_a_poll() {
+    assert_eq!(growler_checker::infer_model(&two().events()), Ok("log"));
+    let text = HistoryBuilder::new().on("k").invoke(0, "append", "a").ok(0, "a").events();
+    assert_eq!(growler_checker::infer_model(&text), Ok("kv"));
 }
 
 #[test]

@@ -64,6 +64,14 @@ fn findings_have_the_names_of_their_shapes() {
 }
 
 #[test]
+fn reads_that_conflict_in_any_order_do_not_violate_monotonic_reads() {
+    let open = |history: HistoryBuilder, process| {
+        history.invoke(process, "cas", json!([null, process])).info(process)
+    };
+    assert_eq!(names(open(open(history(), 1), 2).read(0, 1).read(0, 2)), ["nonsequential"]);
+}
+
+#[test]
 fn one_violation_hides_no_other() {
     let both = history().write(0, 1).read(0, ()).on("y").cas(1, (), 2).cas(2, (), 3);
     assert_eq!(names(both), ["read-your-writes-violated", "lost-update"]);
@@ -81,9 +89,18 @@ fn an_indeterminate_write_follows_its_process_or_never_happens() {
 
 #[test]
 fn a_new_process_of_a_client_is_a_new_session() {
-    let mut events = history().write(0, 1).read(1, ()).events();
+    let mut events = history().write(0, 1).read(1, ()).read(1, 1).events();
     events.iter_mut().for_each(|event| event.client = growler_checker::history::Number::new(0));
     assert!(evaluated(&events, None).passes(&[]));
+}
+
+#[test]
+fn sessions_of_one_operation_prove_nothing() {
+    for read in [1, 2] {
+        assert!(
+            evaluated(&history().write(0, 1).write(1, 2).read(2, read).events(), None).vacuity().is_some()
+        );
+    }
 }
 
 #[test]

@@ -4,7 +4,6 @@
 use crate::dynamodb::pagination::is_paged;
 use crate::dynamodb::restore::{RESTORE, RESTORE_STEP};
 use crate::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION, objects_of};
-use crate::initial::is_initial;
 use crate::model::descriptor::{Access, Descriptor};
 use crate::model::{MODELS, is_auxiliary};
 
@@ -87,7 +86,7 @@ fn any(operation: &Operation<'_>, access: Access) -> Role {
     let is_conditional = || access == Access::Conditional || operation.observed().is_some();
     let shows_state = || matches!(access, Access::Read | Access::Removal) || is_conditional();
     match operation.outcome() {
-        Outcome::Ok if shows_state() && !is_initial(operation) => Examined,
+        Outcome::Ok if shows_state() && !operation.is_initial() => Examined,
         Outcome::Fail if operation.condition_failed() && is_conditional() => Examined,
         Outcome::Fail => FAILED,
         Outcome::Info if access == Access::Read => UNANSWERED,

@@ -39,11 +39,13 @@ pub(crate) struct Fault<'h> {
 impl Fault<'_> {
     /// Whether it keeps a node or link from responding. Clock faults do not.
     pub(crate) fn keeps_from_answering(&self) -> bool {
-        !self.moves_clocks()
+        !matches!(self.kind, "clock" | "region-clock")
     }
 
-    pub(crate) fn moves_clocks(&self) -> bool {
-        matches!(self.kind, "clock" | "region-clock")
+    /// Whether it has `clock` in its name. Users choose the names of their own faults and of Jepsen's nemeses.
+    pub(crate) fn may_move_clocks(&self) -> bool {
+        let own_name = self.value.get("name").and_then(Value::as_str).filter(|_| self.kind == "custom");
+        own_name.unwrap_or(self.kind).to_lowercase().contains("clock")
     }
 
     /// Whether it can destroy data stored on only one node, at some time between two positions.

@@ -219,6 +219,11 @@ impl<'h> Operation<'h> {
         self.completion.into_iter().chain([self.invocation]).any(|event| event.via.as_deref() == Some(FINAL))
     }
 
+    /// Whether this read only states initial balances, and so is no response of the system.
+    pub(crate) fn is_initial(&self) -> bool {
+        self.invocation.node.as_deref() == Some(INITIAL_NODE)
+    }
+
     /// The node that the request was sent to, from either event.
     #[must_use]
     pub fn node(&self) -> Option<&'h str> {
@@ -239,6 +244,9 @@ impl<'h> Operation<'h> {
         self.invocation.session()
     }
 }
+
+/// The `node` of the read that states a bank's initial balances.
+pub(crate) const INITIAL_NODE: &str = "(initial state)";
 
 /// Whether an event's value can replace a missing argument of the invocation.
 fn says_argument(event: &Event) -> bool {

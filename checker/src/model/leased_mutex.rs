@@ -13,10 +13,13 @@
 //! - No token is granted twice, and a later grant has a greater one. A grant is later if it was invoked after the other was
 //!   acknowledged, or if its holder became certain after the other had ceased to be.
 //!
+//! A release may take effect until it completes, and an indeterminate one at any later time. So it also ends the later holds
+//! that it fits, as where a client has no token, or the same name each time.
+//!
 //! A clock fault can shorten a lease, so no holder is certain in a history that has one. A rejected or indeterminate
 //! `acquire` proves nothing. The check takes O(n log n).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use serde_json::Value;
@@ -85,6 +88,7 @@ impl Check for Leases {
                 .blind_spot(&format!("{why}, so only fencing tokens are checked, and not who holds a lock"));
         }
         let (mut usage, mut certain, mut tokens, mut can_fail) = (Usage::default(), 0, 0, false);
+        let mut doubtful = 0;
         for operations in by_key(history.operations()).values() {
             let grants = grants(operations, clock.as_deref().ok());
             check_holders(&grants, &mut findings);
@@ -92,6 +96,7 @@ impl Check for Leases {
             let holders = grants.iter().filter(|grant| !grant.hold.is_empty()).count();
             let fenced = grants.iter().filter(|grant| grant.token.is_some()).count();
             can_fail |= holders > 1 || fenced > 1;
+            doubtful += grants.iter().filter(|grant| grant.follows_open_release).count();
             certain += holders;
             tokens += fenced;
             usage.examined += grants.len() as u64;
@@ -101,6 +106,12 @@ impl Check for Leases {
             let unfenced = usage.examined - tokens as u64;
             findings.blind_spot(&format!(
                 "grants without an integer token are not checked for order: {unfenced}"
+            ));
+        }
+        if doubtful > 0 && clock.is_ok() {
+            findings.blind_spot(&format!(
+                "an earlier release that was indeterminate or still open may have ended {doubtful} holds at once; a \
+                 new token for each grant rules that out"
             ));
         }
         findings.stat("certain_holders", certain);
@@ -115,7 +126,7 @@ impl Check for Leases {
 
 /// The time at each position of the history, which never decreases. The error says why leases cannot be timed.
 fn clock(events: &[Event]) -> Result<Vec<u64>, &'static str> {
-    if faults(events).iter().any(Fault::moves_clocks) {
+    if faults(events).iter().any(Fault::may_move_clocks) {
         return Err("a clock fault may have shortened leases");
     }
     let mut now = 0;
@@ -138,6 +149,16 @@ struct Grant<'a, 'h> {
     hold: Range<usize>,
     /// The `index` of the first release that may end it.
     release: Option<u64>,
+    /// Whether that release began before the acquire.
+    follows_open_release: bool,
+}
+
+/// A release, in a list of those that fit the same holds.
+struct Release {
+    call: usize,
+    index: u64,
+    /// The last position at which it or one before it can take effect.
+    until: usize,
 }
 
 /// The holds that a release may end.
@@ -161,22 +182,31 @@ impl<'h> Released<'h> {
 
 /// The grants of one lock, in order of acknowledgement.
 fn grants<'a, 'h>(operations: &'a [Operation<'h>], clock: Option<&[u64]>) -> Vec<Grant<'a, 'h>> {
-    let mut releases = BTreeSet::new();
+    let mut releases = BTreeMap::<Released<'h>, Vec<Release>>::new();
     for release in operations.iter().filter(|op| op.f() == "release") {
         let client = release.session();
         let scopes = match Released::by_token(release.argument()) {
             Some(token) => [token, Released::Anonymous(client)],
             None => [Released::All(client); 2],
         };
-        releases.extend(scopes.map(|scope| (scope, release.call, release.index)));
+        let end = release.ret.filter(|_| release.outcome() != Outcome::Info).unwrap_or(usize::MAX);
+        for scope in scopes {
+            let earlier = releases.entry(scope).or_default();
+            let until = earlier.last().map_or(end, |last| last.until.max(end));
+            earlier.push(Release { call: release.call, index: release.index, until });
+        }
     }
     let grant = |acquire: &'a Operation<'h>| {
         let (lease_ms, acknowledged) = (lease_ms(acquire.argument())?, acquire.ret?);
         let (result, client) = (acquire.result()?, acquire.session());
         let scopes =
             [Released::by_token(result).unwrap_or(Released::Anonymous(client)), Released::All(client)];
-        let next = |scope| releases.range((scope, acquire.call, 0)..(scope, usize::MAX, 0)).next();
-        let release = scopes.into_iter().filter_map(next).map(|&(_, call, index)| (call, index)).min();
+        let first_open = |scope: Released<'h>| {
+            let all = releases.get(&scope)?;
+            let first = all.get(all.partition_point(|release| release.until < acquire.call))?;
+            Some((first.call, first.index))
+        };
+        let release = scopes.into_iter().filter_map(first_open).min();
         let deadline = acquire.start_ns().saturating_add(lease_ms.saturating_mul(1_000_000));
         let expired = clock.map_or(0, |times| times.partition_point(|&time| time < deadline));
         let end = release.map_or(expired, |(call, _)| call.min(expired)).max(acknowledged);
@@ -186,6 +216,7 @@ fn grants<'a, 'h>(operations: &'a [Operation<'h>], clock: Option<&[u64]>) -> Vec
             lease_ms,
             hold: acknowledged..end,
             release: release.map(|(_, at)| at),
+            follows_open_release: release.is_some_and(|(call, _)| call < acquire.call),
         })
     };
     let acquired = operations.iter().filter(|op| op.f() == "acquire" && op.outcome() == Outcome::Ok);

@@ -66,6 +66,7 @@ impl Check for AppendOnly {
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let mut findings = Findings::new();
         let (mut logs, mut records, mut polled, mut unpolled, mut unfinished) = (0, 0, 0, 0, 0);
+        let mut short = 0;
         for (key, operations) in history.by_key() {
             let log = match Log::new(key, &operations) {
                 Ok(log) => log,
@@ -76,6 +77,7 @@ impl Check for AppendOnly {
             };
             rules::check(&log, &mut findings);
             logs += 1;
+            short += usize::from(misses::has_short_replica(&log));
             records += log.records.len();
             polled += log.polls.iter().map(|poll| poll.records.len()).sum::<usize>();
             unpolled += log.values.iter().filter(|value| value.is_unpolled()).count();
@@ -92,6 +94,12 @@ impl Check for AppendOnly {
         if unfinished > 0 {
             findings.blind_spot(&format!(
                 "logs that no final polls read to their end may have lost their last records: {unfinished}"
+            ));
+        }
+        if short > 0 {
+            findings.blind_spot(&format!(
+                "logs of which a node still lacked acknowledged records in its last final poll, so that it lags or \
+                 has lost them: {short}"
             ));
         }
         findings.stat("logs", logs);

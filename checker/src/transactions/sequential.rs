@@ -23,7 +23,7 @@ use steps::Steps;
 use crate::history::History;
 use crate::linearizability::Linearizable;
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
 /// The most violations that are searched for.
 const MOST: usize = 10;
@@ -49,11 +49,19 @@ impl Check for Sequential {
         };
         let mut findings = Findings::new();
         findings.stat("keys", objects.len());
+        let mut steps = Steps::new(&objects, history.initial_process);
+        findings.stat("processes", steps.processes());
+        let unchecked =
+            steps.is_unconstrained().then(|| "no process had two operations, so any order fits".to_owned());
+        let report = |findings: Findings| {
+            let report = findings.report();
+            Report { unchecked: unchecked.clone().filter(|_| report.valid == Validity::Valid), ..report }
+        };
         let mut minimising = Budget { steps: budget.steps / PART, ..*budget };
         if self.0.orders(history, &minimising).is_ok_and(|keys| keys.iter().all(|key| key.order.is_some())) {
-            return findings.report();
+            return report(findings);
         }
-        let (mut steps, mut left) = (Steps::new(&objects, history.initial_process), *budget);
+        let mut left = *budget;
         for found in 0.. {
             match solver::solve(&steps.all, &steps.initial, &mut left) {
                 Answer::Ordered => {
@@ -79,6 +87,6 @@ impl Check for Sequential {
             }
         }
         findings.stat("steps", budget.steps - left.steps);
-        findings.report()
+        report(findings)
     }
 }

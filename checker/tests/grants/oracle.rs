@@ -79,7 +79,8 @@ fn lock_violations(events: &[Event], trusts_clocks: bool) -> Violations {
             } else {
                 op.argument() == token
             };
-            op.f() == "release" && op.key() == grant.key() && is_own && (grant.call..=at).contains(&op.call)
+            let is_over = op.outcome() != Outcome::Info && op.ret < Some(grant.call);
+            op.f() == "release" && op.key() == grant.key() && is_own && op.call <= at && !is_over
         });
         let expiry = grant.start_ns() + grant.argument()["lease_ms"].as_u64().unwrap() * MS;
         trusts_clocks && grant.ret.unwrap() <= at && events[at].time < expiry && !is_released

@@ -47,8 +47,8 @@ fn each_level_forbids_its_own_kind_of_snapshot() {
     let fork = moved(one(), 1, 2, 3).read(2, snapshot(&[-1, 1, 0, 0])).read(3, snapshot(&[0, 0, -1, 1]));
     for (history, expected) in [
         (one().read(1, snapshot(&[0, 0])), [None, None, Some("stale-read")]),
-        (one().read(0, snapshot(&[0, 0])), [None, Some("nonserializable"), Some("stale-read")]),
-        (fork, [Some("nonserializable"), Some("nonserializable"), Some("lost-write")]),
+        (one().read(0, snapshot(&[0, 0])), [None, Some("nonsequential"), Some("stale-read")]),
+        (fork, [Some("nonserializable"), Some("nonsequential"), Some("lost-write")]),
     ] {
         let events = history.events();
         for (levels, expected) in LEVELS.into_iter().zip(expected) {
@@ -63,6 +63,34 @@ fn each_level_forbids_its_own_kind_of_snapshot() {
             }
         }
     }
+}
+
+#[test]
+fn a_session_that_misses_its_transfer_is_shown_with_the_accounts_of_that_transfer() {
+    let transfer = json!({"from": 2, "to": 3, "amount": 1});
+    let moved = HistoryBuilder::new().invoke(0, "transfer", transfer.clone()).ok(0, transfer);
+    let evaluation = evaluated(&moved.read(0, snapshot(&[0; 4])).events(), LEVELS[1][0], true);
+    let text = &evaluation.findings().next().unwrap().anomaly.explanation;
+    assert!(
+        text.contains("read 10000 in 2, 10000 in 3 (") && text.contains("Before that last read"),
+        "{text}"
+    );
+}
+
+#[test]
+fn an_early_violation_in_a_long_history_has_a_minimal_proof() {
+    let transfer = |from: u8, to: u8| json!({"from": from, "to": to, "amount": 1});
+    let moved = |history: HistoryBuilder, process, from, to| {
+        history.invoke(process, "transfer", transfer(from, to)).ok(process, transfer(from, to))
+    };
+    // Each account is linearizable, but the snapshot shows only the later of two transfers.
+    let begun = moved(moved(HistoryBuilder::new().invoke(2, "read", ()), 0, 0, 1), 1, 2, 3);
+    let torn = begun.ok(2, snapshot(&[0, 0, -1, 1]));
+    let events = (0..20_000).fold(torn, |history, _| history.read(2, snapshot(&[-1, 1, -1, 1]))).events();
+    let evaluation = evaluated(&events, "strict-serializable", true);
+    let found: Vec<_> =
+        evaluation.findings().map(|it| (it.name(), &it.anomaly.ops[..], it.anomaly.irreducible)).collect();
+    assert_eq!(found, [("nonlinearizable", &[0][..], true)]);
 }
 
 /// Transfers commit in real time. Snapshots lag by up to `lag` transfers, and skip one with the chance `skips`.

@@ -5,12 +5,14 @@ use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
 use crate::finding::wording::{clipped, listed};
 use crate::history::Operation;
+use crate::history::payload::key_name;
 
 facts! {
     enum OrderFacts {
         /// The operations are in order of invocation.
         NoSequentialOrder { operations: Vec<Op> },
-        NoSerialOrder { snapshots: Vec<Op>, respects: Respects },
+        /// The snapshots are in order of invocation. `own` is the last transfer that a session puts before the last of them.
+        NoSerialOrder { snapshots: Vec<Op>, respects: Respects, own: Option<Op> },
     }
 
     /// The order that a serial order must respect.
@@ -34,15 +36,51 @@ impl OrderFacts {
                 };
                 format!("{claim}: {}.", listed(&clauses))
             }
-            Self::NoSerialOrder { snapshots, respects } => {
+            Self::NoSerialOrder { snapshots, respects, own } => {
                 let order = match respects {
                     Respects::Nothing => "",
                     Respects::Sessions => " that respects each client's order",
                     Respects::RealTime => " that respects real time",
                 };
-                let clauses: Vec<String> = snapshots.iter().map(|&op| text.clause(op)).collect();
-                format!("No order of the transfers{order} leads to these balances: {}.", listed(&clauses))
+                let (earlier, last) = snapshots.split_at(snapshots.len().saturating_sub(SNAPSHOTS_SHOWN));
+                let mut sentence = format!(
+                    "No order of the transfers{order} leads to these balances: {}",
+                    listed(&differences(last, *own, text))
+                );
+                if !earlier.is_empty() {
+                    sentence = format!("{sentence}; and those of {} earlier snapshots", earlier.len());
+                }
+                match own {
+                    Some(own) => format!("{sentence}. Before that last read, {}.", text.clause(*own)),
+                    None => format!("{sentence}."),
+                }
             }
         }
     }
+}
+
+const SNAPSHOTS_SHOWN: usize = 4;
+const ACCOUNTS_SHOWN: usize = 6;
+
+/// A clause for each snapshot, with only the accounts that `transfer` names and those in which the snapshots differ.
+fn differences(snapshots: &[Op], transfer: Option<Op>, text: &Narrator<'_, '_>) -> Vec<String> {
+    let balances = |op: &Op| text.find(*op)?.result()?.as_object();
+    let all: Vec<_> = snapshots.iter().filter_map(balances).collect();
+    let argument = transfer.and_then(|op| text.find(op)).map(Operation::argument);
+    let mut accounts: Vec<String> =
+        ["from", "to"].into_iter().filter_map(|side| argument?.get(side).map(key_name)).collect();
+    let differs = |name: &&String| all.iter().any(|other| other.get(*name) != all[0].get(*name));
+    let others = all.iter().take(1).flat_map(|first| first.keys()).filter(differs);
+    let others: Vec<String> =
+        others.filter(|name| !accounts.contains(name)).take(ACCOUNTS_SHOWN).cloned().collect();
+    accounts.extend(others);
+    let clause = |op: &Op| match balances(op).filter(|_| !accounts.is_empty()) {
+        Some(held) => {
+            let balance = |name: &String| Some(format!("{} in {}", held.get(name)?, clipped(name)));
+            let shown: Vec<String> = accounts.iter().filter_map(balance).collect();
+            text.did(*op, &format!("read {}", shown.join(", ")))
+        }
+        None => text.clause(*op),
+    };
+    snapshots.iter().map(clause).collect()
 }

@@ -12,11 +12,10 @@ use std::collections::BTreeSet;
 use super::Transfers;
 use super::problem::Problem;
 use super::serial_search::{Answer, search};
-use crate::anomaly::NONSERIALIZABLE;
+use crate::anomaly::{NONLINEARIZABLE, NONSEQUENTIAL, NONSERIALIZABLE};
 use crate::finding::facts::order::{OrderFacts, Respects};
 use crate::finding::{Finding, Op};
-use crate::history::{History, Operation};
-use crate::initial::is_initial;
+use crate::history::{History, Operation, Outcome};
 use crate::invariants::bank::{Balances, Bank, Transfer, is_snapshot, reads, whole};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, Report, Usage, Validity, judge_by_examining};
@@ -87,7 +86,7 @@ impl Check for SerialOrder {
                     .to_owned(),
             ),
         }
-        if self.respects != Respects::RealTime {
+        if self.respects != Respects::RealTime && findings.count() == 0 {
             findings.blind_spot("this level ignores real time, so it accepts a stale snapshot, and may accept a lost transfer");
         }
         findings.stat("steps", budget.steps - left.steps);
@@ -99,36 +98,65 @@ impl SerialOrder {
     /// The transfers and the snapshots, without those whose total the check `bank` reports.
     fn problem<'h>(&self, operations: &[Operation<'h>]) -> Problem<'h> {
         let given = Some(&self.transfers.initial).filter(|initial| !initial.is_empty());
-        let stated = reads(operations).find(|read| is_initial(read)).and_then(whole);
+        let stated = reads(operations).find(|read| read.is_initial()).and_then(whole);
         let known = Transfers::new(given.cloned().or(stated).unwrap_or_default());
         let totals = Bank::wrong_totals(given, operations);
         let is_used =
-            |read: &&Operation<'_>| is_snapshot(read) && !is_initial(read) && totals.blame(read).is_none();
+            |read: &&Operation<'_>| is_snapshot(read) && !read.is_initial() && totals.blame(read).is_none();
         let snapshots: Vec<_> = reads(operations).filter(is_used).collect();
         let transfers: Vec<_> = operations.iter().filter_map(Transfer::of).collect();
         known.whole(&known.accounts(&transfers, &snapshots), &transfers, &snapshots)
     }
 
-    /// Removes the snapshots that the contradiction does not need, and reports the others.
-    fn finding(&self, problem: &mut Problem<'_>, operations: &[Operation<'_>], budget: &Budget) -> Finding {
-        let mut left = Budget { steps: budget.steps / MINIMISING_PART, ..*budget };
-        let mut is_minimal = true;
-        for at in (0..problem.reads.len()).rev() {
-            let read = problem.reads.remove(at);
-            let answer = search(problem, operations, self.respects, &mut left);
-            if answer != Answer::Impossible {
-                problem.reads.insert(at, read);
-            }
-            if answer == Answer::Unknown {
-                is_minimal = false;
-                break;
+    /// Removes ever smaller runs of snapshots while the rest has no order. Returns whether each one left is necessary.
+    fn minimise(&self, problem: &mut Problem<'_>, operations: &[Operation<'_>], budget: &mut Budget) -> bool {
+        // The end goes first, because a search without the early snapshots has many more states.
+        for is_end_only in [true, false] {
+            let mut length = problem.reads.len();
+            while length > 1 {
+                length = length.div_ceil(2);
+                let mut end = problem.reads.len();
+                while end > 0 {
+                    let start = end.saturating_sub(length);
+                    let removed: Vec<_> = problem.reads.drain(start..end).collect();
+                    let answer = search(problem, operations, self.respects, budget);
+                    if answer != Answer::Impossible {
+                        problem.reads.splice(start..start, removed);
+                    }
+                    if answer == Answer::Unknown {
+                        return false;
+                    }
+                    end = if is_end_only { 0 } else { start };
+                }
             }
         }
+        true
+    }
+
+    /// Reports the snapshots that the contradiction needs.
+    fn finding(&self, problem: &mut Problem<'_>, operations: &[Operation<'_>], budget: &Budget) -> Finding {
+        let mut left = Budget { steps: budget.steps / MINIMISING_PART, ..*budget };
+        let is_minimal = self.minimise(problem, operations, &mut left);
+        // A history that only breaks the order of a session or real time is still serializable.
+        let name = match self.respects {
+            Respects::Nothing => NONSERIALIZABLE,
+            Respects::Sessions => NONSEQUENTIAL,
+            Respects::RealTime => NONLINEARIZABLE,
+        };
         let ops: BTreeSet<u64> = problem.reads.iter().map(|read| read.operation.index).collect();
         let snapshots = ops.iter().copied().map(Op::Index).collect();
-        let facts = OrderFacts::NoSerialOrder { snapshots, respects: self.respects };
-        let mut finding = Finding::new(NONSERIALIZABLE, None, ops.into_iter().collect(), facts);
+        let last = problem.reads.last().filter(|_| self.respects == Respects::Sessions);
+        let own = last.and_then(|read| own_transfer(&read.operation, operations));
+        let facts = OrderFacts::NoSerialOrder { snapshots, respects: self.respects, own: own.map(Op::Index) };
+        let mut finding = Finding::new(name, None, ops.into_iter().collect(), facts).with_context(own);
         finding.anomaly.irreducible = is_minimal;
         finding
     }
+}
+
+/// The index of the last transfer that the client of a read completed before it.
+fn own_transfer(read: &Operation<'_>, operations: &[Operation<'_>]) -> Option<u64> {
+    let is_earlier = |op: &&Operation<'_>| op.outcome() == Outcome::Ok && op.ret < Some(read.call);
+    let mut own = operations.iter().filter(|op| op.f() == "transfer" && op.session() == read.session());
+    own.rfind(is_earlier).map(|op| op.index)
 }

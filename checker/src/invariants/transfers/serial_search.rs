@@ -16,6 +16,9 @@ use crate::verdict::Budget;
 /// The states of each length that successive attempts keep.
 const WIDTHS: [usize; 5] = [8, 64, 512, 4096, usize::MAX];
 
+/// The search steps that setting up costs for each transfer and snapshot.
+const SET_UP: u64 = 4;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Answer {
     Ordered,
@@ -30,6 +33,10 @@ pub(super) fn search(
     respects: Respects,
     budget: &mut Budget,
 ) -> Answer {
+    budget.steps = budget.steps.saturating_sub(SET_UP * (problem.moves.len() + problem.reads.len()) as u64);
+    if budget.steps == 0 {
+        return Answer::Unknown;
+    }
     let search = Search::new(problem, operations, respects);
     for width in WIDTHS {
         match search.attempt(true, width, budget) {

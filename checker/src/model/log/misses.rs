@@ -1,8 +1,9 @@
 //! Finds the polls that should have returned a record, and did not.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::records::{Log, Poll};
+use super::records::{Log, Poll, end};
+use crate::history::Outcome;
 
 /// The misses that are kept for each record. Two tell a loss from one wrong poll, and the limit keeps the work near-linear
 /// when many polls miss many records.
@@ -63,4 +64,17 @@ pub(super) fn first_unread<'l, 'h: 'l>(log: &Log<'h>, polls: impl Iterator<Item 
 pub(super) fn is_read_to_end(log: &Log<'_>) -> bool {
     let finals = log.polls.iter().filter(|poll| poll.op.is_marked_final());
     Ends::new(log).denying(first_unread(log, finals)).is_some()
+}
+
+/// Whether a node's last final poll found the end before an acknowledged record that another final poll returned.
+pub(super) fn has_short_replica(log: &Log<'_>) -> bool {
+    let finals = || log.polls.iter().filter(|poll| poll.op.is_marked_final());
+    let Some(began) = finals().next().map(|poll| poll.op.call) else { return false };
+    let due = finals().flat_map(|poll| &poll.records).map(|&record| &log.records[record]).filter(|record| {
+        log.values[record.value].append.is_some_and(|op| op.outcome() == Outcome::Ok && end(op) < began)
+    });
+    let highest = due.map(|record| record.offset).max();
+    let mut last = BTreeMap::new();
+    last.extend(finals().map(|poll| (poll.op.node(), poll)));
+    last.values().any(|poll| poll.records.is_empty() && poll.from.is_some() && poll.from <= highest)
 }

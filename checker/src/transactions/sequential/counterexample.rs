@@ -35,7 +35,13 @@ pub(super) fn exclude(
     let mut finding = Finding::new(NONSEQUENTIAL, key.and_then(|key| objects[key].key), ops, facts)
         .with_context(sources.iter().take(CONTEXT).map(index));
     finding.anomaly.irreducible = is_minimal;
-    if let Some(name) = key.filter(|_| is_minimal).and_then(|key| name(&objects[key], members)) {
+    let mut is_ordered_without_sequence_of = |reads: &[usize]| {
+        let mut freed = relaxed.clone();
+        reads.iter().for_each(|&at| freed[at].process = None);
+        matches!(solve(&freed, &steps.initial, budget), Answer::Ordered)
+    };
+    let object = key.filter(|_| is_minimal).map(|key| &objects[key]);
+    if let Some(name) = object.and_then(|object| name(object, members, &mut is_ordered_without_sequence_of)) {
         finding.specialise(name);
     }
     let observers = places.into_iter().filter(|&at| steps.all[at as usize].need != Need::Any);
@@ -68,8 +74,13 @@ fn minimised(
     (members, true)
 }
 
-/// The specific name of a minimal counterexample on one key, if its shape has one.
-fn name(object: &Object<'_>, members: &[Step]) -> Option<&'static str> {
+/// The specific name of a minimal counterexample on one key, if its shape has one. A session guarantee is at fault only if
+/// there is an order once its reads, given by their places, may leave the sequence of their process.
+fn name(
+    object: &Object<'_>,
+    members: &[Step],
+    is_freed_by: &mut dyn FnMut(&[usize]) -> bool,
+) -> Option<&'static str> {
     let is_read = |step: &Step| matches!(object.entries[step.entry].action, Action::Read(_));
     let is_write = |step: &Step| step.set.is_some() && step.ret.is_some();
     match members {
@@ -80,14 +91,15 @@ fn name(object: &Object<'_>, members: &[Step]) -> Option<&'static str> {
                 && is_read(read)
                 && earlier.iter().chain([write]).all(|step| step.process == read.process) =>
         {
-            Some(READ_YOUR_WRITES_VIOLATED)
+            is_freed_by(&[members.len() - 1]).then_some(READ_YOUR_WRITES_VIOLATED)
         }
         _ => {
             // One process only reads, and the others only write.
             let reader = members.iter().find(|step| is_read(step))?.process;
             let fits = |step: &Step| if step.process == reader { is_read(step) } else { step.set.is_some() };
-            let reads = members.iter().filter(|step| is_read(step)).count();
-            (reads > 1 && members.iter().all(fits)).then_some(MONOTONIC_READS_VIOLATED)
+            let reads: Vec<usize> = (0..members.len()).filter(|&at| is_read(&members[at])).collect();
+            (reads.len() > 1 && members.iter().all(fits) && is_freed_by(&reads))
+                .then_some(MONOTONIC_READS_VIOLATED)
         }
     }
 }

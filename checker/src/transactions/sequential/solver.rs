@@ -51,7 +51,7 @@ pub(super) fn solve(steps: &[Step], initial: &[Symbol], budget: &mut Budget) -> 
         concerned: FxHashMap::default(),
         work: 0,
     };
-    let mut answer = solver.begin().map_or_else(Answer::Contradiction, |()| solver.run(budget));
+    let mut answer = solver.begin(budget).map_or_else(Answer::Contradiction, |()| solver.run(budget));
     budget.steps = budget.steps.saturating_sub(solver.spent());
     if let Answer::Contradiction(core) = &mut answer {
         core.retain(|&node| (node as usize) < steps.len());
@@ -108,7 +108,7 @@ impl Solver<'_> {
     }
 
     /// Builds the graph of what always holds, and a first order. The error is a contradiction.
-    fn begin(&mut self) -> Result<(), Vec<u32>> {
+    fn begin(&mut self, budget: &Budget) -> Result<(), Vec<u32>> {
         let (mut edges, mut previous) = (Edges::new(self.end() + 1), FxHashMap::default());
         for (step, at) in self.steps.iter().zip(0..) {
             if let Some(before) = step.process.and_then(|process| previous.insert(process, at)) {
@@ -131,7 +131,7 @@ impl Solver<'_> {
         self.dag = Dag::new(edges);
         let completions = self.steps.iter().map(|step| step.ret.unwrap_or(u32::MAX)).chain([u32::MAX - 1]);
         self.sort(completions.collect())?;
-        let earliest = self.with_early_reads();
+        let earliest = self.with_early_reads(budget);
         self.sort(earliest)
     }
 
@@ -144,11 +144,14 @@ impl Solver<'_> {
 
     /// Deadlines that keep the order of the writes, and move each read to the first place that explains it. Writes usually
     /// take effect in real time even where reads lag, so little is left to repair.
-    fn with_early_reads(&mut self) -> Vec<u32> {
+    fn with_early_reads(&mut self, budget: &Budget) -> Vec<u32> {
         let mut times: Vec<u32> = self.dag.position.iter().map(|position| 2 * position + 2).collect();
         let mut versions = FxHashMap::<usize, Vec<(u32, Symbol)>>::default();
         for &node in &self.order {
-            let Some(step) = self.steps.get(node as usize) else { break };
+            // Each read that nothing explains scans all later versions.
+            let Some(step) = self.steps.get(node as usize).filter(|_| self.work <= budget.steps / 2) else {
+                break;
+            };
             let versions = versions.entry(step.key).or_insert_with(|| vec![(0, self.initial[step.key])]);
             if let Some(value) = step.set {
                 versions.push((times[node as usize], value));

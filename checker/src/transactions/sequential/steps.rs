@@ -58,6 +58,16 @@ impl Steps {
         all.sort_by_cached_key(|step| objects[step.key].entries[step.entry].call);
         Self { all, initial }
     }
+
+    pub(super) fn processes(&self) -> usize {
+        self.all.iter().map(|step| step.process).collect::<FxHashSet<_>>().len()
+    }
+
+    /// Whether each read can simply follow a write of its value: no process has two steps, and no write has a precondition.
+    pub(super) fn is_unconstrained(&self) -> bool {
+        self.processes() == self.all.len()
+            && self.all.iter().all(|step| step.set.is_none() || step.need == Need::Any)
+    }
 }
 
 fn need(action: Action) -> Need {
