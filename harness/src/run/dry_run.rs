@@ -39,11 +39,10 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
         ),
         format!("checked against: {}", spec.promise),
     ];
-    lines.extend(
-        spec.client.as_ref().map(|client| {
-            format!("client: {}", client.command().map_or("this program's".to_owned(), redacted))
-        }),
-    );
+    lines.extend(spec.client.as_ref().map(|client| {
+        let shown = |command| redacted(&spec.secrets(std::iter::empty()).redact(command));
+        format!("client: {}", client.command().map_or("this program's".to_owned(), shown))
+    }));
     match &spec.target {
         Target::Bundled(store) => {
             let (style, shape) = (store.style, store.shape());

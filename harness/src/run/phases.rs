@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use futures_util::future::join_all;
 use growler_checker::history::{Event, EventType, Process};
 use growler_nemesis::cluster::NemesisEvent;
 use growler_nemesis::internal::Property;
@@ -11,7 +12,7 @@ use growler_nemesis::{Nemesis, NemesisReport, Plan};
 use growler_results::test_file::{Pacing, Recovery, StoppedEarly};
 use growler_results::verdict::Crash;
 use growler_workloads::internal::{TableKind, table_kind};
-use growler_workloads::workload::Description;
+use growler_workloads::workload::{Description, Executor};
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 
@@ -27,6 +28,7 @@ use super::recording::marks::Marks;
 use super::recovery::{self, Probes};
 use super::{FINAL_READS, NOTABLE_WAIT, Run, faults};
 use crate::clock::nanoseconds;
+use crate::spec::TestSpec;
 use crate::target::System;
 
 /// How often the run checks whether it must end early.
@@ -52,6 +54,7 @@ pub(crate) struct Scene<'a> {
 impl Run {
     /// Warm-up, main phase with the nemesis, heal, recovery, final reads.
     pub(crate) async fn under_load(&mut self, scene: &Scene<'_>) -> anyhow::Result<()> {
+        let readers = open_readers(&self.spec, scene).await?;
         let watching = Watching::of(&self.spec, || scene.driver.checks(&self.spec.promise));
         let control = Control::new(self.interrupt.clone(), watching).context("cannot start a thread")?;
         let load = Arc::new(self.new_load(scene, &control));
@@ -64,7 +67,8 @@ impl Run {
         // Ends with this scope.
         let mut halting = JoinSet::new();
         let main = [warm_up_end, main_end];
-        let (bursts, surges) = self.start_extra_clients(&load, scene, main, &mut workers, &mut halting)?;
+        let (bursts, surges) =
+            self.start_extra_clients(&load, scene, main, readers, &mut workers, &mut halting)?;
         let main_end = surge::load_end(&self.spec, &plan, main_end);
         let nemesis = self.new_nemesis(plan, scene).observed_by(bursts).controlling(surges);
         let in_force = nemesis.in_force();
@@ -252,6 +256,7 @@ impl Run {
         load: &Arc<Load>,
         scene: &Scene<'_>,
         main: [Duration; 2],
+        reading: Vec<Box<dyn Executor>>,
         workers: &mut JoinSet<()>,
         tasks: &mut JoinSet<()>,
     ) -> anyhow::Result<(Arc<Bursts>, Arc<Surges>)> {
@@ -264,9 +269,8 @@ impl Run {
             (load.concurrency() + 1 + extra as u64, processes, executor)
         };
         let first_reader = all - settings.readers;
-        let reading =
-            (0..settings.readers).map(|node| Ok(member(first_reader + node, scene.driver.reader(node)?)));
-        readers::start(load, spec.seeds.stream("readers"), reading.collect::<anyhow::Result<_>>()?, workers);
+        let reading = (first_reader..).zip(reading).map(|(extra, executor)| member(extra, executor));
+        readers::start(load, spec.seeds.stream("readers"), reading.collect(), workers);
         let surging =
             (first..first_reader).map(|extra| Ok(member(extra, scene.driver.executor(extra % nodes)?)));
         let mut surging = surging.collect::<anyhow::Result<Vec<_>>>()?;
@@ -435,6 +439,18 @@ fn lagging(workload: &Description) -> Option<&'static str> {
         Generated { has_indexes } => has_indexes.then_some("global indexes and streams"),
         Plain { .. } | Expiring | Neighbours | StrongGlobal | Restored => None,
     }
+}
+
+/// Opens the readers' executors. Those with work are started now, or a slow client would miss the first fault.
+async fn open_readers(spec: &TestSpec, scene: &Scene<'_>) -> anyhow::Result<Vec<Box<dyn Executor>>> {
+    let all = (0..readers::clients(spec)).map(|node| scene.driver.reader(node));
+    let all = all.collect::<anyhow::Result<Vec<_>>>()?;
+    if scene.driver.functions().into_iter().any(readers::may_read) {
+        let absent = super::load::members::absent(&scene.probes.roster, &scene.probes.nodes);
+        let present = all.iter().filter(|reader| !absent.contains(&reader.home()));
+        join_all(present.map(Executor::prepare)).await;
+    }
+    Ok(all)
 }
 
 /// Starts the workers, each with a client that is at home at one of the nodes.

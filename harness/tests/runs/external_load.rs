@@ -103,6 +103,8 @@ fn readers_find_the_stale_reads_of_a_node_whose_worker_waits_for_a_write() {
         .map(|event| (event["client"].as_u64().unwrap() - first_reader, event["node"].as_str().unwrap()))
         .collect();
     assert_eq!(homes, [(0, "n1"), (1, "n2")].into());
+    let at_first = json(&ran.home.path().join("clients-at-first"));
+    assert_eq!(at_first, 6, "each node's prober, worker and reader start before the load");
 
     let is_counted = |event: &&Value| event["type"] == "ok" && event["client"].as_u64() < Some(first_reader);
     let seconds = json(&ran.file("results.json"))["performance"]["duration_ns"].as_f64().unwrap() / 1e9;

@@ -12,6 +12,7 @@ os.chdir(sys.argv[1])
 habit = (sys.argv[2:] or [""])[0]
 init = json.loads(input())
 lock = open("lock", "w")
+os.makedirs(f"clients/{os.getpid()}")
 
 
 def read(path):
@@ -23,6 +24,9 @@ def read(path):
 
 def perform(f, key, value, number):
     is_cut = os.path.exists("cut")
+    if not key.startswith("probe") and not os.path.exists("clients-at-first"):
+        with open("clients-at-first", "w") as file:
+            json.dump(len(os.listdir("clients")), file)
     if f == "read":
         return {"type": "ok", "value": read(f"n1-{key}" if is_cut and init["node"] == "n1" else f"all-{key}")}
     if habit in ("conflict", "uncertain-conflict", "busy") and number % 3 == 0:

@@ -57,6 +57,11 @@ fn hits_nodes(kind: &str) -> bool {
     needs(kind).iter().any(|need| !matches!(need, Capability::Requests | Capability::Load))
 }
 
+/// Whether some calls of this function are reads.
+pub(crate) fn may_read(f: &str) -> bool {
+    is_read(f, &Value::Array(Vec::new()))
+}
+
 fn is_read(f: &str, argument: &Value) -> bool {
     match f {
         "read" | "poll" => true,
