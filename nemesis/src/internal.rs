@@ -4,3 +4,4 @@
 pub use crate::disk::file_patterns::FilePatterns;
 pub use crate::fault::disk::power_loss::discarded_anything;
 pub use crate::fault::properties::{Property, TrialSite, with_implied};
+pub use crate::run::log_trigger::check_log_trigger;

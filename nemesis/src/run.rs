@@ -5,7 +5,7 @@
 //! complete, so no active faults means healed. The stage's holds are released at the end, whatever happens to the tasks. A nemesis
 //! that is dropped during its run still tries to release them.
 
-mod log_trigger;
+pub(crate) mod log_trigger;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

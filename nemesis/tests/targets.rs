@@ -256,3 +256,10 @@ async fn a_fault_on_links_corrects_targets_that_it_does_not_hit() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_request_fault_without_targets_hits_every_node() {
+    let detail = json!({ "mishaps": ["error"], "every": 1 });
+    let planned = PlannedFault { fault: "request".to_owned(), detail, ..PlannedFault::default() };
+    assert_eq!(Vec::from_iter(check(planned).await), ["n1", "n2", "n3"]);
+}

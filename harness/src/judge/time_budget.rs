@@ -6,9 +6,9 @@
 //! taken from fewer faults.
 //!
 //! On a busy machine the clock on the wall says little of what a check was given. So a check is out of time when
-//! this process has also computed for that long.
+//! this process has also computed, or waited for a model's program, for that long.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
@@ -19,6 +19,9 @@ const LEAST: Duration = Duration::from_secs(10);
 
 /// How often it is looked whether the time is over.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+/// The nanoseconds spent waiting for a model's program.
+static DELEGATED: AtomicU64 = AtomicU64::new(0);
 
 /// The time for the end of one run.
 #[derive(Debug, Clone, Copy)]
@@ -65,7 +68,16 @@ impl Pace {
 /// How long this process has computed, all its threads together.
 fn computed() -> Duration {
     // The kernel knows this clock since Linux 2.6.12.
-    clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).map_or(Duration::MAX, Duration::from)
+    let own = clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).map_or(Duration::MAX, Duration::from);
+    own.saturating_add(Duration::from_nanos(DELEGATED.load(Ordering::Relaxed)))
+}
+
+/// Waits for another process, and counts that time as computed by this one.
+pub(super) fn delegate<T>(wait: impl FnOnce() -> T) -> T {
+    let began = Instant::now();
+    let result = wait();
+    DELEGATED.fetch_add(crate::clock::nanoseconds(began.elapsed()), Ordering::Relaxed);
+    result
 }
 
 /// Does some work, which is told to stop after a while.

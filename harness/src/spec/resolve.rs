@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use growler_nemesis::cluster::Unavailable;
-use growler_nemesis::internal::{Property, with_implied};
+use growler_nemesis::internal::{Property, check_log_trigger, with_implied};
 use growler_nemesis::stage::Capability;
 use growler_nemesis::{DEFAULT_FAULTS, Plan, Recipe, TOLD, recipes};
 use growler_store::node::Style;
@@ -78,6 +78,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     regions::check(workload, &target)?;
     let (kinds, skipped) = possible(wanted, options, &target, has_client)?;
     check_combination(&kinds)?;
+    plan.iter().try_for_each(|plan| check_details(plan, &kinds, &target))?;
     let target = match target {
         Target::Cluster(file) if !Property::UsesSpares.holds_for_any(&kinds) => {
             Target::Cluster(Arc::new(file.without_spares()))
@@ -133,6 +134,20 @@ fn read_plan(path: &Path) -> anyhow::Result<(Plan, Option<u64>)> {
     }
     let origin: Origin = serde_json::from_slice(&text).context("--plan: main_start_ns")?;
     Ok((plan, origin.main_start_ns))
+}
+
+/// Rejects the faults of these kinds that wait for an impossible log line, or that the cluster file does not define.
+fn check_details(plan: &Plan, kinds: &[String], target: &Target) -> anyhow::Result<()> {
+    let (nodes, own) = (target.nodes(), target.own_faults());
+    for (index, fault) in plan.faults.iter().enumerate().filter(|(_, fault)| kinds.contains(&fault.fault)) {
+        let at = format!("--plan: fault {index} ({})", fault.fault);
+        check_log_trigger(&fault.detail, &nodes).map_err(|why| anyhow!("{at}: {why}"))?;
+        let name = fault.detail["name"].as_str().unwrap_or_default();
+        if needs(&fault.fault).contains(&Capability::Custom) && !own.iter().any(|known| known == name) {
+            bail!("{at}: `name` must be one of the cluster file's faults: {}", own.join(", "));
+        }
+    }
+    Ok(())
 }
 
 /// These kinds of fault, each once.

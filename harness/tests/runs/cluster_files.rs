@@ -152,6 +152,7 @@ fn a_secret_variable_is_not_stored_and_a_replay_asks_for_it() {
     assert_eq!(cluster.read("got"), "open hunter2\n");
     assert!(said.contains("echo REDACTED") && !said.contains("hunter2"), "{said}");
     assert_eq!(files_with(&cluster.path("runs"), "hunter2"), [] as [PathBuf; 0]);
+    assert!(cluster.test(0, "--dry-run --var db_password=hunter2").contains("honest REDACTED"));
     let replay = "replay runs/latest --allow-commands --dry-run";
     assert!(cluster.growler(254, replay).contains("-- --var db_password=VALUE"));
     assert!(cluster.growler(0, &format!("{replay} -- --var db_password=x")).contains("mode=x"));
@@ -271,8 +272,6 @@ fn a_fault_waits_for_a_log_line() {
             after(json!({"text": "snapshot begins", "node": "n2"})),
             after(json!({"text": "snapshot begins", "node": "n1"})),
             after(json!({"text": "booted"})),
-            after(json!({"text": "booted", "node": "n9"})),
-            after(json!({"text": ""})),
         ]),
     );
     for (at, target) in [(0, "n2"), (1, "n3")] {
@@ -280,11 +279,26 @@ fn a_fault_waits_for_a_log_line() {
         assert_eq!(found, json!(["installed", [target], "n2"]), "{faults:#}");
     }
     assert_eq!(cluster.read("begun"), "n2\n");
-    let reasons =
-        ["n1 did not log `snapshot begins`", "no node logged `booted`", "the log of n9", "is empty"];
+    let reasons = ["n1 did not log `snapshot begins`", "no node logged `booted`"];
     for (at, reason) in (2..).zip(reasons) {
         assert_eq!(faults[at]["outcome"], "skipped");
         assert!(faults[at]["reason"].as_str().unwrap().contains(reason), "{faults:#}");
+    }
+}
+
+#[test]
+fn a_plan_with_an_impossible_trigger_or_custom_fault_is_a_usage_error() {
+    let cluster = Cluster::new("", MARK);
+    for (fault, detail, error) in [
+        ("kill", json!({"after_log": {"text": ""}}), "the text is empty"),
+        ("kill", json!({"after_log": {"text": "a", "node": "n9"}}), "there is no node n9"),
+        ("kill", json!({"after_log": "a"}), "an object with `text`"),
+        ("kill", json!({"role": "logger"}), "needs `after_log`"),
+        ("custom", json!({"name": "mak"}), "the cluster file's faults: mark"),
+    ] {
+        let plan = json!({"faults": [{"fault": fault, "detail": detail, "planned": [0, 1]}]});
+        fs::write(cluster.path("p.json"), plan.to_string()).unwrap();
+        assert!(cluster.test(254, "--plan p.json --dry-run").contains(error), "{detail}");
     }
 }
 

@@ -169,8 +169,8 @@ fn a_model_ends_with_growler() {
 fn test_fenced_log(out: &TempDir, model: &str, more: &[&str]) -> (i32, String) {
     let cluster = format!("{EXAMPLES}/clusters/fenced-log.toml");
     // The keys outlive a restart, however slow.
-    let options = "--workload custom --seed 1 --concurrency 3 --rate 100 --keys 8 --ops-per-key 1000 --min-ok 20 \
-                   --recovery 30s --check-time 90s";
+    let options = "--workload custom --seed 1 --concurrency 3 --rate 100 --keys 32 --ops-per-key 1000 --min-ok 20 \
+                   --recovery 30s";
     let own = ["test", "--cluster", &cluster, "--model-command", model, "--out", text(out.path())];
     let output = growler(&own).args(options.split_whitespace()).args(more).output().unwrap();
     (code(output.status), stdout(&output) + &stderr(&output))
@@ -180,7 +180,7 @@ fn fenced_log() -> String {
     format!("python3 -S {EXAMPLES}/models/fenced_log.py")
 }
 
-const CALM: [&str; 4] = ["--time", "2s", "--faults", "none"];
+const CALM: [&str; 6] = ["--time", "2s", "--faults", "none", "--check-time", "90s"];
 
 #[test]
 fn a_correct_log_passes_and_its_stored_command_runs_only_when_given_again() {
@@ -207,8 +207,18 @@ fn a_correct_log_passes_and_its_stored_command_runs_only_when_given_again() {
 fn a_log_that_forgets_its_fences_gives_a_short_counterexample() {
     let out = tempdir().unwrap();
     let plan = format!("{EXAMPLES}/plans/fenced-log.json");
-    let broken =
-        ["--plan", &plan, "--time", "12s", "--key-popularity", "uniform", "--var", "forgets_fences=true"];
+    let broken = [
+        "--plan",
+        &plan,
+        "--time",
+        "10s",
+        "--check-time",
+        "90s",
+        "--key-popularity",
+        "uniform",
+        "--var",
+        "forgets_fences=true",
+    ];
     let (code, said) = test_fenced_log(&out, &fenced_log(), &broken);
     assert_eq!(code, 1, "{said}");
     let results = json(&latest(out.path()).join("results.json"));
@@ -225,6 +235,15 @@ fn a_run_whose_model_crashes_can_be_checked_with_a_corrected_one() {
     assert!(code == 4 && said.contains("the model exited (exit status: 3) at"), "{said}");
     let (code, said) = outcome(&["check", text(&latest(out.path())), "--model-command", &fenced_log()]);
     assert_eq!(code, 0, "{said}");
+}
+
+#[test]
+fn a_slow_model_counts_towards_the_time_for_checking() {
+    let out = tempdir().unwrap();
+    let delay = r#"while read -r line; do sleep 1; echo "$line"; done"#;
+    let options = ["--time", "2s", "--faults", "none", "--check-time", "2s"];
+    let (code, said) = test_fenced_log(&out, &format!("{delay} | {}", fenced_log()), &options);
+    assert!(code == 2 && said.contains("did not finish within 2.0 s"), "{said}");
 }
 
 #[test]

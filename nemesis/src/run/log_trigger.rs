@@ -21,11 +21,31 @@ const LOOK_EVERY: Duration = Duration::from_millis(2);
 const CHUNK: u64 = 256 * 1024;
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "an object with `text`")]
 struct Fields {
     text: String,
     /// None: any node.
     node: Option<NodeName>,
+}
+
+impl Fields {
+    fn of(detail: &Value) -> Result<Option<Self>, String> {
+        match Option::<Self>::deserialize(&detail["after_log"]).map_err(|e| format!("after_log: {e}"))? {
+            Some(fields) if fields.text.is_empty() => Err("after_log: the text is empty".to_owned()),
+            fields => Ok(fields),
+        }
+    }
+}
+
+/// Checks before a run that a fault's `after_log` can be met on these nodes.
+pub fn check_log_trigger(detail: &Value, nodes: &[NodeName]) -> Result<(), String> {
+    match Fields::of(detail)? {
+        Some(Fields { node: Some(node), .. }) if !nodes.contains(&node) => {
+            Err(format!("after_log: there is no node {node}"))
+        }
+        None if detail["role"] == "logger" => Err("the role `logger` needs `after_log`".to_owned()),
+        _ => Ok(()),
+    }
 }
 
 /// The part of a node's log that has not been searched yet.
@@ -61,11 +81,7 @@ pub(super) struct LogTrigger {
 impl LogTrigger {
     /// The trigger in this detail, if it has one. The error is the reason for skipping the fault.
     pub(super) fn of(detail: &Value, stage: &Stage) -> Result<Option<Self>, String> {
-        let fields = Option::<Fields>::deserialize(&detail["after_log"]);
-        let Some(fields) = fields.map_err(|e| format!("after_log: {e}"))? else { return Ok(None) };
-        if fields.text.is_empty() {
-            return Err("after_log: the text is empty".to_owned());
-        }
+        let Some(fields) = Fields::of(detail)? else { return Ok(None) };
         let tail = |node: NodeName| {
             let path = stage.cluster().processes()?.log(&node)?;
             let offset = path.metadata().map_or(0, |log| log.len());

@@ -10,6 +10,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::process::{Process, START};
+use crate::judge::time_budget::delegate;
 use crate::spec::{ClientCommand, Secrets};
 
 const PROTOCOL: u64 = 1;
@@ -147,8 +148,8 @@ impl Session {
         self.last_id += 1;
         let id = self.last_id;
         let question = format!("{{\"id\":{id},{}}}\n", call.fields(state));
-        let line =
-            self.process.exchange(&question, PATIENCE).map_err(|what| self.fail(state, call, &what))?;
+        let line = delegate(|| self.process.exchange(&question, PATIENCE));
+        let line = line.map_err(|what| self.fail(state, call, &what))?;
         let Some(answer) = serde_json::from_slice::<Answer<'_>>(&line).ok().filter(|answer| answer.id == id)
         else {
             let what = format!(r#"sent {} instead of {{"id":{id},"states":[…]}}"#, self.process.quote(&line));

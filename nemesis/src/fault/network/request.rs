@@ -66,6 +66,9 @@ impl Fault for Request {
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
         self.before = self.count(stage);
         self.in_force = true;
+        if self.planned.targets.is_empty() {
+            self.planned.targets = stage.cluster().nodes();
+        }
         let Fields { mishaps, every, delay_ms } = self.fields.clone();
         let nodes = self.planned.targets.iter().cloned().collect();
         stage.interfere(self.id, Mishaps { nodes, mishaps, every: every.max(1), delay_ms }).await?;
