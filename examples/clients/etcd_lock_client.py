@@ -3,7 +3,7 @@
 A lock is a key that is attached to a lease. Its fencing token is the revision that created it.
 
     growler test --cluster examples/clusters/etcd.toml --client 'python3 examples/clients/etcd_lock_client.py' --workload mutex \
-      --plan examples/plans/pause-each-node.json --time 25s --concurrency 9 --rate 100 --timeout 1s --recovery 30s
+      --plan examples/plans/pause-each-node.json --time 60s --concurrency 9 --rate 100 --timeout 1s --recovery 30s
 """
 import json
 import math

@@ -66,7 +66,8 @@ ROWS = {
     "etcd-no-fsync": Row("etcd", f"--workload set --plan power-loss-all --time 20s {LIGHT} --recovery 20s",
                          ("lost-element", "not-recovered", "node-crashed"), env={"ETCD_UNSAFE_NO_FSYNC": "true"}),
     "etcd-watch": Row("etcd", f"{LOG} --faults partition,kill --time 30s --timeout 1s", client="etcd_watch_client.py"),
-    "etcd-lock": Row("etcd", "--workload mutex --plan examples/plans/pause-each-node.json --time 25s --concurrency 9 --rate 100 "
+    # Most acquires find the lock busy, so a shorter run may not reach --min-ok.
+    "etcd-lock": Row("etcd", "--workload mutex --plan examples/plans/pause-each-node.json --time 60s --concurrency 9 --rate 100 "
                      "--timeout 1s --recovery 30s", client="etcd_lock_client.py"),
     "nats": Row("nats", f"{LOG} --plan power-loss-all --time 20s", ("lost-record",)),
     "nats-sync-always": Row("nats", f"{LOG} --plan power-loss-all --time 20s --var sync_interval=always"),
