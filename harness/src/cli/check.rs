@@ -23,7 +23,7 @@ use growler_checker::verdict::{Check, CheckResult, Validity};
 use growler_checker::{Evaluation, Options, dynamodb};
 use growler_results::formats::{self, Format};
 use growler_results::history::Order;
-use growler_results::internal::VerdictInput;
+use growler_results::internal::{VerdictInput, broadcast_as_set};
 use growler_results::objective::{Assessment, Objective};
 use growler_results::schema::Versioned;
 use growler_results::verdict::{Expectations, FailureReason, OpCounts, Results, Verdict};
@@ -187,6 +187,7 @@ impl CheckCommand {
         let order = self.order.or(is_untimed.then_some(Order::Lines));
         read = read.ordered(order).with_context(|| self.history.display().to_string()).usage()?;
         info!("{} events read in {:.1?}", read.events.len(), began.elapsed());
+        let implied = (run.is_none() && self.may_be_set()).then(|| broadcast_as_set(&mut read)).flatten();
         let mut events = if is_untimed { with_invocations(read.events) } else { read.events };
         if self.all_reads {
             events.iter_mut().for_each(|event| event.consistency = None);
@@ -204,7 +205,7 @@ impl CheckCommand {
         let model = self.model(&events, format, test)?;
         let history = self.whole(events, &model)?;
         let recorded = test.map(|test| &test.promise).filter(|name| !name.is_empty());
-        let promise = self.promise.as_ref().or(recorded).map(String::as_str);
+        let promise = self.promise.as_ref().or(recorded).map(String::as_str).or(implied);
         let promise = promise.unwrap_or_else(|| growler_checker::default_promise(&model));
         let lags =
             self.bounds.max_staleness.is_some() && history.operations().iter().any(Operation::is_eventual);
@@ -249,6 +250,11 @@ impl CheckCommand {
         let untimed_promise = is_untimed.then(|| promise.to_owned());
         let checks = Checks { plan, history, file: self.history.clone(), memory: None };
         Ok(Prepared { checks, untimed_promise, input, assessment })
+    }
+
+    /// Whether the options leave it open that the history is of a set.
+    fn may_be_set(&self) -> bool {
+        self.model_command.is_none() && self.model.as_deref().is_none_or(|model| model == "set")
     }
 
     /// The checks of the user's own model. None for a built-in one.

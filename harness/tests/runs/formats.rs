@@ -219,3 +219,21 @@ fn a_full_disk_is_an_environment_error_and_a_wrong_path_a_usage_error() {
     let only_read = run(&["export", source.to_str().unwrap(), "--format", "porcupine-kv"]);
     assert_eq!(code(only_read.status), 254);
 }
+
+#[test]
+fn a_broadcast_is_eventual_by_default_and_keeps_its_name_for_a_custom_model() {
+    let directory = tempfile::tempdir().unwrap();
+    let history = directory.path().join("history.edn");
+    let events = "{:type :invoke, :f :broadcast, :value 0, :time 1000, :process 0}
+        {:type :ok, :f :broadcast, :value 0, :time 2000, :process 0}
+        {:type :invoke, :f :read, :value nil, :time 3000, :process 1}
+        {:type :ok, :f :read, :value [], :time 4000, :process 1}
+        {:type :invoke, :f :read, :final? true, :value nil, :time 10000000000, :process 1}
+        {:type :ok, :f :read, :final? true, :value [0], :time 10000001000, :process 1}";
+    fs::write(&history, events).unwrap();
+    assert_eq!([check(&history, &[]), check(&history, &["--promise", "linearizable"])], [0, 1]);
+    // The error quotes the question that the model did not answer.
+    let silent = r#"echo '{"type":"ready","protocol":1,"initial":0}'; read -r _; read -r _"#;
+    let said = stderr(&run(&["check", history.to_str().unwrap(), "--model-command", silent]));
+    assert!(said.contains(r#""f":"broadcast""#), "{said}");
+}
