@@ -128,6 +128,10 @@ impl Vocabulary for Specification<'_> {
         NAME
     }
 
+    fn has_slow_steps(&self) -> bool {
+        true
+    }
+
     fn say<'h>(
         &self,
         operation: &Operation<'h>,
