@@ -91,6 +91,11 @@ fn each_violation_has_its_name_and_its_sentence() {
         (two().append(30, 3), &["conflicting-offsets"], "only one record"),
         (two().poll(0, &[(3, 20), (1, 10)]), &["reordered-record"], "20 at offset 3 and then 10 at offset 1"),
         (two().poll(0, &both).append(30, 2), &["reordered-record"], "Only then, process 0 appended 30"),
+        (
+            two().append(30, ()).append(40, 4).poll(4, &[(4, 40), (5, 30)]),
+            &["reordered-record"],
+            "but process 1 polled 30 at offset 5",
+        ),
         (two().poll(2, &both), &["rewound-poll"], "asked for the records from offset 2"),
         (two().poll(4, &[(4, 99)]), &["phantom-value"], "polled 99 at offset 4"),
         (two().invoke(2, "append", 30).fail(2).poll(4, &[(4, 30)]), &["aborted-read"], "failed to append 30"),

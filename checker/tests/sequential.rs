@@ -65,10 +65,9 @@ fn findings_have_the_names_of_their_shapes() {
 
 #[test]
 fn reads_that_conflict_in_any_order_do_not_violate_monotonic_reads() {
-    let open = |history: HistoryBuilder, process| {
-        history.invoke(process, "cas", json!([null, process])).info(process)
-    };
-    assert_eq!(names(open(open(history(), 1), 2).read(0, 1).read(0, 2)), ["nonsequential"]);
+    let open =
+        |history: HistoryBuilder, process| history.invoke(process, "cas", json!([9, process])).info(process);
+    assert_eq!(names(open(open(history().write(3, 9), 1), 2).read(0, 1).read(0, 2)), ["nonsequential"]);
 }
 
 #[test]

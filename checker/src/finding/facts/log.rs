@@ -23,8 +23,8 @@ facts! {
         SharedOffset { first: Sighting, second: Sighting },
         /// One poll returned these two in this order.
         DecreasingOffsets { first: Sighting, second: Sighting },
-        /// `append` began after `earlier` was seen, and its record is `later`.
-        InsertedBefore { earlier: Sighting, append: Op, later: Sighting },
+        /// `append` began after `earlier` was seen, and its record is `later`. If `earlier` has no offset, `placed` gives it.
+        InsertedBefore { earlier: Sighting, placed: Option<Sighting>, append: Op, later: Sighting },
         Rewound { record: Sighting, from: u64 },
     }
 
@@ -118,13 +118,18 @@ impl LogFacts {
                     first.and(second, text)
                 )
             }
-            Self::InsertedBefore { earlier, append, later } => {
+            Self::InsertedBefore { earlier, placed, append, later } => {
                 let appended = if later.op == *append {
                     later.clause(text)
                 } else {
                     format!("{}, and {}", text.clause(*append), later.clause(text))
                 };
-                format!("{}. Only then, {appended}. A log must grow at its end.", earlier.clause(text))
+                let placed =
+                    placed.as_ref().map_or_else(String::new, |seen| format!(", but {}", seen.clause(text)));
+                format!(
+                    "{}. Only then, {appended}{placed}. A log must grow at its end.",
+                    earlier.clause(text)
+                )
             }
             Self::Rewound { record, from } => {
                 format!("{}, although it asked for the records from offset {from}.", record.clause(text))

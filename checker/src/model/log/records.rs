@@ -194,6 +194,14 @@ impl<'h> Log<'h> {
         self.further_records.get(&(value, offset)).copied().or(self.values[value].record)
     }
 
+    /// The first response to show that the log has a record. That may be an acknowledgement without an offset.
+    pub(super) fn first_shown_by(&self, record: &Record<'h>) -> Cited<'h> {
+        let value = &self.values[record.value];
+        let is_earlier =
+            |append: &Cited<'h>| append.outcome() == Outcome::Ok && end(append) < end(record.first_seen);
+        value.append.filter(|_| !value.has_several_offsets).filter(is_earlier).unwrap_or(record.first_seen)
+    }
+
     /// The offsets about which a poll says everything: from the requested one to the highest that it returned.
     pub(super) fn span(&self, poll: &Poll<'_>) -> Option<(u64, u64)> {
         let offsets = || poll.records.iter().map(|&record| self.records[record].offset);

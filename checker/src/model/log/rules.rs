@@ -203,7 +203,7 @@ impl Rules<'_, '_> {
         let log = self.log;
         let kept = log.records.iter().enumerate().filter(|(_, record)| !is_lost[record.value]);
         let mut highest: Vec<(usize, usize)> =
-            kept.map(|(id, record)| (end(record.first_seen), id)).collect();
+            kept.map(|(id, record)| (end(log.first_shown_by(record)), id)).collect();
         highest.sort_unstable();
         for at in 1..highest.len() {
             if log.records[highest[at - 1].1].offset > log.records[highest[at].1].offset {
@@ -216,10 +216,19 @@ impl Rules<'_, '_> {
             if let Some(&(_, earlier)) =
                 before.last().filter(|(_, top)| log.records[*top].offset > record.offset)
             {
-                self.report(REORDERED_RECORD, || LogFacts::InsertedBefore {
-                    earlier: log.first_sighting(earlier),
-                    append: append.into(),
-                    later: log.first_sighting(id),
+                self.report(REORDERED_RECORD, || {
+                    let (mut earlier, shown_by) =
+                        (log.first_sighting(earlier), log.first_shown_by(&log.records[earlier]));
+                    let placed = (earlier.op != Op::from(shown_by)).then(|| earlier.clone());
+                    if placed.is_some() {
+                        (earlier.op, earlier.offset) = (shown_by.into(), None);
+                    }
+                    LogFacts::InsertedBefore {
+                        earlier,
+                        placed,
+                        append: append.into(),
+                        later: log.first_sighting(id),
+                    }
                 });
             }
         }
