@@ -132,11 +132,16 @@ impl Run {
         self.join(&mut workers).await;
         self.note_marks(marks);
         display.abort();
+        self.finish_control(control).await;
+        Ok(())
+    }
+
+    /// Stops the online monitor, and notes what it found.
+    async fn finish_control(&mut self, control: Control) {
         let watched = control.finish().await;
         self.notes.alarm = self.notes.alarm.take().or(watched.alarm);
         self.notes.warnings.extend(watched.warning);
         self.notes.internal.extend(watched.defect);
-        Ok(())
     }
 
     /// The phase of the final reads. After an alarm it is short.
