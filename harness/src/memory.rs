@@ -114,13 +114,24 @@ impl MemoryLimit {
             work()
         };
         let thread = std::thread::Builder::new().spawn(work);
-        let thread = thread.map_err(|e| format!("no thread could be started: {e}"))?;
+        let thread = thread.map_err(|e| no_thread(&e))?;
         while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
             if let Some(reason) = self.poll() {
                 return Err(reason.to_owned());
             }
         }
         Ok(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    }
+}
+
+/// Why a thread did not start. Under an rlimit, the allocator's reserved address space can leave no room for a stack.
+pub(crate) fn no_thread(error: &std::io::Error) -> String {
+    match available::rlimit() {
+        Some(_) => format!(
+            "no thread could be started ({error}), probably because growler is out of memory and the system \
+             refused an allocation; raise `ulimit -v` or `ulimit -d`"
+        ),
+        None => format!("no thread could be started: {error}"),
     }
 }
 

@@ -95,7 +95,7 @@ impl Checks {
         let mut reporter = Reporter { steps, memory, is_short_of_memory: false, began: Instant::now() };
         let thread = std::thread::Builder::new().name("checks".to_owned());
         let started = thread.spawn(move || plan.run(history, &mut reporter));
-        let mut stopped = started.err().map(|e| format!("no thread could be started for it: {e}"));
+        let mut stopped = started.err().map(|e| crate::memory::no_thread(&e));
         let mut over = pin!(over);
         for name in names {
             let began = Instant::now();

@@ -29,9 +29,13 @@ const V2: Controller = Controller {
 
 /// The least of the three; none if nothing is known.
 pub(crate) fn bytes() -> Option<u64> {
+    rlimit().into_iter().chain(under(Path::new("/"))).min()
+}
+
+/// The lower of `ulimit -v` and `ulimit -d`, if either is set.
+pub(super) fn rlimit() -> Option<u64> {
     let rlimits = [Resource::RLIMIT_AS, Resource::RLIMIT_DATA].map(|resource| getrlimit(resource).ok());
-    let rlimits = rlimits.into_iter().flatten().map(|(soft, _)| soft).filter(|&soft| soft != RLIM_INFINITY);
-    rlimits.chain(under(Path::new("/"))).min()
+    rlimits.into_iter().flatten().map(|(soft, _)| soft).filter(|&soft| soft != RLIM_INFINITY).min()
 }
 
 /// What the files under this root allow.
