@@ -4,6 +4,7 @@ pub(crate) mod contents;
 pub mod exchanges;
 pub(crate) mod leaders;
 pub(crate) mod node_log;
+pub(crate) mod outside_cpu;
 pub mod run;
 pub(crate) mod run_file;
 pub mod schema;

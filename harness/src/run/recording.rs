@@ -1,8 +1,10 @@
 //! What a run records beside its operations: its description, exchanges, leaders, log times and annotations.
 
+mod cpu_times;
 pub(crate) mod description;
 pub(crate) mod exchanges;
 pub(crate) mod leaders;
 pub(crate) mod line_file;
 pub(crate) mod log_times;
 pub(crate) mod marks;
+pub(crate) mod outside_cpu;

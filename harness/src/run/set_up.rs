@@ -12,6 +12,7 @@ use super::load::members;
 use super::phases::Scene;
 use super::recording::leaders::LeaderSampler;
 use super::recording::log_times::LogTimes;
+use super::recording::outside_cpu::CpuSampler;
 use super::recovery::Probes;
 use super::{Run, SET_UP};
 use crate::target::System;
@@ -45,9 +46,12 @@ impl Run {
         self.test.system = system.describe();
         self.test.nodes = system.nodes();
         let leaders = LeaderSampler::start(system.leader_probes(), self.folder.path(), self.clock);
+        // A node that growler did not start would count as outside, and its own load would excuse it.
+        let cpu = (!system.is_foreign()).then(|| CpuSampler::start(self.clock)).flatten();
         if let Err(e) = self.with_driver(system, began).await {
             self.notes.environment.push(format!("{e:#}"));
         }
+        self.test.outside_cpu = cpu.and_then(CpuSampler::stop);
         self.notes.warnings.extend(leaders.stop().await);
         for crash in system.crashes(&self.clock) {
             // The nemesis may have seen the same crash, but knows neither its time nor its cause.

@@ -22,7 +22,8 @@ fn a_run_keeps_its_objectives_and_a_recheck_agrees() {
     let kept = |name: &str| std::fs::read_to_string(folder.join(name)).unwrap();
     let results = read(&folder.join("results.json"));
     // A busy machine may starve the harness.
-    let is_starved = results["performance"]["starved"].is_string();
+    let is_starved =
+        results["performance"]["starved"].is_string() || stdout(&output).contains("the machine was busy");
     assert!(
         code(output.status) == 1
             || (is_starved && code(output.status) == 3)
@@ -40,6 +41,7 @@ fn a_run_keeps_its_objectives_and_a_recheck_agrees() {
 
     let mut test = read(&folder.join("test.json"));
     assert!(test["pacing"]["delays_ns"]["max"].is_u64(), "{test:#}");
+    test["outside_cpu"] = Value::Null;
     let mut with_delays = |delays: Value| {
         test["pacing"]["delays_ns"] = delays;
         std::fs::write(folder.join("test.json"), test.to_string()).unwrap();

@@ -65,16 +65,26 @@ impl Simulation {
         self
     }
 
+    /// Other processes took 60 % of the CPU in these periods.
+    fn busy(mut self, periods: &[[u64; 2]]) -> Self {
+        let period = |[from, to]: &[u64; 2]| json!({"start_ns": from * MS, "end_ns": to * MS, "taken_ns": (to - from) * MS * 6 / 10});
+        self.test["outside_cpu"] = json!({"busy": periods.iter().map(period).collect::<Value>()});
+        self
+    }
+
     fn results(mut self, objectives: &[&str]) -> Results {
         self.events.sort_by_key(|event| event.time);
         let events: Vec<_> = (0..).zip(self.events).map(|(index, event)| Event { index, ..event }).collect();
         let test: TestFile = serde_json::from_value(self.test).unwrap();
         let plan: PlanFile = serde_json::from_value(json!({"faults": self.faults})).unwrap();
         let objectives: Vec<Objective> = objectives.iter().map(|text| text.parse().unwrap()).collect();
-        let end = RunEnd::default();
+        let end = test.end.clone().unwrap_or_default();
         let assessment =
             Assessment::new(&objectives, &pair(&events).unwrap(), Some((&test, &end)), Some(&plan));
-        assessment.results(&Judgement { stats: OpCounts::of(&events), ..Judgement::default() }, &admits)
+        assessment.results(
+            &Judgement { stats: OpCounts::of(&events), run: test.end.clone(), ..Judgement::default() },
+            &admits,
+        )
     }
 
     #[track_caller]
@@ -137,6 +147,81 @@ fn what_the_system_may_not_be_to_blame_for_is_undecided() {
 }
 
 #[test]
+fn a_busy_machine_explains_lost_goodput_but_not_throttling() {
+    let lost = |error, periods: &[[u64; 2]]| surged(20_000, 10, error).busy(periods);
+    lost("timeout", &[[6000, 12_000]]).is(Verdict::Vacuous, "took 60 % of the CPU for 6.00 s");
+    lost("timeout", &[[0, 3000], [9000, 9500], [13_000, 20_000]])
+        .is(Verdict::Violation, "metastable-failure");
+    lost(THROTTLED, &[[0, 20_000]]).is(Verdict::Violation, "metastable-failure");
+    surged(5000, 10, "timeout").busy(&[[0, 20_000]]).is(Verdict::Pass, "");
+}
+
+#[test]
+fn a_busy_machine_explains_an_objective_only_if_it_is_met_in_the_rest_of_the_time() {
+    use rand::{RngExt, SeedableRng};
+    let mut random = rand::rngs::ChaCha8Rng::seed_from_u64(62);
+    let mut seen = std::collections::BTreeSet::new();
+    for _ in 0..60 {
+        let mut period = || {
+            let from = random.random_range(0..150_u64) * 100 + 5;
+            [from, from + random.random_range(1..50_u64) * 100]
+        };
+        let ([from, to], busy) = (period(), [period(), period()]);
+        let fails = |at: &u64| (from..to).contains(at);
+        let is_quiet = |at: &u64| busy.iter().all(|[from, to]| !(*from..2 * to - from).contains(at));
+        let failures = (0..20_000).step_by(10).filter(fails);
+        let expected = match (failures.clone().count(), failures.filter(is_quiet).count()) {
+            (..=100, _) => Status::Met,
+            (_, ..=100) => Status::Undecided,
+            _ => Status::Missed,
+        };
+        let run = Simulation::new(|_, at| fails(&at).then_some("timeout")).busy(&busy);
+        let found = run.results(&["p95<1s", "availability>=95%"]).objectives;
+        assert_eq!([found[0].status, found[1].status], [expected; 2], "{from} to {to}, {busy:?}");
+        seen.insert(expected.name());
+    }
+    assert_eq!(seen.len(), 3);
+    let status = |error, objective, to| {
+        Simulation::new(|_, _| error).busy(&[[0, to]]).results(&[objective]).objectives[0].status
+    };
+    assert_eq!(status(None, "throughput>150", 5000), Status::Undecided);
+    assert_eq!(status(None, "throughput>150", 2000), Status::Missed);
+    assert_eq!(status(Some(THROTTLED), "availability>=95%", 20_000), Status::Missed);
+}
+
+#[test]
+fn a_busy_machine_explains_a_missed_recovery_if_it_took_half_of_the_time() {
+    let judged = |periods: &[[u64; 2]], objectives: &[&str]| {
+        let mut run = Simulation::new(|_, _| None).fault("kill", 3000, 5000).busy(periods);
+        run.test["timings"]["recoveries"][0]["recovered_ns"] = Value::Null;
+        let miss = json!({"healed_ns": 5000 * MS, "allowed_ns": 5000 * MS, "node": "n1", "partition": "p1", "asked": "write"});
+        run.test["end"] = json!({"not_recovered": [miss]});
+        run.results(objectives)
+    };
+    let excused = judged(&[[5000, 8000]], &["recovery<3s"]);
+    assert_eq!((excused.verdict, excused.objectives[0].status), (Verdict::Vacuous, Status::Undecided));
+    assert!(excused.reasons.concat().contains("recovery is undecided"), "{:?}", excused.reasons);
+    for periods in [&[][..], &[[6000, 6500]], &[[10_000, 20_000]]] {
+        let found = judged(periods, &["recovery<3s"]);
+        assert_eq!(
+            (found.checks["recovery"].anomalies.len(), found.objectives[0].status),
+            (1, Status::Missed)
+        );
+    }
+}
+
+#[test]
+fn busy_periods_need_competition_and_stay_few() {
+    let mut cpu = growler_results::test_file::OutsideCpu::default();
+    for (at, (outside, idle)) in (0..).zip([(0.2, 0.0), (0.5, 0.25), (0.5, 0.0), (0.25, 0.75)]) {
+        cpu.record([at * 100, at * 100 + 100], outside, idle);
+    }
+    assert_eq!(json!(cpu.busy), json!([{"start_ns": 100, "end_ns": 300, "taken_ns": 100}]));
+    (4..1_000_000).for_each(|at| cpu.record([at * 100, at * 100 + 100], f64::from(at % 7 == 0), 0.0));
+    assert!(cpu.busy.len() <= 2000, "{}", cpu.busy.len());
+}
+
+#[test]
 fn the_quiet_table_is_compared_with_itself_before_the_noise() {
     let judged = |tenths, every| {
         let fails = |nth, at| (at >= 8000 && nth % 10 < tenths).then_some(THROTTLED);
@@ -175,6 +260,7 @@ fn a_run_of_neighbours_uses_both_tables_and_a_recheck_agrees() {
     let folder = latest(out.path());
     let results = read(&folder.join("results.json"));
     assert_eq!(results["checks"]["linearizable"]["valid"], true, "{}{}", stdout(&output), stderr(&output));
+    assert!(read(&folder.join("test.json"))["outside_cpu"]["measured_ns"].as_u64() > Some(0));
     let history = std::fs::read_to_string(folder.join("history.jsonl")).unwrap();
     assert!(history.contains("\"noisy0\"") && history.contains("\"k0\""));
     let again = stdout(&run(&["check", folder.to_str().unwrap(), "--json"]));

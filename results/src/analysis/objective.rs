@@ -10,7 +10,7 @@ use growler_checker::finding::Note;
 use growler_checker::history::Operation;
 use growler_checker::internal::facts::run::RunFacts;
 
-use crate::analysis::performance::{SurgeOutcome, measure, surge_outcomes};
+use crate::analysis::performance::{Interference, SurgeOutcome, measure, surge_outcomes};
 use crate::files::test_file::{Pacing, TestFile};
 use crate::plan::PlanFile;
 use crate::text::words::{count, counted, duration};
@@ -28,6 +28,7 @@ pub struct Assessment {
     evaluations: Vec<Evaluation>,
     surge_outcomes: Vec<SurgeOutcome>,
     notes: Vec<String>,
+    interference: Interference,
 }
 
 impl Assessment {
@@ -47,7 +48,11 @@ impl Assessment {
         });
         let pacing = test.and_then(|test| test.pacing.as_ref());
         let evaluation = |objective| evaluate(objective, performance.as_ref(), pacing, is_broken);
-        let evaluations = objectives.iter().map(evaluation).collect();
+        let mut evaluations: Vec<_> = objectives.iter().map(evaluation).collect();
+        let interference = Interference::of(operations, test, plan);
+        for (evaluation, objective) in evaluations.iter_mut().zip(objectives) {
+            interference.excuse(evaluation, objective.figure(), |value| objective.is_met_by(value));
+        }
         let mut notes = Vec::new();
         if let Some(performance) = performance.as_ref().filter(|_| !objectives.is_empty()) {
             notes.clone_from(&performance.notes);
@@ -61,7 +66,7 @@ impl Assessment {
         let surged = test.zip(plan).filter(|_| !is_broken);
         let surge_outcomes =
             surged.map(|(test, plan)| surge_outcomes(operations, test, plan)).unwrap_or_default();
-        Self { performance, evaluations, surge_outcomes, notes }
+        Self { performance, evaluations, surge_outcomes, notes, interference }
     }
 
     /// The figures, unless no load ran or the history has no times.
@@ -79,7 +84,9 @@ impl Assessment {
         }
         let undecided =
             if self.surge_outcomes.is_empty() { None } else { add_goodput(&mut input, &self.surge_outcomes) };
+        let excused = self.interference.excuse_recoveries(&mut input);
         let mut results = Results::decide(&input, admits);
+        excused.add_to(&mut results);
         if let Some(why) = undecided {
             results.add(Verdict::Vacuous, format!("the check goodput is undecided: {why}"));
         }

@@ -3,6 +3,7 @@
 //! `requests` says what counts as a request, and `measure` computes the figures. They depend only on the history,
 //! `test.json` and `plan.json`.
 
+mod interference;
 mod measure;
 mod neighbours;
 mod requests;
@@ -12,6 +13,7 @@ use std::borrow::Cow;
 
 use growler_checker::history::Operation;
 
+pub(crate) use self::interference::{BusyTime, Interference};
 use self::requests::Load;
 pub(crate) use self::surge::SurgeOutcome;
 use crate::files::contents::{Contents, ReportError, open};

@@ -11,6 +11,7 @@ use growler_checker::history::{Key, Operation};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+pub use super::outside_cpu::{BusyPeriod, OutsideCpu};
 use crate::history::timestamp;
 use crate::series::percentile;
 use crate::text::secrets::redacted;
@@ -58,6 +59,9 @@ pub struct TestFile {
     /// Growler's own delays and unsent arrivals in the main phase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pacing: Option<Pacing>,
+    /// The CPU that other processes took. Measured on Linux, if growler started all nodes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outside_cpu: Option<OutsideCpu>,
     /// The tables and the noise of the workload `noisy-neighbour`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub neighbours: Option<Neighbours>,

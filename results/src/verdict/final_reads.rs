@@ -135,7 +135,7 @@ impl Ending {
     }
 
     /// Whether so many final reads failed, on a system that growler healed, that it has not recovered.
-    pub(super) fn is_not_recovered(&self) -> bool {
+    pub(crate) fn is_not_recovered(&self) -> bool {
         self.ours && self.unanswered * ONE_IN > self.keys
     }
 

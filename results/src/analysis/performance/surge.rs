@@ -8,6 +8,7 @@ use std::ops::Range;
 
 use growler_checker::internal::facts::run::{Period, RunFacts};
 
+use super::interference::BusyTime;
 use super::measure::starvation;
 use super::requests::{Load, Origin, Request};
 use crate::files::test_file::TestFile;
@@ -132,6 +133,7 @@ pub(super) fn surge_outcomes(load: &Load<'_>, test: &TestFile, plan: &PlanFile) 
     let settled = warm_up.map_or(load.period.start, |phase| phase.start_ns.midpoint(phase.end_ns));
     let deadline_ns = load.recoveries.first().map(|heal| heal.deadline_ns.saturating_sub(heal.healed_ns));
     let starved = load.pacing.and_then(|pacing| starvation(&pacing.outside_surges()));
+    let busy = BusyTime::of(test);
 
     let (mut baseline, mut previous_end) = (None, 0);
     let mut found = Vec::new();
@@ -161,6 +163,7 @@ pub(super) fn surge_outcomes(load: &Load<'_>, test: &TestFile, plan: &PlanFile) 
             observed_until: next_surge.min(load.period.end),
             next_fault: next_fault.unwrap_or(u64::MAX),
             starved: starved.as_deref(),
+            busy: &busy,
             is_open_loop: load.open_loop,
         };
         found.push(surge.outcome(&completions));
@@ -186,6 +189,7 @@ struct Surge<'a> {
     /// When the first fault of another kind since the baseline began.
     next_fault: u64,
     starved: Option<&'a str>,
+    busy: &'a BusyTime,
     is_open_loop: bool,
 }
 
@@ -212,12 +216,14 @@ impl Surge<'_> {
                 "goodput was not seen to return in the {} between {name} and the next surge or the end of the load",
                 duration(until.saturating_sub(end))
             )),
-            (None, _) => self.blame(&name, completions.traffic(end.midpoint(horizon)..horizon)),
+            (None, _) => self.blame(&name, completions, end.midpoint(horizon)..horizon),
         }
     }
 
-    /// Explains why goodput stayed low. `after` is the second half of the time in which it could have returned.
-    fn blame(&self, name: &str, after: Traffic) -> SurgeOutcome {
+    /// Explains why goodput stayed low. `late` is the second half of the time in which it could have returned.
+    fn blame(&self, name: &str, completions: &Completions, late: Range<u64>) -> SurgeOutcome {
+        let busy = self.busy.describe().filter(|_| self.busy.dominates(&late));
+        let after = completions.traffic(late);
         let (baseline, unserved) = (self.baseline, after.ended - after.served);
         let found = format!(
             "goodput did not return within {} of {name}: it was {} before and {} after, when {} of {} requests failed and the \
@@ -232,10 +238,12 @@ impl Surge<'_> {
         );
         let is_failing = unserved * 10 >= after.ended;
         let is_slow = after.mean_latency_ns() / 2 >= baseline.mean_latency_ns();
-        let doubt = match self.starved {
+        let is_throttled = after.throttled * 2 > unserved && is_failing;
+        // A lack of CPU does not cause throttling.
+        let doubt = match busy.as_deref().filter(|_| !is_throttled).or(self.starved) {
             Some(why) => why,
             // Exhausted capacity is refilled, and serves some requests of each kind.
-            None if !after.has_unserved_kind && after.throttled * 2 > unserved && is_failing => {
+            None if !after.has_unserved_kind && is_throttled => {
                 "most failures were throttling, so the load before may have run on burst capacity; lower --rate"
             }
             None if !is_failing && !is_slow => {
