@@ -38,6 +38,7 @@ pub fn compare(a: &Path, b: &Path, options: &Options) -> Result<Comparison, Inpu
         name: a.or(b).map(|row| row.name.clone()).unwrap_or_default(),
         a: a.map(row_side),
         b: b.map(row_side),
+        workloads: a.zip(b).and_then(|(a, b)| a.other_workload(b)),
         anomalies: anomalies::compare(a, b),
         figures,
     });
@@ -50,6 +51,7 @@ pub fn compare(a: &Path, b: &Path, options: &Options) -> Result<Comparison, Inpu
         options: options.clone(),
         confidence: interval::CONFIDENCE,
         compared,
+        builds: settings::builds(&a, &b),
         settings: settings::compare(&a, &b),
         guarantees: anomalies::guarantees(&a.guarantees, &b.guarantees),
         rows: rows.collect(),
@@ -57,12 +59,15 @@ pub fn compare(a: &Path, b: &Path, options: &Options) -> Result<Comparison, Inpu
     };
     comparison.notes = comparison.method();
     let (regressions, gaps) = (regressions(&comparison), gaps(&comparison, &pairs));
+    let doubts = doubts(&comparison);
     if !regressions.is_empty() {
         comparison.verdict = Verdict::Violation;
+    } else if !doubts.is_empty() {
+        comparison.verdict = Verdict::Unknown;
     } else if !gaps.is_empty() {
         comparison.verdict = Verdict::Vacuous;
     }
-    comparison.reasons = [regressions, gaps].concat();
+    comparison.reasons = [regressions, doubts, gaps].concat();
     Ok(comparison)
 }
 
@@ -78,7 +83,7 @@ fn row_side(row: &Row) -> RowSide {
 fn regressions(comparison: &Comparison) -> Vec<String> {
     let broken = comparison.guarantees.iter().filter(|change| change.status == GuaranteeStatus::Regression);
     let mut reasons: Vec<String> = broken.map(|change| format!("guarantee {}", change.describe())).collect();
-    for row in &comparison.rows {
+    for row in comparison.rows.iter().filter(|row| row.workloads.is_none()) {
         let new = row.anomalies.iter().filter(|found| found.status == AnomalyStatus::New && !found.allowed);
         let mut found: Vec<String> = new.map(|anomaly| format!("new anomaly {}", anomaly.name)).collect();
         let violates =
@@ -86,19 +91,38 @@ fn regressions(comparison: &Comparison) -> Vec<String> {
         if found.is_empty() && violates(&row.b) && !violates(&row.a) {
             found.push(format!("verdict {}", row.verdicts()));
         }
-        let mut slower: Vec<_> =
-            row.figures.iter().filter(|figure| figure.outcome == Outcome::Regression).collect();
-        slower.sort_by_key(|figure| !figure.is_headline);
-        found.extend(slower.first().map(|first| match slower.len() - 1 {
-            0 => first.describe(),
-            more => format!("{}, and {more} more", first.describe()),
-        }));
+        found.extend(summary(row, Outcome::Regression));
         reasons.extend(found.iter().map(|reason| comparison.in_row(row, reason)));
     }
     reasons
 }
 
-/// Why B's lack of regressions is inconclusive: it lacks evidence that A has.
+/// The first of a row's figures with this outcome, and the number of the others.
+fn summary(row: &RowComparison, outcome: Outcome) -> Option<String> {
+    let figures = row.figures.iter().filter(|figure| figure.outcome == outcome);
+    let first = figures.clone().min_by_key(|figure| !figure.is_headline)?.describe();
+    Some(match figures.count() - 1 {
+        0 => first,
+        more => format!("{first}, and {more} more"),
+    })
+}
+
+/// Why B may be worse than A by more than the threshold, in the rows without a regressed figure.
+fn doubts(comparison: &Comparison) -> Vec<String> {
+    let doubt = |row: &RowComparison| {
+        let figures = summary(row, Outcome::Inconclusive)?;
+        let remedy = if row.figures.iter().any(|figure| figure.more_runs_could_decide == Some(true)) {
+            "more runs could decide it"
+        } else {
+            "more runs cannot decide it: the noise floor (--noise) alone keeps the interval too wide"
+        };
+        Some(comparison.in_row(row, &format!("inconclusive: {figures}; {remedy}")))
+    };
+    let has_regressed = |row: &&RowComparison| row.figures.iter().any(|f| f.outcome == Outcome::Regression);
+    comparison.rows.iter().filter(|row| !has_regressed(row)).filter_map(doubt).collect()
+}
+
+/// Why B's lack of regressions shows too little: it lacks evidence that A has.
 fn gaps(comparison: &Comparison, pairs: &[(Option<&Row>, Option<&Row>)]) -> Vec<String> {
     let undecided = comparison.guarantees.iter().filter(|change| change.status == GuaranteeStatus::Undecided);
     let mut reasons: Vec<String> =
@@ -106,8 +130,10 @@ fn gaps(comparison: &Comparison, pairs: &[(Option<&Row>, Option<&Row>)]) -> Vec<
     for (row, pair) in comparison.rows.iter().zip(pairs) {
         let (a, Some(b)) = pair else { continue };
         let missing = b.runs.iter().filter(|run| run.is_missing).count();
-        let is_uncompared = row.figures.iter().all(|figure| figure.change.is_none());
-        let reason = if missing > 0 {
+        let is_uncompared = row.figures.iter().all(|figure| figure.outcome == Outcome::NotComparable);
+        let reason = if let Some([a, b]) = &row.workloads {
+            format!("different workloads are not comparable: {a} in A, {b} in B")
+        } else if missing > 0 {
             format!("{missing} of {} runs of B are unfinished or unreadable", b.runs.len())
         } else if a.is_some_and(Row::is_conclusive) && !b.is_conclusive() {
             "no run of B was checked conclusively".to_owned()
@@ -118,7 +144,8 @@ fn gaps(comparison: &Comparison, pairs: &[(Option<&Row>, Option<&Row>)]) -> Vec<
         };
         reasons.push(comparison.in_row(row, &reason));
     }
-    if comparison.compared == 0 && reasons.is_empty() {
+    let mut figures = comparison.rows.iter().flat_map(|row| &row.figures);
+    if figures.all(|figure| figure.outcome == Outcome::NotComparable) && reasons.is_empty() {
         reasons.push("no figure could be compared".to_owned());
     }
     reasons

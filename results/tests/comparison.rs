@@ -143,8 +143,122 @@ fn without_a_floor_the_interval_is_welchs() {
     let tolerant = compared_with(&a, &b, &options);
     assert_eq!(
         (&tolerant["verdict"], &tolerant["rows"][0]["figures"][0]["outcome"]),
+        (&json!("unknown"), &json!("inconclusive"))
+    );
+    options.threshold = 0.7;
+    let tolerant = compared_with(&a, &b, &options);
+    assert_eq!(
+        (&tolerant["verdict"], &tolerant["rows"][0]["figures"][0]["outcome"]),
         (&json!("pass"), &json!("worse"))
     );
+}
+
+#[test]
+fn an_inconclusive_figure_says_whether_more_runs_could_decide_it() {
+    let mut options = Options::default();
+    options.threshold = 0.2;
+    for (factor, advice, with_more) in
+        [(1.5, "runs could decide", "violation"), (1.4, "runs cannot decide", "unknown")]
+    {
+        let found = |runs| {
+            let side = |ms: f64| suite(&[("row", vec![passed(&[("p50", ms * MS)]); runs])]);
+            compared_with(&side(10.0), &side(10.0 * factor), &options)
+        };
+        let few = found(3);
+        assert!(few["verdict"] == "unknown" && few["reasons"][0].as_str().unwrap().contains(advice), "{few}");
+        assert_eq!(found(60)["verdict"], with_more);
+    }
+}
+
+#[test]
+fn a_steady_worsening_is_never_green_and_unchanged_suites_mostly_are() {
+    let mut options = Options::default();
+    options.threshold = 0.2;
+    let side = |ms: f64| {
+        let names = ["p50", "p90", "p95", "read.p50", "read.p90", "read.p95", "write.p50", "write.p90"];
+        suite(
+            &["a", "b", "c", "d", "e"].map(|row| (row, vec![passed(&names.map(|name| (name, ms * MS))); 3])),
+        )
+    };
+    assert_eq!(compared_with(&side(10.0), &side(15.5), &options)["verdict"], "unknown");
+    let mut machine = Machine(ChaCha8Rng::seed_from_u64(62));
+    let mut verdict =
+        || compared_with(&machine.suite(3, 1.0), &machine.suite(3, 1.0), &options)["verdict"].clone();
+    let others = (0..100).filter(|_| verdict() != "pass").count();
+    assert!(others <= 5, "{others} of 100");
+}
+
+#[test]
+fn a_percentile_that_becomes_infinite_in_every_run_is_a_regression() {
+    let never = with(steady(), "performance/figures/p50/value", Value::Null);
+    let (good, bad) = (vec![steady(); 3], vec![never.clone(); 3]);
+    let mixed = vec![never.clone(), steady(), never];
+    assert!(one_row(good.clone(), mixed.clone()).to_string().contains("too many unserved requests in B"));
+    let surged = |runs: &[Value]| {
+        runs.iter().map(|run| with(run.clone(), "performance/faults_ns", json!(1))).collect()
+    };
+    for (a, b, verdict, outcome) in [
+        (good.clone(), bad.clone(), "violation", "regression"),
+        (good[..1].to_vec(), bad[..1].to_vec(), "violation", "regression"),
+        (surged(&good), surged(&bad), "violation", "regression"),
+        (surged(&good[..1]), surged(&bad[..1]), "unknown", "inconclusive"),
+        (bad.clone(), good.clone(), "pass", "improvement"),
+        (good.clone(), mixed.clone(), "vacuous", "not-comparable"),
+        (mixed, bad.clone(), "vacuous", "not-comparable"),
+    ] {
+        let found = one_row(a, b);
+        assert!(
+            found["verdict"] == verdict && found["rows"][0]["figures"][0]["outcome"] == outcome,
+            "{found}"
+        );
+    }
+    let (a, b) = (suite(&[("row", good)]), suite(&[("row", bad)]));
+    let (found, page) =
+        (compare(a.path(), b.path(), &Options::default()).unwrap(), a.path().join("page.html"));
+    assert_eq!(found.lines(false)[0], "  row: p50 10.0 ms → ∞ in every run of B");
+    found.write_page(&page).unwrap();
+    assert!(std::fs::read_to_string(page).unwrap().contains(">∞</td>"));
+}
+
+#[test]
+fn a_drop_in_availability_in_every_run_is_a_regression_however_the_runs_differ() {
+    let verdict = |a: [f64; 3], b: [f64; 3], samples: u64| {
+        let run = |share| {
+            with(
+                passed(&[("availability", share)]),
+                "performance/figures/availability/samples",
+                json!(samples),
+            )
+        };
+        one_row(a.map(run).to_vec(), b.map(run).to_vec())["verdict"].clone()
+    };
+    assert_eq!(verdict([1.0; 3], [0.95, 0.6, 0.9], 1000), "violation");
+    assert_eq!(verdict([1.0; 3], [0.95, 0.6, 0.9], 20), "pass");
+    assert_eq!(verdict([1.0; 3], [0.995, 0.6, 0.9], 100_000), "pass");
+    assert_eq!(verdict([1.0, 0.9, 1.0], [0.95, 0.6, 0.9], 1000), "pass");
+}
+
+#[test]
+fn other_workloads_are_not_comparable_and_other_builds_are_named() {
+    let side = |workload: &str, versions: Value, results: Value| {
+        let directory = suite(&[("row", vec![results])]);
+        write(&directory.path().join("0-1/test.json"), &json!({"workload": workload, "versions": versions}));
+        directory
+    };
+    let a = side("bank", json!({"growler-build": "aa"}), steady());
+    for results in [steady(), passed(&[("p50", 900.0 * MS)]), violated("stale-read")] {
+        let found = compared(&a, &side("set", json!({}), results));
+        let reason = "row: different workloads are not comparable: bank in A, set in B";
+        assert_eq!((&found["verdict"], &found["reasons"]), (&json!("vacuous"), &json!([reason])));
+    }
+    let warnings = |versions| {
+        compare(a.path(), side("bank", versions, steady()).path(), &Options::default()).unwrap().warnings()
+    };
+    assert_eq!(
+        warnings(json!({"growler-build": "bb"})),
+        ["A and B come from different builds of growler: aa in A, bb in B"]
+    );
+    assert!(warnings(json!({"growler-build": "aa"})).is_empty() && warnings(json!({})).is_empty());
 }
 
 #[test]
@@ -209,7 +323,6 @@ fn what_is_not_comparable_is_reported_and_is_no_pass() {
             "seed 1: not comparable: short of CPU",
         ),
         (with(steady(), "performance/figures/p50/samples", json!(5)), "too few samples in B"),
-        (with(steady(), "performance/figures/p50/value", Value::Null), "too many unserved requests in B"),
         (with(steady(), "checks", json!(7)), "is malformed"),
         (Value::Null, "it did not finish"),
     ] {

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Measures the false and missed alarms of `growler compare`, with its default options.
+"""Measures the false and missed alarms of `growler compare`.
 
 A small suite runs against a one-node `growler store` behind the test proxy (`cargo build --release -p growler-zoo`), which
-adds latency. Each pair is two fresh suites, the second after the first; several pairs run side by side. In a slow pair, the
-second suite gets a delay that doubles the median latency measured in the first.
-Exits with 1 on more than one alarm in the unchanged pairs, on a missed doubling, or on a pair that could not be compared.
+adds latency. Each pair is two fresh suites, the second after the first; several pairs run side by side. In a changed pair,
+the second suite gets a delay that raises the median latency measured in the first by 55 %, or doubles it.
+Exits with 1 if more than one unchanged pair is not green, if a slower pair is green, if a doubling is no regression, or if a
+changed pair could not be compared.
 """
 
 from __future__ import annotations
@@ -25,6 +26,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 DELAY_MS = (30, 50)
+# The added latency of each kind of pair, as a fraction of the median.
+ADDED = {"unchanged": 0.0, "slower": 0.55, "doubled": 1.0}
 SUITE = """
 name = "gate"
 seeds = 3
@@ -90,6 +93,7 @@ class Bench:
     proxy: str
     store: str
     scratch: Path
+    threshold: str
 
     def suite(self, name: str, extra_ms: int) -> Path:
         low, high = (delay + extra_ms for delay in DELAY_MS)
@@ -102,19 +106,19 @@ class Bench:
             sys.exit(f"suite {name} ended with {ended.returncode}:\n{ended.stdout}{ended.stderr}")
         return Path(ended.stdout.splitlines()[-1])
 
-    def pair(self, number: int, is_slow: bool) -> int:
+    def pair(self, number: int, kind: str) -> int:
         """The exit code of one comparison."""
         a = self.suite(f"{number}a", 0)
         before = median_ms(a)
-        b = self.suite(f"{number}b", round(before) if is_slow else 0)
+        b = self.suite(f"{number}b", round(before * ADDED[kind]))
         after = median_ms(b)
-        command = [self.growler, "compare", str(a), str(b), "--json"]
+        command = [self.growler, "compare", str(a), str(b), "--threshold", self.threshold, "--json"]
         ended = subprocess.run(command, capture_output=True, text=True, check=False)
         if not ended.stdout:
             sys.exit(ended.stderr)
         found = json.loads(ended.stdout)
         print(
-            f"{'slow' if is_slow else 'unchanged':9}  p50 {before:.1f} -> {after:.1f} ms (x{after / before:.2f})"
+            f"{kind:9}  p50 {before:.1f} -> {after:.1f} ms (x{after / before:.2f})"
             f"  {found['compared']} figures  {found['verdict']}  {'; '.join(found['reasons'])}",
             flush=True,
         )
@@ -126,6 +130,8 @@ def main() -> int:
     parser.add_argument("growler")
     parser.add_argument("--proxy", help="the test proxy (default: growler-zoo beside GROWLER)")
     parser.add_argument("--unchanged", type=int, default=10, help="unchanged pairs")
+    parser.add_argument("--slower", type=int, default=5, help="pairs with 55 %% more latency")
+    parser.add_argument("--threshold", default="20%", help="that of `growler compare`")
     parser.add_argument("--slow", type=int, default=5, help="pairs with a doubled latency")
     parser.add_argument("--jobs", type=int, default=2, help="pairs side by side")
     parser.add_argument("--keep", type=Path, help="keep the suites in this directory")
@@ -133,18 +139,20 @@ def main() -> int:
     proxy = args.proxy or str(Path(args.growler).with_name("growler-zoo"))
     if not Path(proxy).is_file():
         parser.error(f"there is no {proxy}: build it, or pass --proxy")
-    kinds = [False] * args.unchanged + [True] * args.slow
+    kinds = ["unchanged"] * args.unchanged + ["slower"] * args.slower + ["doubled"] * args.slow
     with tempfile.TemporaryDirectory() as temporary, server([args.growler, "store", "--nodes", "1"]) as store:
-        bench = Bench(args.growler, proxy, store, args.keep or Path(temporary))
+        bench = Bench(args.growler, proxy, store, args.keep or Path(temporary), args.threshold)
         bench.scratch.mkdir(parents=True, exist_ok=True)
         with ThreadPoolExecutor(args.jobs) as pool:
             codes = list(pool.map(bench.pair, range(len(kinds)), kinds))
-    alarms, caught = codes[: args.unchanged].count(1), codes[args.unchanged :].count(1)
-    uncompared = sum(code not in (0, 1) for code in codes)
-    print(f"alarms in unchanged pairs: {alarms} of {args.unchanged}")
-    print(f"doubled latency caught: {caught} of {args.slow}")
-    print(f"pairs that could not be compared: {uncompared}")
-    return int(alarms > 1 or caught < args.slow or uncompared > 0)
+    ended = list(zip(kinds, codes, strict=True))
+    alarms = args.unchanged - ended.count(("unchanged", 0))
+    noticed = ended.count(("slower", 1)) + ended.count(("slower", 2))
+    caught = ended.count(("doubled", 1))
+    print(f"unchanged pairs that are not green: {alarms} of {args.unchanged}")
+    print(f"55 % more latency is a regression or inconclusive: {noticed} of {args.slower}")
+    print(f"doubled latency is a regression: {caught} of {args.slow}")
+    return int(alarms > 1 or noticed < args.slower or caught < args.slow)
 
 
 if __name__ == "__main__":

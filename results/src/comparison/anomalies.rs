@@ -10,12 +10,13 @@ use crate::audit::{Answer, Asked};
 pub(super) fn compare(a: Option<&Row>, b: Option<&Row>) -> Vec<AnomalyChange> {
     let runs = a.into_iter().chain(b).flat_map(|row| &row.runs);
     let names: BTreeSet<&String> = runs.flat_map(|run| run.anomalies.keys()).collect();
+    let is_same_test = a.zip(b).is_none_or(|(a, b)| a.other_workload(b).is_none());
     let change = |name: &String| {
         let (in_a, in_b) = (instances(a, name), instances(b, name));
         let status = match (in_a.is_empty(), in_b.is_empty()) {
             (true, _) => AnomalyStatus::New,
             (false, false) => AnomalyStatus::Persists,
-            (false, true) if b.is_some_and(Row::is_conclusive) => AnomalyStatus::Fixed,
+            (false, true) if is_same_test && b.is_some_and(Row::is_conclusive) => AnomalyStatus::Fixed,
             (false, true) => AnomalyStatus::NotRetested,
         };
         let latest = if in_b.is_empty() { &in_a } else { &in_b };

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::file::{Change, FigureChange, Options, Outcome};
+use super::file::{Change, FigureChange, Options, Outcome, Rule};
 use super::input::Row;
 use super::interval::{Difference, Sample, mean};
-use crate::analysis::performance::{Figure, Metric, Performance, Scope, Unit};
+use crate::analysis::performance::{Figure, Measurement, Metric, Performance, Scope, Unit};
 
 /// Shorter recoveries count as this long, ns: they depend on when a probe happened to be sent.
 pub(super) const RECOVERY_MIN: f64 = 250e6;
@@ -13,13 +13,16 @@ pub(super) const RECOVERY_MIN: f64 = 250e6;
 /// Limits the ends of an interval to a factor of about a million, so that they stay finite.
 const LOG_MAX: f64 = 14.0;
 
+/// Under faults, the share of unserved requests varies so much that fewer runs often cross a percentile by chance.
+const RUNS_UNDER_FAULTS: usize = 3;
+
 /// The figures of each pair of rows, and the number of those that have an interval.
 pub(super) fn compare(
     pairs: &[(Option<&Row>, Option<&Row>)],
     options: &Options,
 ) -> (Vec<Vec<FigureChange>>, usize) {
     let estimates = |pair: &(Option<&Row>, Option<&Row>)| match *pair {
-        (Some(a), Some(b)) => estimates(a, b, options),
+        (Some(a), Some(b)) if a.other_workload(b).is_none() => estimates(a, b, options),
         _ => Vec::new(),
     };
     let rows: Vec<Vec<Estimate>> = pairs.iter().map(estimates).collect();
@@ -33,6 +36,7 @@ pub(super) fn compare(
 struct Estimate {
     figure: Figure,
     is_headline: bool,
+    under_faults: bool,
     a: Values,
     b: Values,
     difference: Result<Difference, String>,
@@ -52,7 +56,7 @@ fn estimates(a: &Row, b: &Row, options: &Options) -> Vec<Estimate> {
         let under_faults = has_faults && figure.scope != Scope::Healthy;
         let difference = difference(&a, &b, under_faults, options.noise * floor(figure.metric, under_faults));
         let is_headline = !options.figures.is_empty() || is_headline(&figure);
-        Estimate { figure, is_headline, a, b, difference }
+        Estimate { figure, is_headline, under_faults, a, b, difference }
     };
     figures.into_iter().map(estimate).collect()
 }
@@ -85,19 +89,28 @@ fn difference(a: &Values, b: &Values, under_faults: bool, floor: f64) -> Result<
         (None, Some(b)) => return Err(format!("{b} in B")),
         (None, None) => {}
     }
-    // A seed fixes the fault plan, and different plans give different figures.
-    let is_single = a.seeds.len().min(b.seeds.len()) == 1;
-    match (under_faults, a.seeds == b.seeds, is_single) {
-        (true, true, false) => Ok(Difference::paired(&a.sample.runs, &b.sample.runs, floor)),
-        (true, false, true) => Err("a single run with other faults (use the same seeds)".to_owned()),
-        _ => Ok(Difference::independent(&a.sample, &b.sample, floor)),
+    if under_faults && has_other_faults(a, b) {
+        Err("a single run with other faults (use the same seeds)".to_owned())
+    } else if under_faults && a.seeds == b.seeds && a.seeds.len() > 1 {
+        Ok(Difference::paired(&a.sample.runs, &b.sample.runs, floor))
+    } else {
+        Ok(Difference::independent(&a.sample, &b.sample, floor))
     }
+}
+
+/// Whether a single run meets other seeds. A seed fixes the fault plan, and different plans give different figures.
+fn has_other_faults(a: &Values, b: &Values) -> bool {
+    a.seeds != b.seeds && a.seeds.len().min(b.seeds.len()) == 1
 }
 
 /// One side's values of a figure, transformed and ordered by seed.
 struct Values {
     seeds: Vec<u64>,
     sample: Sample,
+    /// The same runs' values as they were measured.
+    measured: Vec<Measurement>,
+    /// Whether a time is infinite or a rate is zero, if all runs agree on that and some have enough samples.
+    unbounded: Option<bool>,
     /// Why they cannot be compared.
     problem: Option<&'static str>,
 }
@@ -131,11 +144,17 @@ impl Values {
         };
         let slices = row.slices.iter().filter_map(|slice| value(slice, 1)).filter(|value| value.is_finite());
         let sample = Sample { runs: runs.values().copied().collect(), slices: slices.collect() };
-        Self { seeds: runs.into_keys().collect(), sample, problem }
+        let measured = row.measured().filter_map(|(_, run)| run.get(figure));
+        let measured = measured.filter(|measurement| measurement.samples >= enough).collect();
+        let all = row.measured().filter_map(|(_, run)| value(run, 0));
+        let kinds: BTreeSet<bool> = all.map(|value| worse(figure.metric) * value == f64::INFINITY).collect();
+        let unbounded = kinds.first().copied().filter(|_| kinds.len() == 1 && !runs.is_empty());
+        Self { seeds: runs.into_keys().collect(), sample, measured, unbounded, problem }
     }
 
     fn mean(&self, unit: Unit) -> Option<f64> {
-        let mean = self.problem.is_none().then(|| mean(&self.sample.runs))?;
+        let mean =
+            (self.problem.is_none() || self.unbounded == Some(true)).then(|| mean(&self.sample.runs))?;
         Some(if unit == Unit::Share { mean } else { mean.exp() })
     }
 }
@@ -143,28 +162,87 @@ impl Values {
 impl Estimate {
     fn finish(&self, compared: usize, options: &Options) -> FigureChange {
         let (metric, unit) = (self.figure.metric, self.figure.metric.unit());
-        let judged = self.difference.as_ref().ok().map(|found| assess(found, metric, compared, options));
-        FigureChange {
+        let mut figure = FigureChange {
             name: self.figure.to_string(),
-            outcome: judged.map_or(Outcome::NotComparable, |(_, outcome)| outcome),
+            outcome: Outcome::NotComparable,
+            rule: None,
+            more_runs_could_decide: None,
             a: self.a.mean(unit),
             b: self.b.mean(unit),
             runs_a: self.a.seeds.len(),
             runs_b: self.b.seeds.len(),
-            change: judged.map(|(change, _)| change),
-            reason: self.difference.as_ref().err().cloned(),
+            change: None,
+            reason: None,
             unit,
             is_headline: self.is_headline,
+        };
+        match (&self.difference, self.unbounded_outcome()) {
+            (_, Some(outcome)) => {
+                (figure.outcome, figure.rule) = (outcome, Some(Rule::Unbounded));
+                figure.more_runs_could_decide = (outcome == Outcome::Inconclusive).then_some(true);
+            }
+            (Ok(difference), None) => {
+                assess(&mut figure, difference, metric, compared, options);
+                if figure.outcome != Outcome::Regression
+                    && self.drops_in_every_run(difference, compared, options)
+                {
+                    (figure.outcome, figure.rule) = (Outcome::Regression, Some(Rule::EveryRun));
+                    figure.more_runs_could_decide = None;
+                }
+            }
+            (Err(why), None) => figure.reason = Some(why.clone()),
         }
+        figure
+    }
+
+    /// The outcome if one side always has the worst possible value, and the other never.
+    fn unbounded_outcome(&self) -> Option<Outcome> {
+        let (a, b) = (&self.a, &self.b);
+        let is_chance = self.under_faults && a.seeds.len().min(b.seeds.len()) < RUNS_UNDER_FAULTS;
+        match (a.unbounded?, b.unbounded?) {
+            _ if self.under_faults && has_other_faults(a, b) => None,
+            (false, true) if is_chance => Some(Outcome::Inconclusive),
+            (false, true) => Some(Outcome::Regression),
+            (true, false) if !is_chance => Some(Outcome::Improvement),
+            _ => None,
+        }
+    }
+
+    /// Whether even B's best availability is clearly below A's worst. Failures come in bursts, so runs that all lose
+    /// requests can differ so much that their interval contains zero.
+    fn drops_in_every_run(&self, difference: &Difference, compared: usize, options: &Options) -> bool {
+        let by_value = |x: &&Measurement, y: &&Measurement| x.value.total_cmp(&y.value);
+        let (Metric::Availability, Some(a), Some(b)) = (
+            self.figure.metric,
+            self.a.measured.iter().min_by(by_value),
+            self.b.measured.iter().max_by(by_value),
+        ) else {
+            return false;
+        };
+        let binomial = |run: &Measurement| run.value * (1.0 - run.value) / run.samples as f64;
+        let runs = [self.a.seeds.len(), self.b.seeds.len()];
+        let margin = difference.margin_without_spread(runs, binomial(a) + binomial(b), compared);
+        a.value - b.value > margin.max(options.availability_threshold)
     }
 }
 
-fn assess(difference: &Difference, metric: Metric, compared: usize, options: &Options) -> (Change, Outcome) {
+/// The sign of a change for the worse.
+fn worse(metric: Metric) -> f64 {
+    if metric.higher_is_better() { -1.0 } else { 1.0 }
+}
+
+/// Gives a figure its interval, and the outcome that follows from it.
+fn assess(
+    figure: &mut FigureChange,
+    difference: &Difference,
+    metric: Metric,
+    compared: usize,
+    options: &Options,
+) {
     let is_share = metric.unit() == Unit::Share;
     let relative = |x: f64| if is_share { x.clamp(-1.0, 1.0) } else { x.clamp(-LOG_MAX, LOG_MAX).exp_m1() };
     let threshold = if is_share { options.availability_threshold } else { options.threshold };
-    // The sign of a change for the worse.
-    let worse = if metric.higher_is_better() { -1.0 } else { 1.0 };
+    let worse = worse(metric);
     let limit = if is_share { worse * threshold } else { (worse * threshold).max(-1.0).ln_1p() };
     let margin = difference.margin(compared);
     let change = Change {
@@ -175,12 +253,15 @@ fn assess(difference: &Difference, metric: Metric, compared: usize, options: &Op
         basis: difference.basis,
     };
     let (low, high) = (worse * change.low, worse * change.high);
-    let outcome = match (low.min(high), low.max(high)) {
+    figure.change = Some(change);
+    figure.outcome = match (low.min(high), low.max(high)) {
         (least, _) if least > threshold => Outcome::Regression,
+        (least, _) if least > 0.0 && worse * change.estimate > threshold => Outcome::Inconclusive,
         (least, _) if least > 0.0 => Outcome::Worse,
         (_, most) if most < -threshold => Outcome::Improvement,
         (_, most) if most < 0.0 => Outcome::Better,
         _ => Outcome::NoClearChange,
     };
-    (change, outcome)
+    figure.more_runs_could_decide = (figure.outcome == Outcome::Inconclusive)
+        .then(|| worse * (difference.estimate - limit) > difference.least_margin(compared));
 }

@@ -11,7 +11,7 @@ use crate::verdict::Verdict;
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Comparison {
-    /// `violation` on a regression, `vacuous` if too little could be compared, else `pass`.
+    /// `violation` on a regression, `unknown` if a figure is inconclusive, `vacuous` if too little could be compared, else `pass`.
     pub verdict: Verdict,
     /// Why the verdict is not `pass`.
     pub(super) reasons: Vec<String>,
@@ -27,6 +27,8 @@ pub struct Comparison {
     pub(super) confidence: f64,
     /// The number of figures that have an interval.
     pub(super) compared: usize,
+    /// The builds of growler, if both sides recorded theirs and they differ.
+    pub(super) builds: Option<Builds>,
     /// The settings that differ.
     pub(super) settings: Vec<SettingChange>,
     /// The guarantees of an audit whose result changed.
@@ -93,6 +95,16 @@ pub(super) struct Side {
     pub(super) verdict: Option<Verdict>,
 }
 
+/// The identities of the builds of growler that made each side's runs.
+#[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub(super) struct Builds {
+    /// Those of A.
+    pub(super) a: Vec<String>,
+    /// Those of B.
+    pub(super) b: Vec<String>,
+}
+
 /// A setting with different values in A and B.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -144,6 +156,8 @@ pub(super) struct RowComparison {
     pub(super) a: Option<RowSide>,
     /// Null for a removed row.
     pub(super) b: Option<RowSide>,
+    /// The workloads of A and B, if they differ. The row is then not comparable.
+    pub(super) workloads: Option<[String; 2]>,
     /// The anomalies of either side, new ones first.
     pub(super) anomalies: Vec<AnomalyChange>,
     /// The figures of either side.
@@ -199,9 +213,14 @@ pub(super) enum AnomalyStatus {
 pub(super) struct FigureChange {
     /// `[OPERATION.][SCOPE.]METRIC`.
     pub(super) name: String,
-    /// What the interval shows.
+    /// What the interval or `rule` shows.
     pub(super) outcome: Outcome,
+    /// What decided the outcome, if the interval did not.
+    pub(super) rule: Option<Rule>,
+    /// For an inconclusive figure, whether more runs with such values could show a regression.
+    pub(super) more_runs_could_decide: Option<bool>,
     /// The mean over A's runs: geometric for times (ns) and rates (per second), arithmetic for availability.
+    /// Null if it is infinite or not comparable.
     pub(super) a: Option<f64>,
     /// The same for B.
     pub(super) b: Option<f64>,
@@ -209,7 +228,7 @@ pub(super) struct FigureChange {
     pub(super) runs_a: usize,
     /// The same for B.
     pub(super) runs_b: usize,
-    /// Null if it is not comparable.
+    /// Null if there is no interval.
     pub(super) change: Option<Change>,
     /// Why it is not comparable.
     pub(super) reason: Option<String>,
@@ -221,17 +240,28 @@ pub(super) struct FigureChange {
 }
 
 /// The whole interval lies past the threshold (`regression`, `improvement`) or past zero (`worse`, `better`), or it
-/// contains zero (`no-clear-change`).
+/// contains zero (`no-clear-change`). `inconclusive`: as `worse`, but the estimate lies past the threshold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Outcome {
     Regression,
+    Inconclusive,
     Worse,
     NoClearChange,
     Better,
     Improvement,
     NotComparable,
+}
+
+/// `unbounded`: in every run of one side and in none of the other, a time is infinite or a rate is zero. `every-run`:
+/// availability is clearly lower in every run of B than in any of A.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Rule {
+    Unbounded,
+    EveryRun,
 }
 
 /// The change from A to B: B / A − 1 for times and rates, B − A for availability.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::file::{Kind, Side};
-use crate::analysis::performance::{self, Performance};
+use crate::analysis::performance::{self, BusyTime, Performance};
 use crate::audit::{Asked, Audit};
 use crate::files::contents::{ReportError, results_of};
 use crate::files::run::{RunError, RunFolder, read_json, real};
@@ -154,6 +154,15 @@ impl Row {
         self.runs.iter().any(|run| run.is_conclusive)
     }
 
+    /// The workloads of this row and of `other`, if they differ.
+    pub(super) fn other_workload(&self, other: &Self) -> Option<[String; 2]> {
+        let workload = |row: &Self| {
+            let mut names = row.runs.iter().filter_map(|run| Some(&run.test.as_ref()?.workload));
+            names.find(|name| !name.is_empty()).cloned()
+        };
+        Some([workload(self)?, workload(other)?]).filter(|[a, b]| a != b)
+    }
+
     /// The seeds and figures of the runs that are comparable.
     pub(super) fn measured(&self) -> impl Iterator<Item = (u64, &Performance)> {
         self.runs.iter().filter_map(|run| Some((run.seed, run.performance.as_ref()?)))
@@ -235,7 +244,8 @@ impl Run {
     pub(super) fn notes(&self) -> Vec<String> {
         let excluded = self.excluded.iter().map(|why| format!("not comparable: {why}"));
         let notes = self.performance.iter().flat_map(|figures| figures.notes.clone());
-        excluded.chain(notes).map(|note| format!("seed {}: {note}", self.seed)).collect()
+        let busy = self.test.as_ref().and_then(|test| BusyTime::of(test).describe());
+        excluded.chain(notes).chain(busy).map(|note| format!("seed {}: {note}", self.seed)).collect()
     }
 }
 

@@ -36,6 +36,7 @@ pub(super) struct Difference {
     pub(super) basis: Basis,
     error: f64,
     freedom: f64,
+    floor: f64,
 }
 
 /// The variance of a mean.
@@ -56,6 +57,12 @@ fn observed(values: &[f64]) -> (f64, f64) {
     let (mean, n) = (mean(values), values.len() as f64);
     let variance = values.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / (n - 1.0) / n;
     (variance, variance.powi(2) / (n - 1.0))
+}
+
+/// The standard errors in half an interval, if it is one of `figures`.
+fn quantile(freedom: f64, figures: usize) -> f64 {
+    let tail = (1.0 - CONFIDENCE) / 2.0 / figures.max(1) as f64;
+    StudentsT::new(0.0, 1.0, freedom).map_or(f64::INFINITY, |t| t.inverse_cdf(1.0 - tail))
 }
 
 impl Variance {
@@ -97,15 +104,29 @@ impl Difference {
     fn new(estimate: f64, runs: &Variance, floor: f64) -> Self {
         let total = runs.total + floor.powi(2);
         let freedom = if runs.uncertainty > 0.0 { total.powi(2) / runs.uncertainty } else { FREEDOM_MAX };
-        Self { estimate, basis: runs.basis, error: total.sqrt(), freedom: freedom.clamp(1.0, FREEDOM_MAX) }
+        Self {
+            estimate,
+            basis: runs.basis,
+            error: total.sqrt(),
+            freedom: freedom.clamp(1.0, FREEDOM_MAX),
+            floor,
+        }
     }
 
     /// Half the width of the interval, if it is one of `figures`.
     pub(super) fn margin(&self, figures: usize) -> f64 {
-        let tail = (1.0 - CONFIDENCE) / 2.0 / figures.max(1) as f64;
-        let quantile =
-            StudentsT::new(0.0, 1.0, self.freedom).map_or(f64::INFINITY, |t| t.inverse_cdf(1.0 - tail));
-        quantile * self.error
+        quantile(self.freedom, figures) * self.error
+    }
+
+    /// The margin that remains with any number of runs.
+    pub(super) fn least_margin(&self, figures: usize) -> f64 {
+        quantile(FREEDOM_MAX, figures) * self.floor
+    }
+
+    /// The margin without the runs' spread, for sides of `runs` runs and values with this variance of their own.
+    pub(super) fn margin_without_spread(&self, runs: [usize; 2], variance: f64, figures: usize) -> f64 {
+        let floors = 1.0 + runs.iter().map(|runs| 1.0 / *runs as f64).sum::<f64>();
+        quantile(FREEDOM_MAX, figures) * (floors * self.floor.powi(2) + variance).sqrt()
     }
 
     /// How far past a threshold the true difference must lie for the interval to lie past it about nine times in ten.

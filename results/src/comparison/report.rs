@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::figures::RECOVERY_MIN;
 use super::file::{
     AnomalyChange, AnomalyStatus, Basis, Comparison, FigureChange, GuaranteeChange, Kind, Outcome,
-    RowComparison, RowSide, Side,
+    RowComparison, RowSide, Rule, Side,
 };
 use crate::analysis::performance::Unit;
 use crate::audit::Answer;
@@ -87,6 +87,7 @@ impl Outcome {
     fn label_and_tone(self) -> (&'static str, &'static str) {
         match self {
             Self::Regression => ("regression", "violation"),
+            Self::Inconclusive => ("inconclusive", "unknown"),
             Self::Worse => ("worse", "vacuous"),
             Self::NoClearChange => ("no clear change", "measured"),
             Self::Better => ("better", "pass"),
@@ -110,12 +111,19 @@ struct FigureView {
 impl FigureChange {
     pub(super) fn describe(&self) -> String {
         let [name, a, b, change, interval, _] = self.view().cells;
-        format!("{name} {a} → {b}, {change} ({interval})")
+        match self.rule {
+            None => format!("{name} {a} → {b}, {change} ({interval})"),
+            Some(Rule::Unbounded) => format!("{name} {a} → {b} in every run of B"),
+            Some(Rule::EveryRun) => format!("{name} {a} → {b}, {change}, clearly lower in every run of B"),
+        }
     }
 
     fn is_notable(&self) -> bool {
         self.is_headline
-            || matches!(self.outcome, Outcome::Regression | Outcome::Improvement | Outcome::Worse)
+            || matches!(
+                self.outcome,
+                Outcome::Regression | Outcome::Inconclusive | Outcome::Improvement | Outcome::Worse
+            )
     }
 
     fn view(&self) -> FigureView {
@@ -157,7 +165,7 @@ impl RowComparison {
 
     /// The comparable figures that are shown first, and the others.
     fn tables(&self, all: bool) -> [Vec<FigureView>; 2] {
-        let compared = self.figures.iter().filter(|figure| figure.change.is_some());
+        let compared = self.figures.iter().filter(|figure| figure.outcome != Outcome::NotComparable);
         let (first, others): (Vec<_>, Vec<_>) = compared.partition(|figure| all || figure.is_notable());
         [first, others].map(|figures| figures.into_iter().map(FigureChange::view).collect())
     }
@@ -284,7 +292,7 @@ impl Comparison {
         notes
     }
 
-    /// The settings that differ, and whether both sides are the same directory.
+    /// The builds and settings that differ, and whether both sides are the same directory.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let same = (self.a.path == self.b.path).then(|| "A and B are the same directory".to_owned());
@@ -297,7 +305,11 @@ impl Comparison {
             };
             format!("settings differ{rows}: {} is {a} in A and {b} in B", setting.name)
         });
-        same.into_iter().chain(settings).collect()
+        let builds = self.builds.as_ref().map(|builds| {
+            let [a, b] = [&builds.a, &builds.b].map(|all| join_and(all, "and"));
+            format!("A and B come from different builds of growler: {a} in A, {b} in B")
+        });
+        same.into_iter().chain(builds).chain(settings).collect()
     }
 
     /// The text that follows the verdict. Unless `all`, it leaves out minor figures that are not worse.
@@ -329,6 +341,7 @@ impl Comparison {
             ("fixed anomalies", anomalies(AnomalyStatus::Fixed)),
             ("figures compared", self.compared),
             ("regressed", figures(Outcome::Regression)),
+            ("inconclusive", figures(Outcome::Inconclusive)),
             ("improved", figures(Outcome::Improvement)),
             ("not comparable", figures(Outcome::NotComparable)),
         ];
@@ -337,6 +350,7 @@ impl Comparison {
             title => match self.verdict {
                 Verdict::Pass => "No regression found",
                 Verdict::Violation => "Regression",
+                Verdict::Unknown => "Inconclusive",
                 _ => "Too little to compare",
             },
             verdict => self.verdict.name(),

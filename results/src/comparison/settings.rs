@@ -5,9 +5,22 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::file::SettingChange;
+use super::file::{Builds, SettingChange};
 use super::input::{Input, Row};
 use crate::text::visible::without_secrets;
+
+/// The identity of growler's build, among a run's versions.
+const BUILD: &str = "growler-build";
+
+/// The builds of both sides, if they differ. Those of earlier releases are unknown.
+pub(super) fn builds(a: &Input, b: &Input) -> Option<Builds> {
+    let [a, b] = [a, b].map(|input| {
+        let tests = input.rows.iter().flat_map(|row| &row.runs).filter_map(|run| run.test.as_ref());
+        let builds: BTreeSet<&String> = tests.filter_map(|test| test.versions.get(BUILD)).collect();
+        builds.into_iter().cloned().collect::<Vec<_>>()
+    });
+    (a != b && !a.is_empty() && !b.is_empty()).then_some(Builds { a, b })
+}
 
 /// The differences in the rows that both sides have. Equal differences of several rows are listed once.
 pub(super) fn compare(a: &Input, b: &Input) -> Vec<SettingChange> {
@@ -43,7 +56,8 @@ fn settings(input: &Input, row: &Row) -> Option<BTreeMap<String, String>> {
     all.insert("seed".to_owned(), json!(seeds));
     all.insert("parallel".to_owned(), json!(input.parallel));
     all.insert("host".to_owned(), json!(test.host));
-    all.insert("versions".to_owned(), json!(test.versions));
+    let versions: BTreeMap<_, _> = test.versions.iter().filter(|(name, _)| *name != BUILD).collect();
+    all.insert("versions".to_owned(), json!(versions));
     // Checkouts are in different directories.
     if let Some(Value::String(path)) = all.get_mut("cluster") {
         *path = Path::new(path.as_str()).file_name().unwrap_or_default().to_string_lossy().into_owned();

@@ -16,8 +16,8 @@ const DETAILS: &str =
     "Reports new and fixed anomalies, and changes in latency, throughput, availability and \
      recovery time with confidence intervals. -v lists every figure.
 
-Exit codes: 0 no regression found; 1 a new anomaly or violation, a lost guarantee, or a figure whose whole \
-     interval lies past the threshold; 3 too little could be compared.";
+Exit codes: 0 no regression found; 1 a new anomaly or violation, a lost guarantee, or a figure that is clearly worse than the \
+     threshold allows; 2 inconclusive: a figure is worse, perhaps by more than the threshold; 3 too little could be compared.";
 
 /// Options of `growler compare`.
 #[derive(Debug, Args)]
