@@ -1,6 +1,6 @@
 //! The built-in workloads, one module for each workload or family of workloads.
 
-mod api;
+pub(crate) mod api;
 mod append;
 mod bank;
 mod cart;

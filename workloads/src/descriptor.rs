@@ -16,7 +16,7 @@ pub(crate) use crate::set_up::error::PrepareError;
 use crate::workload::{Description, Generator, Options, Shape};
 pub(crate) use binding::Binding;
 pub use binding::Unrecorded;
-pub(crate) use cost::{Cost, Load, spending};
+pub(crate) use cost::{Contribution, Cost, Load, spending};
 use promised::Row;
 
 /// [`Description::needs`] of a workload that creates and deletes a table, and also needs these operations.
@@ -35,8 +35,8 @@ pub(crate) mod prelude {
     pub(crate) use serde_json::Value;
 
     pub(crate) use super::{
-        Audited, Binding, Cause, Cost, Descriptor, External, Load, Object, PrepareError, Scenario, TableKind,
-        model_checks, promised, spending, table_and,
+        Audited, Binding, Cause, Contribution, Cost, Descriptor, External, Load, Object, PrepareError,
+        Scenario, TableKind, model_checks, promised, spending, table_and,
     };
     pub(crate) use crate::dynamodb::{Answer, Client, Failure, Item, Number, Outcome, Pairs};
     pub(crate) use crate::set_up::retry::Retrier;
@@ -60,6 +60,8 @@ pub struct Descriptor {
     pub(crate) actions: &'static [&'static str],
     /// What it is expected to spend on DynamoDB.
     pub cost: fn(&Load) -> Cost,
+    /// What each of its operations is expected to contribute to a verdict.
+    pub contribution: Contribution,
     pub(crate) audit: Option<Audited>,
     pub(crate) external: Option<External>,
 }

@@ -60,7 +60,8 @@ pub use {builtin::register::neighbours, observer::Observer, shared_table::Shared
 #[doc(hidden)]
 pub mod internal {
     pub use crate::builtin::WORKLOADS;
-    pub use crate::descriptor::cost::{Cost, Load, Spending, spending};
+    pub use crate::builtin::api::REMOTE_SESSIONS;
+    pub use crate::descriptor::cost::{Contribution, Cost, Load, Spending, spending};
     pub use crate::descriptor::{Descriptor, TableKind, Unrecorded};
     pub use crate::dynamodb::fault_proxy::{FaultProxy, Upstream};
     pub use crate::registry::{DynamoDbWorkload, descriptor, table_kind};

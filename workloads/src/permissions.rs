@@ -1,4 +1,4 @@
-//! The IAM actions of the requests that a workload can send, and a policy that allows exactly those.
+//! The IAM actions of the requests that a workload and its clean-up can send, and a policy that allows exactly those.
 //!
 //! A transaction has no action of its own: each of its parts needs one. `harness/tests/runs/spending.rs` runs every
 //! workload and fails if its requests and its policy differ.
@@ -18,10 +18,10 @@ const ON_STREAMS: [&str; 3] = ["DescribeStream", "GetRecords", "GetShardIterator
 const ON_INDEXES: [&str; 3] = ["PartiQLSelect", "Query", "Scan"];
 
 /// What growler never does to an existing table, beside reading its stream.
-const ONLY_ON_OWN: [&str; 5] = ["CreateTable", "DeleteTable", "Scan", "UpdateTable", "UpdateTimeToLive"];
+const ONLY_ON_OWN: [&str; 4] = ["CreateTable", "DeleteTable", "UpdateTable", "UpdateTimeToLive"];
 
-/// The action that AWS does not allow to be limited to a resource.
-const ON_ANY: &str = "ListBackups";
+/// The actions that AWS does not allow to be limited to a resource.
+const ON_ANY: [&str; 2] = ["ListBackups", "ListTables"];
 
 fn names(workload: &Description, existing: bool) -> BTreeSet<&'static str> {
     // The canary's.
@@ -33,6 +33,8 @@ fn names(workload: &Description, existing: bool) -> BTreeSet<&'static str> {
     }
     names.extend(workload.needs.iter().filter(|operation| !operation.starts_with("Transact")));
     names.extend(descriptor(workload.name).iter().flat_map(|workload| workload.actions));
+    // With this, `growler clean` finds what a run left.
+    names.insert(if existing { "Scan" } else { "ListTables" });
     if existing {
         names.retain(|name| !ONLY_ON_OWN.contains(name) && !ON_STREAMS.contains(name));
         names.extend(["DeleteItem", "Query"]);
@@ -78,7 +80,7 @@ impl Policy {
         let all = workloads.iter().flat_map(|workload| names(workload, existing.is_some()));
         let (streams, mut tables): (BTreeSet<_>, BTreeSet<_>) =
             all.partition(|name| ON_STREAMS.contains(name));
-        let anywhere = tables.take(ON_ANY).into_iter().collect();
+        let anywhere = ON_ANY.into_iter().filter_map(|name| tables.take(name)).collect();
         let mut kinds = workloads.iter().filter_map(|workload| table_kind(workload));
         let has_indexes = existing.is_none()
             && kinds.any(|kind| {
@@ -148,7 +150,7 @@ mod tests {
         assert!(own.contains("dynamodb:CreateTable") && own.contains("dynamodb:UpdateItem"), "{own:?}");
         assert!(!own.iter().any(|action| action.contains("Transact")), "{own:?}");
         let lent = actions(bank, true);
-        let expected = ["DeleteItem", "DescribeTable", "GetItem", "PutItem", "Query", "UpdateItem"];
+        let expected = ["DeleteItem", "DescribeTable", "GetItem", "PutItem", "Query", "Scan", "UpdateItem"];
         assert_eq!(lent, expected.map(|operation| format!("dynamodb:{operation}")).into());
     }
 
@@ -158,7 +160,7 @@ mod tests {
             let policy = Policy::new(crate::workloads(), endpoint, existing);
             let printed: Value = serde_json::from_str(&policy.lines().concat()).unwrap();
             assert_eq!(printed, json!(policy));
-            let changes_tables = ["UpdateTable", "DeleteTable", "UpdateTimeToLive", "Scan"]
+            let changes_tables = ["UpdateTable", "DeleteTable", "UpdateTimeToLive", "ListTables"]
                 .map(|name| printed.to_string().contains(name));
             assert_eq!(changes_tables, [existing.is_none(); 4]);
             policy.statement.into_iter().map(|statement| statement.resource).collect::<Vec<_>>()

@@ -21,9 +21,9 @@ use growler_checker::dynamodb::item::Layout;
 use growler_checker::internal::api;
 use serde::Serialize;
 
-pub(crate) use backups::Copies;
 #[doc(hidden)]
 pub use backups::{Backup, backups, remove_backup};
+pub(crate) use backups::{Copies, enable_recovery};
 #[doc(hidden)]
 pub use leftovers::{Left, items, list, made_at, remove, remove_items};
 pub(crate) use owned::add_index;

@@ -4,6 +4,7 @@
 //! decides which of them a finding breaks. [`evaluate`] decides how each run counts and records that in the suite, so the
 //! audit and its suite have one verdict.
 
+mod budget;
 mod expectation;
 mod outcome;
 mod plan;

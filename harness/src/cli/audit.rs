@@ -104,11 +104,15 @@ impl AuditCommand {
         if self.dry_run || self.allow_remote {
             preview.splice(..0, outlook_of_all(&suite.specs().internal()?, plan.parallel));
         }
+        let shortfall = plan.shortfall(&suite, &self.options).internal()?;
+        let warn = || shortfall.iter().for_each(|line| terminal::warn(line));
         if self.dry_run {
             super::print_lines(preview);
+            warn();
             return Ok(Verdict::Pass);
         }
         preview.iter().for_each(|line| terminal::say(line));
+        warn();
         let mut reports = suite::run(suite, &self.out, false)?;
         let target = match cluster {
             Some(cluster) => cluster.name,

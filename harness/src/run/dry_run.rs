@@ -5,6 +5,7 @@
 
 mod estimate;
 mod history_size;
+mod need;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,8 +17,10 @@ use crate::clock::nanoseconds;
 use crate::error::{Blame, CommandError};
 use crate::spec::{Endpoints, Target, TestSpec, redacted};
 use crate::terminal::is_verbose;
+pub(crate) use estimate::CAP_FLAGS;
 use estimate::{estimate, per_hour};
 pub(crate) use history_size::memory_warning;
+pub(crate) use need::{Need, cap_advice, shortfall};
 
 /// DynamoDB's price for a million write request units on demand, in dollars (us-east-1, as of November 2024).
 const WRITES: f64 = 0.625;
@@ -116,7 +119,7 @@ fn tables(spec: &TestSpec, endpoints: &Endpoints) -> String {
         }
         Some(Global | StrongGlobal) => format!(
             "tables: growler-<run>-{name} and growler-<run>-canary are created in every region, and removed at the end; on AWS, \
-             a table that seeded a replica cannot be deleted for 24 hours"
+             a table that seeded a replica may be kept for 24 hours"
         ),
         Some(Restored) => format!(
             "tables: growler-<run>-{name} with point-in-time recovery, its backups, the tables restored from it and \

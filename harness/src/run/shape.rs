@@ -10,7 +10,7 @@ use growler_workloads::workload::{Mode, Options, Shape};
 
 use crate::clock::RunClock;
 use crate::judge::terms;
-use crate::spec::{Endpoints, TestSpec};
+use crate::spec::TestSpec;
 
 /// The shape of the load, which writes to these tables.
 pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
@@ -39,8 +39,13 @@ pub(crate) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options 
     options.restore_transactions = spec.restores.transactions;
     options.table_wait = spec.deadlines.tables;
     options.ttl_wait = spec.deadlines.ttl;
-    options.is_remote = spec.target.endpoints().is_some_and(Endpoints::is_remote);
+    options.is_remote = is_remote(spec);
     options
+}
+
+/// Whether the endpoint may be on another machine. A tunnel has a loopback address, so `--allow-remote` counts too.
+pub(super) fn is_remote(spec: &TestSpec) -> bool {
+    spec.target.endpoints().is_some_and(|endpoints| spec.options.allow_remote || endpoints.is_remote())
 }
 
 /// A server stamps writes with its own clock, so a restore may be off by as much as that is.

@@ -326,3 +326,10 @@ fn streams_are_read_from_the_streams_endpoint_which_is_guarded_like_any_other() 
     assert_eq!(code(output.status), 254);
     assert!(stderr(&output).contains("--streams-endpoint http://db.invalid is not on this machine"));
 }
+
+#[test]
+fn the_container_image_has_the_cli_that_roles_need() {
+    let file = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../Containerfile")).unwrap();
+    let (_, image) = file.rsplit_once("\nFROM ").unwrap();
+    assert!(image.lines().any(|line| line.contains("apt-get install") && line.contains(" awscli ")));
+}

@@ -34,3 +34,50 @@ fn a_dry_run_checks_the_options_and_sends_nothing() {
     let wrong = run(&[&dry[..], &["--faults", "kill"]].concat());
     assert_eq!(code(wrong.status), 254, "{}", stdout(&wrong));
 }
+
+/// The warning of a dry run, and the value that it advises for an option.
+fn advice(command: &str, option: &str) -> (String, Option<String>) {
+    let words = format!("{command} --endpoint {NOBODY} --dry-run");
+    let finished = run(&Vec::from_iter(words.split_whitespace()));
+    let said = stderr(&finished);
+    assert_eq!(code(finished.status), 0, "{said}");
+    let advised = ["use", "or"].iter().find_map(|word| said.split_once(&format!("{word} {option} ")));
+    let value = advised.and_then(|(_, rest)| rest.split([',', '\n']).next()).map(str::to_owned);
+    (said, value)
+}
+
+#[test]
+fn a_plan_that_is_too_small_is_told_the_least_that_would_do() {
+    for (command, option, given) in [
+        ("test --workload cas-register", "--rate", "10"),
+        ("test --workload cas-register --rate 10", "--time", "30s"),
+        ("test --seed 1 --slo read.p99.9<1s", "--rate", "100"),
+        ("test --workload batch --rate 500", "--max-read-units", "1000"),
+        ("test --workload restore --time 10m --rate 50", "--max-write-units", "20000"),
+        ("audit", "--rate", "50"),
+        ("audit --rate 50", "--time", "5m"),
+        ("audit --rate 1000", "--max-write-units", "20000"),
+    ] {
+        let with = |value: &str| advice(&format!("{command} {option} {value}"), option);
+        let (said, advised) = with(given);
+        let advised = advised.unwrap_or_else(|| panic!("{command} {option}: {said}"));
+        assert_eq!(with(&advised).0, "", "{command} {option} {advised}");
+        let number = advised.trim_end_matches('s');
+        let less = advised.replace(number, &(number.parse::<u64>().unwrap() * 97 / 100).to_string());
+        assert!(with(&less).0.starts_with("warning: "), "{command} {option} {less}");
+    }
+}
+
+#[test]
+fn a_run_that_is_too_small_says_so_first_and_passes_with_the_advised_cap() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    let test = "test --seed 1 --workload cas-register --time 2m --timeout 30s --slo p99<1m --max-requests";
+    let with = |cap: &str| {
+        let words = format!("{test} {cap} --endpoint {} --out {}", store.url(), out.path().display());
+        run(&Vec::from_iter(words.split_whitespace()))
+    };
+    let small = with("300");
+    assert!(code(small.status) == 3 && stderr(&small).starts_with("warning: this run may not"), "{small:?}");
+    let enough = with(&advice(&format!("{test} 300"), "--max-requests").1.unwrap());
+    assert!(code(enough.status) == 0 && !stderr(&enough).contains("may not reach"), "{enough:?}");
+}

@@ -1,6 +1,7 @@
 //! `growler store` behind the test proxy (`tools/proxy`), which behaves as DynamoDB or Alternator may.
 
 mod combinations;
+mod control_plane;
 mod healthy;
 mod modes;
 

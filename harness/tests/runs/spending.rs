@@ -12,7 +12,7 @@ use growler_workloads::dynamodb::exchange::{self, Exchange};
 use growler_workloads::dynamodb::{Caps, Client, ClientConfig, ClientFactory, Endpoint, Identity};
 use growler_workloads::permissions::Policy;
 use growler_workloads::probe::{Canary, Service};
-use growler_workloads::tables::Tables;
+use growler_workloads::tables::{self, Tables};
 use growler_workloads::workload::{
     Completion, Context, Description, Generator, Invocation, Journal, Mode, Next, Popularity, Shape, Workload,
 };
@@ -126,6 +126,11 @@ async fn exchanges(
         caps.begin_clean_up();
         workload.tear_down(&client).await.unwrap();
         canary.tear_down(&client).await.unwrap();
+        // What `growler clean` would ask.
+        match existing {
+            Some(table) => drop(tables::items(&client, table, "growler-").await.unwrap()),
+            None => drop(tables::list(&client, "growler-").await.unwrap()),
+        }
         all.extend(exchange::take());
         all
     })
@@ -151,6 +156,10 @@ fn needed(exchanges: &[Exchange]) -> Permissions {
     let mut needed = BTreeSet::new();
     for exchange in exchanges {
         let request: Value = serde_json::from_slice(&exchange.request).unwrap();
+        if exchange.api == "ListTables" {
+            needed.insert(("dynamodb:ListTables".to_owned(), "*".to_owned()));
+            continue;
+        }
         let mut need = |action: &str, table: &str, below: &str| {
             let table = if table.starts_with("growler-") { "growler-*" } else { table };
             needed
@@ -222,7 +231,7 @@ async fn every_workload_sends_exactly_what_its_policy_allows() {
         let allowed = allowed(&json!(Policy::new(&[description], store.url(), None)));
         // Generated requests need some actions only rarely. Tables are deleted after the load.
         let mut awaited = allowed.clone();
-        awaited.retain(|(action, _)| description.model.starts_with("api") && !action.ends_with("Table"));
+        awaited.retain(|(action, _)| description.model.starts_with("api") && !action.contains("Table"));
         let needed = needed(&exchanges(store, description, None, caps, awaited).await);
         assert_eq!(needed, allowed, "{}", description.name);
     };
@@ -254,7 +263,8 @@ async fn spending_stays_within_the_caps_and_an_existing_table_is_emptied() {
         let description = growler_workloads::workloads().iter().find(|one| one.name == name).unwrap();
         let caps = Arc::new(Caps::new(None, (at == 0).then_some(cap), (at == 1).then_some(cap)));
         let exchanges = exchanges(&store, description, existing, Arc::clone(&caps), Permissions::new()).await;
-        let spent = spent(&exchanges)[at];
+        // The last one is that of `growler clean`, which has no caps.
+        let spent = spent(&exchanges[..exchanges.len() - 1])[at];
         assert!(caps.reached().is_some(), "{name}: {spent}");
         assert!((0.3 * cap as f64..=cap as f64).contains(&spent), "{name}: {spent} of {cap}");
         let allowed = allowed(&json!(Policy::new(&[description], store.url(), existing)));

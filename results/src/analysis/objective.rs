@@ -146,6 +146,13 @@ impl Objective {
         &self.figure
     }
 
+    /// The samples without which it cannot be met.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn samples_needed(&self) -> u64 {
+        samples_needed(self)
+    }
+
     fn is_met_by(&self, value: f64) -> bool {
         let is_better =
             if self.figure.metric.higher_is_better() { value > self.limit } else { value < self.limit };

@@ -15,7 +15,7 @@ use anyhow::{Context, bail};
 use crate::chain::Mode;
 use access::{Expiry, Policy, Region};
 use capacity::{DescribeLimit, Meter, Throttle};
-use control_plane::{SlowIndex, SlowTable, SlowTtl};
+use control_plane::{SlowIndex, SlowRecovery, SlowReplica, SlowTable, SlowTtl};
 use latency::Latency;
 use local_index::LocalIndexView;
 use streams::{EmptyPages, ManyShards, StreamDelay, StreamsElsewhere};
@@ -45,6 +45,14 @@ static MODES: &[(&str, &str, Build)] = &[
     ("slow-index=300", "adding a global index takes this many seconds", |time| {
         Ok(Box::new(SlowIndex::new(seconds(time)?)))
     }),
+    ("slow-recovery=60", "a new table cannot get point-in-time recovery for this many seconds", |time| {
+        Ok(Box::new(SlowRecovery::new(seconds(time)?)))
+    }),
+    (
+        "slow-replica=180",
+        "a table that seeded a replica outlasts its first DeleteTable by this many seconds",
+        |time| Ok(Box::new(SlowReplica::new(seconds(time)?))),
+    ),
     ("slow-ttl", "expired items stay", |_| Ok(Box::new(SlowTtl::default()))),
     ("lsi-view=5", "a write reaches a local index this many ms after the table", |time| {
         Ok(Box::new(LocalIndexView::new(milliseconds(time)?)))

@@ -34,7 +34,10 @@ use crate::tables::describe;
 
 /// The tables of `api`, and the clients that share them out. A remote endpoint gets fewer, since each takes long to create.
 const LOCAL: (usize, usize) = (12, 6);
-const REMOTE: (usize, usize) = (4, 2);
+const REMOTE: (usize, usize) = (4, REMOTE_SESSIONS);
+
+/// The most requests that `api` has open on a remote endpoint.
+pub const REMOTE_SESSIONS: usize = 2;
 
 /// The tables of `api-concurrent`: one with a sort key, and one without.
 const SHARED_TABLES: usize = 2;
@@ -81,6 +84,7 @@ pub(crate) static API: Descriptor = Descriptor {
         PARTIQL[3],
     ],
     cost: |_| Cost::new(spending(1.4, 0.8, 0.1, 0.9), REMOTE.0 as f64, spending(6.0, 0.0, 0.0, 3.0)),
+    contribution: Contribution { ok: 0.9, contended: 0.0 },
     audit: Some(Audited {
         position: 21,
         statement: "with one client, each request has the documented effect and response",
@@ -114,6 +118,7 @@ pub(crate) static API_CONCURRENT: Descriptor = Descriptor {
             + load.operations / load.ops_per_key.min(REQUESTS_PER_ITEM as f64);
         Cost::new(spending(1.0, 0.6, 0.12, 0.25), items, spending(1.0, 0.0, 0.0, 1.0))
     },
+    contribution: Contribution { ok: 0.8, contended: 0.0 },
     audit: None,
     external: None,
 };

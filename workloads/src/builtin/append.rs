@@ -44,6 +44,7 @@ pub(crate) static LIST_APPEND: Descriptor = Descriptor {
     tables: TableKind::Plain { carries_keys: false },
     actions: &["ConditionCheckItem"],
     cost,
+    contribution: Contribution { ok: 0.6, contended: 0.04 },
     audit: Some(Audited {
         position: 11,
         statement: "transactions are serializable, and retries with the same ClientRequestToken are idempotent",
@@ -75,6 +76,7 @@ pub(crate) static RING: Descriptor = Descriptor {
     tables: TableKind::Plain { carries_keys: false },
     actions: &["ConditionCheckItem"],
     cost,
+    contribution: Contribution { ok: 0.6, contended: 0.04 },
     audit: Some(Audited {
         position: 12,
         statement: "transactions are serializable under heavy contention",

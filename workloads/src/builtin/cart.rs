@@ -38,6 +38,7 @@ pub(crate) static CART: Descriptor = Descriptor {
     tables: TableKind::Plain { carries_keys: false },
     actions: &[],
     cost: |load| Cost::new(spending(1.65, 0.65, 0.0, 0.5), load.pool(80.0), load.final_read(1.0, 0.5)),
+    contribution: Contribution { ok: 1.0, contended: 0.1 },
     audit: None,
     external: None,
 };

@@ -31,6 +31,7 @@ pub(crate) static COUNTER: Descriptor = Descriptor {
         let counters = load.keys + load.operations / 150.0;
         Cost::new(spending(1.0, 0.6, 0.0, 0.4), counters, load.final_read(1.0, 1.0))
     },
+    contribution: Contribution { ok: 1.0, contended: 0.14 },
     audit: Some(Audited {
         position: 4,
         statement: "concurrent increments are atomic: none is lost, and each returns the value it found",

@@ -37,16 +37,25 @@ pub(crate) static INDEX: Descriptor = Descriptor {
     },
     scenario: Scenario { functions: &["write", "read", INDEX_READ], races: true, checks },
     promised: promised::ITEMS,
-    dynamodb: |shape, _| Box::new(Indexes(Items::new(&INDEX.description, &MIX, shape))),
+    dynamodb: |shape, options| {
+        let mut items = Items::new(&INDEX.description, &MIX, shape);
+        let is_skipped = !adds_index(options.is_remote, options.duration.as_secs_f64());
+        let why =
+            || format!("AWS needs up to 17 minutes for it; use --time {REMOTE_BACKFILL_MINUTES}m or more");
+        items.features.leave_out(Feature::AddedIndex, is_skipped.then(why));
+        Box::new(Indexes(items))
+    },
     tables: TableKind::Indexed,
     actions: &["Scan"],
     cost: |load| {
         let items = 32.0 + (load.operations / 6.0).min(COLD as f64);
         // The third index is added after three seconds, and a Scan of an index grows with the items.
-        let indexes = 2.0 + (1.0 - 3.5 / load.seconds).max(0.0);
+        let added = if adds_index(load.is_remote, load.seconds) { 1.0 - 3.5 / load.seconds } else { 0.0 };
+        let indexes = 2.0 + added.max(0.0);
         let each = spending(1.7, 0.65 * (1.0 + indexes), 0.0, 1.0 + 0.0007 * items);
         Cost::new(each, items, load.final_read(0.6, 0.7))
     },
+    contribution: Contribution { ok: 1.5, contended: 0.03 },
     audit: Some(Audited {
         position: 9,
         statement: "local secondary indexes are strongly consistent, and global ones eventually consistent",
@@ -55,6 +64,13 @@ pub(crate) static INDEX: Descriptor = Descriptor {
     }),
     external: None,
 };
+
+/// The shortest load in which an index is added to a remote table. AWS cannot delete a table until it has built the index.
+const REMOTE_BACKFILL_MINUTES: f64 = 20.0;
+
+fn adds_index(is_remote: bool, seconds: f64) -> bool {
+    !is_remote || seconds >= REMOTE_BACKFILL_MINUTES * 60.0
+}
 
 pub(crate) static MIX: Mix = Mix {
     writes: &[(PUT, 6), (UPDATE, 4)],

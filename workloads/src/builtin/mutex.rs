@@ -36,6 +36,7 @@ pub(crate) static MUTEX: Descriptor = Descriptor {
         let locks = 4.0 + load.operations / 300.0;
         Cost::new(spending(1.0, served, 1.0 - served, 0.0), locks, spending(0.0, 0.0, 0.0, 0.0))
     },
+    contribution: Contribution { ok: 0.2, contended: 0.13 },
     audit: Some(Audited {
         position: 3,
         statement: "a lock built on conditional writes has one holder at a time",

@@ -34,6 +34,7 @@ pub(crate) static SCAN_PAGES: Descriptor = Descriptor {
         // The items of 300 KB that it writes, reads and deletes before its load.
         probes: spending(16.0, 2930.0, 0.0, 1100.0),
     },
+    contribution: Contribution { ok: 4.5, contended: 0.007 },
     audit: Some(Audited {
         position: 6,
         statement: "a strongly consistent Query or Scan returns each matching item exactly once across its pages",

@@ -47,6 +47,7 @@ pub(crate) static REGISTER: Descriptor = Descriptor {
     tables: TableKind::Plain { carries_keys: true },
     actions: &[],
     cost: register_cost,
+    contribution: Contribution { ok: 1.0, contended: 0.3 },
     audit: Some(Audited {
         position: 0,
         statement: "a strongly consistent read reflects every acknowledged write, and a write returns the item it replaced",
@@ -78,6 +79,7 @@ pub(crate) static CAS_REGISTER: Descriptor = Descriptor {
     tables: TableKind::Plain { carries_keys: true },
     actions: &[],
     cost: conditional_cost,
+    contribution: Contribution { ok: 0.33, contended: 0.14 },
     audit: Some(Audited {
         position: 1,
         statement: "a conditional write is applied if and only if its condition is true",
@@ -111,6 +113,7 @@ pub(crate) static SESSION: Descriptor = Descriptor {
     tables: TableKind::Plain { carries_keys: false },
     actions: &[],
     cost: |load| Cost::new(spending(1.0, 0.5, 0.0, 0.28), load.pool(f64::MAX), load.final_read(1.0, 0.5)),
+    contribution: Contribution { ok: 1.0, contended: 0.1 },
     audit: None,
     external: None,
 };
@@ -131,6 +134,7 @@ pub(crate) static LWW: Descriptor = Descriptor {
     tables: TableKind::Plain { carries_keys: false },
     actions: &[],
     cost: |load| Cost::new(spending(1.0, 0.5, 0.0, 0.25), load.pool(40.0), load.final_read(1.0, 0.5)),
+    contribution: Contribution { ok: 1.0, contended: 0.1 },
     audit: None,
     external: None,
 };

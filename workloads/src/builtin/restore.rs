@@ -19,7 +19,7 @@ use crate::generator::invocation;
 use crate::operations::request_tokens::RequestTokens;
 use crate::set_up::error::rejects_shape;
 use crate::set_up::features::{Feature, Features, rejection};
-use crate::tables::{Copies, IndexedBy};
+use crate::tables::{Copies, IndexedBy, enable_recovery};
 use crate::workload::Options;
 use generator::RestoreGenerator;
 use restoration::{Restoration, scan};
@@ -61,6 +61,7 @@ pub(crate) static RESTORE: Descriptor = Descriptor {
     // AWS fills a restored table with the caller's permissions, so some of these have no request.
     actions: &["BatchWriteItem", "DescribeContinuousBackups", "ListBackups", "Query", "UpdateItem"],
     cost: |load| Cost::new(spending(1.0, 4.5, 0.0, 0.0), load.pool(12.0), spending(0.0, 0.0, 0.0, 0.5)),
+    contribution: Contribution { ok: 0.9, contended: 0.0 },
     audit: Some(Audited {
         position: 20,
         statement: "a restored table and its indexes hold each item as it was around the requested time",
@@ -192,7 +193,7 @@ impl Binding for Restores {
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        Retrier::new(client, RESTORE.name()).ask(&self.recovery(true)).await?;
+        enable_recovery(client, RESTORE.name(), &self.recovery(true)).await?;
         self.has_recovery.store(true, Ordering::Relaxed);
         let read = || scan(client, client.home(), self.table.name(), Some(INDEX.name));
         let rejected = rejection(client, RESTORE.name(), Feature::IndexScan, read).await?;

@@ -33,6 +33,7 @@ pub(crate) static SET: Descriptor = Descriptor {
     tables: TableKind::Plain { carries_keys: false },
     actions: &[],
     cost,
+    contribution: Contribution { ok: 1.0, contended: 0.0 },
     audit: Some(Audited {
         position: 7,
         statement: "an eventually consistent Query eventually returns every item written",

@@ -52,6 +52,7 @@ pub(crate) static STREAM: Descriptor = Descriptor {
         let items = load.keys / 2.0 + load.clients + load.operations / 60.0;
         Cost::new(spending(0.98, 0.95, 0.03, 0.0), items, spending(1.0, 1.0, 0.0, 0.0))
     },
+    contribution: Contribution { ok: 0.95, contended: 0.04 },
     audit: Some(Audited {
         position: 16,
         statement: "a stream delivers each change to an item exactly once, in order",

@@ -36,6 +36,7 @@ pub(crate) static TTL: Descriptor = Descriptor {
     tables: TableKind::Expiring,
     actions: &[],
     cost,
+    contribution: Contribution { ok: 1.0, contended: 0.0 },
     audit: Some(Audited {
         position: 17,
         statement: "an item does not expire before its time to live, including an extended one",

@@ -58,6 +58,15 @@ impl Cost {
     }
 }
 
+/// What one operation of the load contributes to the floors of a verdict, with the default keys and clients.
+#[derive(Debug, Clone, Copy)]
+pub struct Contribution {
+    /// Towards `--min-ok`. An operation on several items counts once for each.
+    pub ok: f64,
+    /// Towards `--min-exposure`, at the lowest concurrency at which that is enforced. Zero if it never is.
+    pub contended: f64,
+}
+
 /// The size of a run.
 #[derive(Debug)]
 pub struct Load {
@@ -77,6 +86,8 @@ pub struct Load {
     pub nodes: u64,
     /// At least one.
     pub regions: f64,
+    /// As in [`crate::workload::Options`].
+    pub is_remote: bool,
 }
 
 impl Load {

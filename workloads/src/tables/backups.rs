@@ -8,7 +8,7 @@ use super::leftovers::{LISTER, PAGES_OF_NAMES, endless};
 use super::owned::{Existence, Own};
 use super::tracker;
 use crate::dynamodb::request::DeleteTable;
-use crate::dynamodb::request::backup::{DeleteBackup, ListBackups};
+use crate::dynamodb::request::backup::{DeleteBackup, ListBackups, UpdateContinuousBackups};
 use crate::dynamodb::{Client, Request};
 use crate::set_up::error::{PrepareError, SetUpError, concerns_access, rejects_shape};
 use crate::set_up::retry::Retrier;
@@ -84,6 +84,27 @@ pub async fn remove_backup(client: &Client, backup: &Backup) -> Result<(), SetUp
                 .give_up_or_wait(node, DeleteBackup::OPERATION, failure)
                 .await
                 .map_err(PrepareError::released)?,
+        }
+        node += 1;
+    }
+    Ok(())
+}
+
+/// Enables point-in-time recovery, which AWS rejects for a while after it has created the table.
+pub(crate) async fn enable_recovery(
+    client: &Client,
+    owner: &'static str,
+    request: &UpdateContinuousBackups<'_>,
+) -> Result<(), PrepareError> {
+    let (retrier, operation) = (Retrier::new(client, owner), UpdateContinuousBackups::OPERATION);
+    let mut node = client.home();
+    while let Err(failure) = client.send(node, request).await.outcome.into_result() {
+        if failure.error == "ContinuousBackupsUnavailableException" {
+            let why =
+                format!("table {} cannot get point-in-time recovery yet: {failure}", request.table_name);
+            tracker::wait(client, &retrier, node, operation, why).await?;
+        } else {
+            retrier.give_up_or_wait(node, operation, failure).await?;
         }
         node += 1;
     }

@@ -8,7 +8,8 @@ use serde::Serialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use super::{IndexedBy, PK, SK, active, describe, describe_until, replica_deletion, tracker};
+use super::replica_deletion::Rejections;
+use super::{IndexedBy, PK, SK, active, describe, describe_until, tracker};
 use crate::dynamodb::request::{
     AttributeDefinition, CreateTable, DeleteTable, Index, IndexUpdate, KeySchema, Projection,
     StreamSpecification, TableDescription, UpdateTable, request,
@@ -176,7 +177,7 @@ impl Own {
         }
         let retrier = Retrier::new(client, self.owner);
         let mut node = client.home();
-        let request = DeleteTable { table_name: &self.name };
+        let (request, mut rejections) = (DeleteTable { table_name: &self.name }, Rejections::default());
         while let Err(failure) = client.send(node, &request).await.outcome.into_result() {
             let late = self.existence(client) == Existence::Unknown && retrier.waited() < SETTLES_WITHIN;
             if failure.error == "ResourceNotFoundException" && !late {
@@ -184,7 +185,7 @@ impl Own {
             }
             let message = format!("{} (table {})", failure.message, self.name).trim_start().to_owned();
             let failure = Failure { message, ..failure };
-            if failure.error == IN_USE || replica_deletion::unblock(client, &self.name, &failure).await? {
+            if failure.error == IN_USE || rejections.unblock(client, &self.name, &failure).await? {
                 self.leave(client, Existence::Created);
                 let state = format!("cannot delete yet: {failure}");
                 tracker::wait(client, &retrier, node, DeleteTable::OPERATION, state).await?;

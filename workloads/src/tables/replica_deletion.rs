@@ -7,6 +7,9 @@ use crate::dynamodb::request::{DeleteTable, DescribeTable};
 use crate::dynamodb::{Client, Failure, Request};
 use crate::set_up::error::SetUpError;
 
+/// Part of the message that rejects the deletion of a table that seeded a replica.
+const SEED_PROTECTION: &str = "24 hours";
+
 impl Replication {
     /// How the client's region describes a table, asked once.
     pub(super) async fn describe(client: &Client, node: usize, table_name: &str) -> Result<Self, Failure> {
@@ -31,46 +34,64 @@ impl Replication {
     }
 }
 
-/// Whether a deletion that failed will succeed later. A strongly consistent global table must first lose its other replicas,
-/// which this requests.
-///
-/// # Errors
-/// When the table seeded a replica too recently, or its replicas may not be removed.
-pub(super) async fn unblock(
-    client: &Client,
-    table_name: &str,
-    failure: &Failure,
-) -> Result<bool, SetUpError> {
-    if failure.error != "ValidationException" {
-        return Ok(false);
+/// Follows the rejections of one table's deletion.
+#[derive(Default)]
+pub(super) struct Rejections {
+    /// Whether the table had no other replicas after the previous rejection.
+    was_alone: bool,
+}
+
+impl Rejections {
+    /// Whether a deletion that failed may succeed later. A strongly consistent global table must first lose its other
+    /// replicas, which this requests. AWS protects a table that seeded replicas until they are gone, which takes minutes.
+    ///
+    /// # Errors
+    /// When a seed table stays protected without replicas, or its replicas may not be removed.
+    pub(super) async fn unblock(
+        &mut self,
+        client: &Client,
+        table_name: &str,
+        failure: &Failure,
+    ) -> Result<bool, SetUpError> {
+        if failure.error != "ValidationException" {
+            return Ok(false);
+        }
+        let is_seed = failure.message.contains(SEED_PROTECTION);
+        let Ok(table) = Replication::describe(client, client.home(), table_name).await else {
+            return Ok(is_seed);
+        };
+        let here = client.region().or_else(|| table.table_arn.as_deref()?.split(':').nth(3));
+        let names = table.replicas.iter().map(|replica| replica.region_name.as_str());
+        let others: Vec<_> = names.filter(|name| Some(*name) != here).collect();
+        let is_busy = table.pending().is_some();
+        let is_alone = others.is_empty() && !is_busy;
+        // The last replica may have gone between the rejection and the description, so only the next rejection is final.
+        if std::mem::replace(&mut self.was_alone, is_alone) && is_alone && is_seed {
+            return Err(refused(client, DeleteTable::OPERATION, table_name, failure));
+        }
+        if is_busy || (is_alone && is_seed) || !table.is_strong() {
+            return Ok(is_busy || is_seed);
+        }
+        dissolve(client, table_name, &others).await.map(|()| true)
     }
-    if failure.message.contains("24 hours") {
-        return Err(refused(client, DeleteTable::OPERATION, table_name, failure));
-    }
-    let Ok(table) = Replication::describe(client, client.home(), table_name).await else { return Ok(false) };
-    if table.pending().is_some() {
-        return Ok(true);
-    }
-    if !table.is_strong() {
-        return Ok(false);
-    }
-    let here = client.region().or_else(|| table.table_arn.as_deref()?.split(':').nth(3));
-    let others =
-        table.replicas.iter().map(|replica| replica.region_name.as_str()).filter(|name| Some(*name) != here);
-    let replica_updates = others.map(|region_name| ReplicaUpdate::Delete { region_name }).collect();
+}
+
+/// Asks for the removal of the replicas in these regions.
+async fn dissolve(client: &Client, table_name: &str, regions: &[&str]) -> Result<(), SetUpError> {
+    let replica_updates = regions.iter().map(|region_name| ReplicaUpdate::Delete { region_name }).collect();
     let request = UpdateReplicas { table_name, replica_updates, multi_region_consistency: None };
     match client.send(client.home(), &request).await.outcome.into_result() {
         Err(failure) if failure.is_refusal() && failure.error != "ResourceInUseException" => {
             Err(refused(client, UpdateReplicas::OPERATION, table_name, &failure))
         }
-        _ => Ok(true),
+        _ => Ok(()),
     }
 }
 
 fn refused(client: &Client, operation: &'static str, table: &str, failure: &Failure) -> SetUpError {
-    let reason = if failure.message.contains("24 hours") {
+    let reason = if failure.message.contains(SEED_PROTECTION) {
         format!(
-            "AWS keeps a table for 24 hours after it seeded a replica; {table} costs only its storage until \
+            "AWS may keep a table for 24 hours after it seeded a replica; {table} costs only its storage until \
              then: run `growler clean` tomorrow ({failure})"
         )
     } else {

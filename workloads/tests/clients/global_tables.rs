@@ -26,6 +26,8 @@ enum Quirk {
     IgnoresReplicas,
     IgnoresStrong,
     ProtectsSeed,
+    /// It lists a deleted replica for some more requests, and protects the seed until then.
+    DeletesSlowly,
 }
 
 /// One table, and the regions that have it.
@@ -33,6 +35,8 @@ enum Quirk {
 struct Table {
     regions: BTreeSet<String>,
     is_strong: bool,
+    /// The requests for which a deleted replica is still listed.
+    deleting: u32,
 }
 
 fn region(seen: &Seen) -> String {
@@ -42,7 +46,19 @@ fn region(seen: &Seen) -> String {
 fn respond(table: &mut Table, seen: &Seen, quirk: Quirk) -> Reply {
     let error = |name: &str, message: &str| Reply::json(400, &json!({"__type": name, "message": message}));
     let here = region(seen);
+    table.deleting = table.deleting.saturating_sub(1);
+    let protected = || error("ValidationException", "it has acted as a source region in the last 24 hours");
     match seen.operation.as_str() {
+        "DescribeTable" if table.deleting > 0 => {
+            let replica = json!({"RegionName": REGIONS[1], "ReplicaStatus": "DELETING"});
+            return Reply::json(200, &json!({"Table": {"Replicas": [replica]}}));
+        }
+        "DeleteTable" if table.deleting > 0 && here == REGIONS[0] => return protected(),
+        "DeleteTable" if quirk == Quirk::DeletesSlowly && here != REGIONS[0] => {
+            table.regions.remove(&here);
+            // The replica goes between a rejection and the description that follows it.
+            table.deleting = 6;
+        }
         "CreateTable" => drop(table.regions.insert(here)),
         _ if !table.regions.contains(&here) => return error("ResourceNotFoundException", ""),
         "DescribeTable" => {
@@ -64,9 +80,7 @@ fn respond(table: &mut Table, seen: &Seen, quirk: Quirk) -> Reply {
             }
         }
         "DeleteTable" if table.is_strong => return error("ValidationException", "it has strong replicas"),
-        "DeleteTable" if quirk == Quirk::ProtectsSeed && here == REGIONS[0] => {
-            return error("ValidationException", "it has acted as a source region in the last 24 hours");
-        }
+        "DeleteTable" if quirk == Quirk::ProtectsSeed && here == REGIONS[0] => return protected(),
         "DeleteTable" => drop(table.regions.remove(&here)),
         "PutItem" => return Reply::json(200, &json!({"ConsumedCapacity": {"CapacityUnits": 1.0}})),
         _ => {}
@@ -167,6 +181,17 @@ async fn a_protected_seed_stays_with_an_explanation() {
     let error = bench.tear_down().await.unwrap_err();
     assert!(error.contains("run `growler clean` tomorrow"), "{error}");
     assert_eq!(bench.tracker.remaining(), [("run1-global-table in us-east-1".to_owned(), true)]);
+}
+
+#[tokio::test]
+async fn a_seed_is_deleted_once_its_replicas_are_gone() {
+    let mut bench = bench("global-table", Quirk::DeletesSlowly).await;
+    bench.set_up().await.unwrap();
+    bench.tear_down().await.unwrap();
+    assert_eq!((bench.regions(), bench.tracker.remaining()), (0, vec![]));
+    let seen = bench.server.seen.lock().unwrap().clone();
+    let attempts = seen.iter().filter(|seen| seen.operation == "DeleteTable" && region(seen) == REGIONS[0]);
+    assert_eq!(attempts.count(), 4);
 }
 
 #[tokio::test]

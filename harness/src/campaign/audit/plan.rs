@@ -11,10 +11,12 @@ use growler_workloads::audit::{GUARANTEES, Guarantee};
 use growler_workloads::internal::{TableKind, table_kind};
 use serde_json::json;
 
+use super::budget::Budget;
 use super::outcome;
 use super::run_options::{RunOptions, Sharing};
 use super::selection::{Selection, is_opt_in};
 use crate::campaign::suite::{self, Ready, Seeds};
+use crate::run::CAP_FLAGS;
 use crate::spec::{Endpoints, Restores, duration};
 
 /// Concurrent runs: each has its own system, or mostly waits for a shared one.
@@ -116,6 +118,7 @@ impl Plan {
             "",
             options,
             seed,
+            None,
         ) {
             return Some(error.to_string());
         }
@@ -131,20 +134,38 @@ impl Plan {
 
     /// The suite of these runs, checked, and sentences that report their limits.
     pub(crate) fn suite(&self, options: &RunOptions, seed: u64) -> anyhow::Result<(Ready, Vec<String>)> {
-        match self.suite_with((self.load, self.check), "--time gives each run", options, seed) {
-            Err(_) if self.load < FALLBACK.0 => {
-                self.suite_with(FALLBACK, "--time is too short and is exceeded: each run gets", options, seed)
-            }
-            fitted => fitted,
+        let (mut times, mut origin) = ((self.load, self.check), "--time gives each run");
+        let mut equal = self.suite_with(times, origin, options, seed, None);
+        if equal.is_err() && self.load < FALLBACK.0 {
+            (times, origin) = (FALLBACK, "--time is too short and is exceeded: each run gets");
+            equal = self.suite_with(times, origin, options, seed, None);
         }
+        let budget = Budget::new(&equal?.0.specs()?);
+        let divided =
+            |loads: &[Duration]| self.suite_with(times, origin, options, seed, Some((&budget, loads)));
+        // A shorter load may be too short for the faults.
+        divided(&budget.loads(times.0)).or_else(|_| divided(&vec![times.0; self.guarantees.len()]))
     }
 
+    /// A warning with advice, if the runs of this `suite` may leave guarantees undecided.
+    pub(crate) fn shortfall(&self, suite: &Ready, options: &RunOptions) -> anyhow::Result<Vec<String>> {
+        let caps = CAP_FLAGS.map(|flag| options.get(&flag[2..])?.as_str()?.parse().ok());
+        let rounds =
+            (self.guarantees.len() - usize::from(self.beside.is_some())).div_ceil(self.parallel as usize);
+        // The inverse of `new`, which rounds the load down to tenths.
+        let time_for = |load: f64| ((load * 10.0).ceil() * rounds as f64 * 0.15).floor() + 1.0;
+        let load = self.load.max(Duration::from_secs(1));
+        Ok(Budget::new(&suite.specs()?).shortfall(caps, load, self.peak(), time_for))
+    }
+
+    /// Without a `division` of the budget and the load, the runs get equal parts.
     fn suite_with(
         &self,
         (load, check): (Duration, Duration),
         origin: &str,
         options: &RunOptions,
         seed: u64,
+        division: Option<(&Budget, &[Duration])>,
     ) -> anyhow::Result<(Ready, Vec<String>)> {
         let Self { guarantees, parallel, beside, .. } = self;
         let runs = guarantees.len();
@@ -156,7 +177,7 @@ impl Plan {
         let mut limits: Vec<_> = std::iter::once(times).chain(options.deadlines()).collect();
         let mut text = format!("name = \"audit\"\nparallel = {parallel}\n[defaults]\n");
         writeln!(text, "time = \"{}ms\"\ncheck-time = \"{}ms\"", load.as_millis(), check.as_millis())?;
-        let mut first = String::new();
+        let (mut first, mut caps) = (String::new(), vec![String::new(); runs]);
         // TOML reads these JSON values as the same.
         for (name, sharing, value) in &options.0 {
             match sharing {
@@ -164,15 +185,13 @@ impl Plan {
                 Sharing::Same | Sharing::Deadline(..) => writeln!(text, "{name} = {value}")?,
                 Sharing::First => writeln!(first, "{name} = {value}")?,
                 Sharing::Cap(unit) => {
-                    let cap: u64 =
-                        value.as_str().unwrap_or_default().parse().with_context(|| format!("--{name}"))?;
-                    let part = cap / runs as u64;
-                    ensure!(
-                        part > 0,
-                        "--{name} {cap} is too little for {runs} runs: raise it, or use --only"
-                    );
-                    writeln!(text, "{name} = \"{part}\"")?;
-                    limits.push(format!("--{name} {cap} gives each run {part} {unit}"));
+                    let parts = cap_parts(name, value, runs, division.map(|(budget, _)| budget))?;
+                    for (own, part) in caps.iter_mut().zip(&parts) {
+                        writeln!(own, "{name} = \"{part}\"")?;
+                    }
+                    let [least, most] =
+                        [parts.iter().min(), parts.iter().max()].map(|part| part.unwrap_or(&0));
+                    limits.push(format!("--{name} gives each run {least} to {most} {unit}, by its need"));
                 }
             }
         }
@@ -181,14 +200,18 @@ impl Plan {
             let ahead = at - usize::from(beside.is_some_and(|beside| beside < at));
             let own = if ahead < *parallel as usize || *beside == Some(at) { first.as_str() } else { "" };
             write!(text, "[[test]]\nname = \"{name}\"\n[test.options]\nworkload = \"{name}\"\n{own}")?;
+            text.push_str(&caps[at]);
             // The run still decides its own guarantee, and the audit counts the finding.
             if PROBE_REMOVAL.contains(&name) {
                 writeln!(text, "allow = [\"{ATTRIBUTE_NOT_REMOVED}\"]")?;
             }
             let needed = least_load(guarantee, options);
-            if needed > load {
-                writeln!(text, "time = \"{}ms\"", needed.as_millis())?;
+            let part = division.map_or(load, |(_, loads)| loads[at]);
+            writeln!(text, "time = \"{}ms\"", needed.max(part).as_millis())?;
+            if needed > part {
                 limits.push(format!("{name} gets {needed:?} of load, which --restore-tolerance needs"));
+            } else if part > load {
+                limits.push(format!("{name} needs {part:.1?} of load, so others get less"));
             }
             if let Some(endpoints) = in_first_region(guarantee, options)? {
                 writeln!(text, "endpoint = {}", json!(endpoints))?;
@@ -201,6 +224,19 @@ impl Plan {
         })?;
         Ok((Ready { label: outcome::label, beside: *beside, ..ready }, limits))
     }
+}
+
+/// Each run's part of the cap `name`: by its need, or without a `budget` an equal one.
+fn cap_parts(
+    name: &str,
+    value: &serde_json::Value,
+    runs: usize,
+    budget: Option<&Budget>,
+) -> anyhow::Result<Vec<u64>> {
+    let cap: u64 = value.as_str().unwrap_or_default().parse().with_context(|| format!("--{name}"))?;
+    ensure!(cap >= runs as u64, "--{name} {cap} is too little for {runs} runs: raise it, or use --only");
+    let at = CAP_FLAGS.iter().position(|flag| flag[2..] == *name);
+    Ok(budget.zip(at).map_or_else(|| vec![cap / runs as u64; runs], |(budget, at)| budget.parts(at, cap)))
 }
 
 /// The shortest load with which a run can decide its guarantee, with a margin.
@@ -319,7 +355,11 @@ mod tests {
             .iter()
             .map(|spec| (spec.load.caps[0], spec.target.endpoints().unwrap().wait.as_secs()))
             .collect();
-        assert_eq!(runs, [(Some(333), 7), (Some(333), 7), (Some(333), 0)]);
+        let (caps, waits): (Vec<_>, Vec<_>) =
+            runs.into_iter().map(|(cap, wait)| (cap.unwrap(), wait)).unzip();
+        // Most operations of cas-register fail, so it needs more than register.
+        assert!(caps[1] > caps[0] && (997..=1000).contains(&caps.iter().sum::<u64>()), "{caps:?}");
+        assert_eq!(waits, [7, 7, 0]);
         assert!(plan(3, None, false).suite(&options("2"), 1).is_err());
     }
 }

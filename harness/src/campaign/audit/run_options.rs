@@ -18,7 +18,7 @@ pub(super) enum Sharing {
     Deadline(&'static str, Option<&'static str>),
     /// Only the runs that start first get it, so that the audit waits once.
     First,
-    /// It caps the whole audit, in this unit: every run gets an equal part.
+    /// It caps the whole audit, in this unit: every run gets a part, by its need.
     Cap(&'static str),
 }
 
@@ -95,7 +95,7 @@ impl Args for RunOptions {
             match sharing {
                 Sharing::Cap(unit) => argument
                     .help(format!(
-                        "At most this many {unit} in the whole audit, divided equally among its runs"
+                        "At most this many {unit} in the whole audit, divided among its runs by their needs"
                     ))
                     .long_help(None),
                 Sharing::Same | Sharing::Deadline(..) | Sharing::First => argument,

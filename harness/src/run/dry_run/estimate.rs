@@ -8,10 +8,14 @@ use growler_workloads::workload::Mode;
 use crate::clock::nanoseconds;
 use crate::run::faults;
 use crate::run::load::{noise, surge};
+use crate::run::shape::is_remote;
 use crate::spec::TestSpec;
 
 /// The latency that is assumed without `--rate`.
 pub(super) const LATENCY: Duration = Duration::from_millis(5);
+
+/// In the order of a load's caps.
+pub(crate) const CAP_FLAGS: [&str; 3] = ["--max-requests", "--max-write-units", "--max-read-units"];
 
 /// The canary's requests and the probes of a simple workload.
 const SET_UP: Spending = spending(12.0, 7.0, 1.0, 4.0);
@@ -35,19 +39,29 @@ pub(super) fn operations(spec: &TestSpec) -> f64 {
 pub(super) fn estimate(spec: &TestSpec) -> (Spending, String) {
     let load = &spec.load;
     let limit = match load.rate {
-        Some(rate) => format!("--rate {rate}"),
+        Some(rate) => format!("--rate {}", (rate * 1000.0).round() / 1000.0),
         None => format!("assuming a latency of {LATENCY:?}; limit them with --rate"),
     };
-    let operations = operations(spec);
-    let Cost { per_operation, items, per_item, probes } = cost(spec, operations);
+    capped(uncapped(spec, operations(spec), load.time), limit, load.caps, "")
+}
+
+/// What a run is expected to spend if its load has so many operations in this time.
+pub(super) fn uncapped(spec: &TestSpec, operations: f64, time: Duration) -> Spending {
+    let Cost { per_operation, items, per_item, probes } = cost(spec, operations, time);
     let mut total = SET_UP.plus(operations, per_operation).plus(items, per_item);
     total = total.plus(noise::requests(spec), spending(1.0, 0.5, 0.0, 0.5));
     if spec.target.access().is_some_and(|access| access.table.is_some()) {
         total = total.plus(items, spending(1.0, 1.0, 0.0, 0.0));
-    } else if load.caps[1].or(load.caps[2]).is_none() {
+    } else if spec.load.caps[1].or(spec.load.caps[2]).is_none() {
         total = total.plus(1.0, probes);
     }
-    capped(total, limit, load.caps, "")
+    total
+}
+
+/// Whether a cap is expected to end the load before this time.
+pub(super) fn is_cut_before(spec: &TestSpec, time: Duration) -> bool {
+    let total = uncapped(spec, rate(spec) * time.as_secs_f64(), time);
+    capped(total, String::new(), spec.load.caps, "").0.requests < total.requests
 }
 
 /// What an hour of such runs, one after the other, is expected to spend under these hourly caps.
@@ -58,10 +72,9 @@ pub(super) fn per_hour(window: &TestSpec, caps: [Option<u64>; 3]) -> (Spending, 
 
 /// Scales the spending down to the tightest cap, whose flag then replaces `limit`.
 fn capped(total: Spending, mut limit: String, caps: [Option<u64>; 3], suffix: &str) -> (Spending, String) {
-    let flags = ["--max-requests", "--max-write-units", "--max-read-units"];
     let uncapped = [total.requests, total.writes + total.failed, total.reads];
     let mut fraction = 1.0;
-    for ((cap, flag), uncapped) in caps.into_iter().zip(flags).zip(uncapped) {
+    for ((cap, flag), uncapped) in caps.into_iter().zip(CAP_FLAGS).zip(uncapped) {
         if let Some(cap) = cap.filter(|cap| (*cap as f64) < fraction * uncapped) {
             (fraction, limit) = (cap as f64 / uncapped, format!("{flag}{suffix} {cap}"));
         }
@@ -70,16 +83,17 @@ fn capped(total: Spending, mut limit: String, caps: [Option<u64>; 3], suffix: &s
 }
 
 /// Nothing for a workload that is not built in: it does not use growler's DynamoDB client.
-fn cost(spec: &TestSpec, operations: f64) -> Cost {
+fn cost(spec: &TestSpec, operations: f64, time: Duration) -> Cost {
     let load = Load {
         mode: Mode::of(&spec.promise),
         operations,
-        seconds: spec.load.time.as_secs_f64(),
+        seconds: time.as_secs_f64(),
         keys: spec.load.keys as f64,
         ops_per_key: spec.load.ops_per_key as f64,
         clients: spec.load.concurrency as f64,
         nodes: spec.target.nodes().len() as u64,
         regions: spec.target.region_count().max(1) as f64,
+        is_remote: is_remote(spec),
     };
     descriptor(spec.workload.name).map(|workload| (workload.cost)(&load)).unwrap_or_default()
 }

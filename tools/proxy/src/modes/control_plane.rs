@@ -96,6 +96,76 @@ impl Mode for SlowIndex {
     }
 }
 
+/// Point-in-time recovery cannot be enabled soon after a table's creation.
+pub(super) struct SlowRecovery {
+    takes: Duration,
+    created: Mutex<HashMap<String, Instant>>,
+}
+
+impl SlowRecovery {
+    pub(super) fn new(takes: Duration) -> Self {
+        Self { takes, created: Mutex::default() }
+    }
+}
+
+#[async_trait]
+impl Mode for SlowRecovery {
+    async fn handle(&self, request: Request, next: Next<'_>) -> Reply {
+        let table = request.text("TableName");
+        if request.is("CreateTable") {
+            self.created.lock().insert(table.to_owned(), Instant::now());
+        }
+        let is_new = self.created.lock().get(table).is_some_and(|since| since.elapsed() < self.takes);
+        if is_new && request.is("UpdateContinuousBackups") {
+            return Err(error("ContinuousBackupsUnavailableException", "backups are still being enabled"));
+        }
+        next.send(request).await
+    }
+}
+
+/// A table that seeded a replica cannot be deleted while that is being deleted. The proxy sees only the seed's region, so the
+/// replica's deletion is taken to begin with the first attempt to delete the seed.
+pub(super) struct SlowReplica {
+    takes: Duration,
+    /// By table: the replica's region, and when its deletion began.
+    seeds: Mutex<HashMap<String, (Value, Option<Instant>)>>,
+}
+
+impl SlowReplica {
+    pub(super) fn new(takes: Duration) -> Self {
+        Self { takes, seeds: Mutex::default() }
+    }
+
+    /// The region of the replica that is being deleted.
+    fn deleting(&self, request: &Request) -> Option<Value> {
+        let (mut seeds, table) = (self.seeds.lock(), request.text("TableName"));
+        if let Some(region) = request.body.pointer("/ReplicaUpdates/0/Create/RegionName") {
+            seeds.insert(table.to_owned(), (region.clone(), None));
+        }
+        let (region, began) = seeds.get_mut(table)?;
+        if request.is("DeleteTable") {
+            began.get_or_insert_with(Instant::now);
+        }
+        began.filter(|began| began.elapsed() < self.takes).map(|_| region.clone())
+    }
+}
+
+#[async_trait]
+impl Mode for SlowReplica {
+    async fn handle(&self, request: Request, next: Next<'_>) -> Reply {
+        let Some(region) = self.deleting(&request) else { return next.send(request).await };
+        if request.is("DeleteTable") {
+            return Err(error("ValidationException", "the table was a source region in the last 24 hours"));
+        }
+        let is_description = request.is("DescribeTable");
+        let mut response = next.send(request).await?;
+        if is_description {
+            response["Table"]["Replicas"] = json!([{"RegionName": region, "ReplicaStatus": "DELETING"}]);
+        }
+        Ok(response)
+    }
+}
+
 /// DynamoDB may take days to delete an expired item, and Alternator a day: longer than any run. So TTL is accepted and reported,
 /// but never enabled on the server.
 #[derive(Default)]

@@ -72,12 +72,13 @@ impl IndexGenerator {
         deadline: Deadline,
     ) -> Self {
         let has_global = features.has(Feature::GlobalIndex);
+        let adds_index = has_global && features.has(Feature::AddedIndex);
         Self {
             table,
             rng: ChaCha8Rng::seed_from_u64(!shape.seed),
             has_local: features.has(Feature::LocalIndex),
             globals: Vec::from_iter(has_global.then(|| (GLOBAL.name, CatchUp::new(deadline.wait, false)))),
-            backfill: if has_global { Backfill::Unscheduled } else { Backfill::Over },
+            backfill: if adds_index { Backfill::Unscheduled } else { Backfill::Over },
             may_be_added: false,
             deadline,
             phase: Phase::Load,
@@ -225,6 +226,20 @@ mod tests {
             }
         }
         reads
+    }
+
+    #[test]
+    fn an_index_is_added_to_a_remote_table_only_in_a_long_run() {
+        for (is_remote, minutes, expected) in [(false, 1, true), (true, 19, false), (true, 20, true)] {
+            let duration = Duration::from_secs(60 * minutes);
+            let options = crate::workload::Options { is_remote, duration, ..Default::default() };
+            let mut generator = crate::create_with("index", &shape(), &options).unwrap().generator();
+            let is_added = (0..10).any(|second| {
+                let context = Context { time: Duration::from_secs(second), client: 0, nodes: 1 };
+                matches!(generator.next(&context), Next::Op(op) if op.f == INDEX_STATUS)
+            });
+            assert_eq!(is_added, expected, "{is_remote} {minutes}");
+        }
     }
 
     #[test]

@@ -32,6 +32,7 @@ pub(crate) static RW_REGISTER: Descriptor = Descriptor {
     tables: TableKind::Plain { carries_keys: false },
     actions: &["BatchGetItem", "ConditionCheckItem", "Query"],
     cost: |load| Cost::new(spending(1.17, 2.0, 0.5, 1.8), 48.0, load.final_read(0.17, 2.0)),
+    contribution: Contribution { ok: 1.1, contended: 0.01 },
     audit: Some(Audited {
         position: 14,
         statement: "a transaction's conditions are true when it commits",
@@ -73,6 +74,7 @@ pub(crate) static LONG_FORK: Descriptor = Descriptor {
     tables: TableKind::Plain { carries_keys: false },
     actions: &[],
     cost: |load| Cost::new(spending(1.0, 0.63, 0.0, 9.0), load.operations / 2.0, load.final_read(0.04, 2.0)),
+    contribution: Contribution { ok: 0.8, contended: 0.0 },
     audit: Some(Audited {
         position: 13,
         statement: "all transactional reads see writes in the same order",

@@ -49,6 +49,7 @@ pub(crate) static NOISY_NEIGHBOUR: Descriptor = Descriptor {
     tables: TableKind::Neighbours,
     actions: &[],
     cost: register_cost,
+    contribution: Contribution { ok: 1.0, contended: 0.3 },
     audit: None,
     external: None,
 };

@@ -45,6 +45,7 @@ pub(crate) static GLOBAL_TABLE_STRONG: Descriptor = Descriptor {
     tables: TableKind::StrongGlobal,
     actions: Replicated::ACTIONS,
     cost: conditional_cost,
+    contribution: Contribution { ok: 0.33, contended: 0.14 },
     audit: Some(Audited {
         position: 19,
         statement: "with multi-region strong consistency, an item is linearizable across regions",

@@ -17,6 +17,8 @@ pub(crate) struct Profile {
     pub(crate) name: String,
     /// None if neither file has the profile.
     settings: Option<BTreeMap<String, String>>,
+    /// Whether its access key is from the credentials file, which the AWS CLI ranks above the configuration file.
+    pub(crate) has_key_in_credentials_file: bool,
 }
 
 impl ProfileFiles {
@@ -51,7 +53,11 @@ impl ProfileFiles {
         let in_config = [prefixed.as_str(), "default"];
         let in_config = &in_config[..if self.name == "default" { 2 } else { 1 }];
         let mut settings: Option<BTreeMap<_, _>> = None;
-        for (file, sections) in [(&self.config, in_config), (&self.credentials, &[self.name.as_str()][..])] {
+        let mut has_key_in_credentials_file = false;
+        let in_credentials = &[self.name.as_str()][..];
+        for (file, sections, is_credentials_file) in
+            [(&self.config, in_config, false), (&self.credentials, in_credentials, true)]
+        {
             let Some(path) = file else { continue };
             let text = match std::fs::read(path) {
                 Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
@@ -59,10 +65,11 @@ impl ProfileFiles {
                 Err(e) => return Err((path.clone(), e)),
             };
             for found in sections.iter().filter_map(|section| section_of(&text, section)) {
+                has_key_in_credentials_file |= is_credentials_file && found.contains_key("aws_access_key_id");
                 settings.get_or_insert_default().extend(found);
             }
         }
-        Ok(Profile { name: self.name.clone(), settings })
+        Ok(Profile { name: self.name.clone(), settings, has_key_in_credentials_file })
     }
 }
 

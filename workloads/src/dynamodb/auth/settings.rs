@@ -20,6 +20,9 @@ use crate::dynamodb::transport::tls::read_roots;
 /// Settings of a profile that the CLI prefers to its static keys.
 const BEFORE_KEYS: [&str; 3] = ["role_arn", "sso_session", "sso_start_url"];
 
+/// Settings that the CLI prefers to static keys in the configuration file, but not to those in the credentials file.
+const BEFORE_CONFIG_KEYS: [&str; 2] = ["credential_process", "login_session"];
+
 /// The AWS settings for a set of endpoints. Resolving them starts no process and sends nothing.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
@@ -125,7 +128,10 @@ fn origin(
     let prefers_cli = BEFORE_KEYS.iter().any(|key| profile.get(key).is_some())
         || (option.is_none() && get("AWS_WEB_IDENTITY_TOKEN_FILE").is_some());
     // Keys beside `role_arn` are those that assume the role, and may belong to another account.
-    let keys = profile_keys(profile)?.filter(|_| !may_call_cli || profile.get("role_arn").is_none());
+    let is_role = profile.get("role_arn").is_some();
+    let are_keys_outranked = !profile.has_key_in_credentials_file
+        && BEFORE_CONFIG_KEYS.iter().any(|key| profile.get(key).is_some());
+    let keys = if may_call_cli && (is_role || are_keys_outranked) { None } else { profile_keys(profile)? };
     match (keys, cli) {
         (Some(_), Some(cli)) if prefers_cli => Ok(Origin::Cli(cli)),
         (Some(keys), _) => Ok(Origin::Keys(
@@ -136,7 +142,7 @@ fn origin(
         (None, None) if !may_call_cli => Ok(Origin::Keys(Identity::dummy(region.to_owned()), None)),
         (None, None) => Err(SettingsError::Invalid(format!(
             "no AWS credentials{}: install the AWS CLI version 2 (`aws` is not in PATH), which growler needs for \
-             single sign-on, roles and other temporary credentials; or {}put static keys under [{}] in {}",
+             single sign-on, roles, credential_process and other temporary credentials; or {}put static keys under [{}] in {}",
             remote.map(|endpoint| format!(" for {}", endpoint.url)).unwrap_or_default(),
             if option.is_none() { "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or " } else { "" },
             profile.name,
@@ -188,7 +194,11 @@ mod tests {
         [profile static]\naws_access_key_id = a\naws_secret_access_key = b\nregion = sa-east-1\n\
         [profile sso]\nsso_session = work\n\
         [profile synced]\nsso_session = work\naws_access_key_id = a\naws_secret_access_key = b\n\
-        [profile role]\nrole_arn = arn\naws_access_key_id = a\naws_secret_access_key = b\n";
+        [profile role]\nrole_arn = arn\naws_access_key_id = a\naws_secret_access_key = b\n\
+        [profile process]\ncredential_process = p\naws_access_key_id = a\naws_secret_access_key = b\n\
+        [profile login]\nlogin_session = s\naws_access_key_id = a\naws_secret_access_key = b\n\
+        [profile split]\ncredential_process = p\n";
+    const CREDENTIALS: &str = "[split]\naws_access_key_id = a\naws_secret_access_key = b\n";
 
     /// Resolves with `CONFIG`, and with an `aws` in `PATH` that is never run.
     fn resolve(
@@ -202,8 +212,13 @@ mod tests {
         std::fs::write(&cli, "").unwrap();
         std::fs::set_permissions(&cli, std::fs::Permissions::from_mode(0o755)).unwrap();
         std::fs::write(&config, CONFIG).unwrap();
-        let defaults =
-            [("PATH", folder.path().to_str().unwrap()), ("AWS_CONFIG_FILE", config.to_str().unwrap())];
+        let credentials = folder.path().join("credentials");
+        std::fs::write(&credentials, CREDENTIALS).unwrap();
+        let defaults = [
+            ("PATH", folder.path().to_str().unwrap()),
+            ("AWS_CONFIG_FILE", config.to_str().unwrap()),
+            ("AWS_SHARED_CREDENTIALS_FILE", credentials.to_str().unwrap()),
+        ];
         let get =
             |name: &str| variables.iter().chain(&defaults).find(|v| v.0 == name).map(|v| v.1.to_owned());
         let endpoint = Endpoint { name: "n1".into(), url: url.into(), connect_to: None };
@@ -222,6 +237,12 @@ mod tests {
             (&[], AWS, None, "CLI"),
             (&[], AWS, Some("role"), "CLI"),
             (&[], AWS, Some("synced"), "CLI"),
+            (&[], AWS, Some("process"), "CLI"),
+            (&[], LOCAL, Some("process"), "CLI"),
+            (&[("AWS_PROFILE", "process")], AWS, None, "CLI"),
+            (&[NO_CLI], AWS, Some("process"), "`aws` is not in PATH"),
+            (&[], AWS, Some("login"), "CLI"),
+            (&[], AWS, Some("split"), "profile split"),
             (&[NO_CLI], AWS, Some("synced"), "profile synced"),
             (&[NO_CLI], AWS, Some("role"), "`aws` is not in PATH"),
             (&[NO_CLI], AWS, None, "`aws` is not in PATH"),

@@ -1,0 +1,47 @@
+//! Runs against a control plane that is as slow as AWS's, and under the policy that they print.
+
+use serde_json::Value;
+
+use super::{Proxy, Service, proxy_options};
+use crate::support::{code, run, stdout};
+
+#[test]
+fn enabling_recovery_obeys_the_table_wait() {
+    let service = Service::start("--mode slow-recovery=600");
+    let output = service.test("--workload restore --restore-tolerance 1s --time 6s --table-wait 2s");
+    service.assert_ended(&output, 4);
+    assert!(stdout(&output).contains("UpdateContinuousBackups within 2s"), "{output:?}");
+}
+
+#[test]
+fn a_short_remote_run_adds_no_index_and_says_so() {
+    let service = Service::start("--mode slow-index=600");
+    let output = service.test("--workload index --allow-remote --time 5s --rate 50 --table-wait 5s");
+    service.assert_ended(&output, 0);
+    assert!(stdout(&output).contains("index that is added under load (AWS needs"), "{output:?}");
+}
+
+#[test]
+fn the_printed_clean_command_works_under_the_printed_policy() {
+    let service = Service::start("");
+    let under = |actions: &[&str]| {
+        let options = proxy_options(service.store.url(), &format!("--mode iam={}", actions.join("+")));
+        service.runtime.block_on(Proxy::start(&options)).unwrap()
+    };
+    let said = stdout(&service.test("--dry-run"));
+    let policy: Value =
+        serde_json::from_str(&said[said.find('{').unwrap()..=said.rfind('}').unwrap()]).unwrap();
+    let actions =
+        policy["Statement"].as_array().unwrap().iter().flat_map(|one| one["Action"].as_array().unwrap());
+    let mut actions: Vec<_> =
+        actions.map(|one| one.as_str().unwrap().trim_start_matches("dynamodb:")).collect();
+    let allowing = under(&actions);
+    actions.retain(|action| *action != "DeleteTable");
+    let (denying, out) = (under(&actions), service.out.path().to_str().unwrap());
+    let said =
+        stdout(&run(&["test", "--endpoint", denying.url(), "--time", "1s", "--rate", "20", "--out", out]));
+    let (_, command) = said.lines().find_map(|line| line.split_once("; to clean up: growler ")).unwrap();
+    let command = format!("{} --watch 10ms", command.replace(denying.url(), allowing.url()));
+    let cleaned = run(&Vec::from_iter(command.split_whitespace()));
+    assert_eq!((code(cleaned.status), service.store.tables()), (0, vec![]), "{cleaned:?}");
+}
