@@ -5,7 +5,7 @@ use growler_checker::anomaly::admits;
 use growler_checker::history::{Event, EventType, Number, Process, pair};
 use growler_results::objective::{Assessment, Objective, Status};
 use growler_results::plan::PlanFile;
-use growler_results::verdict::{OpCounts, RunEnd};
+use growler_results::verdict::OpCounts;
 use growler_results::{Judgement, Results, TestFile, Verdict};
 use serde_json::{Value, json};
 
