@@ -60,7 +60,8 @@ def run(command: list[str], summary: Path) -> tuple[int, list[str]]:
     """Returns the exit code and the last lines of output. Passes signals on, so that a cancelled run cleans up."""
     environment = {**os.environ, "GITHUB_STEP_SUMMARY": str(summary)}
     child = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True)
-    for number in (signal.SIGINT, signal.SIGTERM):
+    hangup = () if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN else (signal.SIGHUP,)
+    for number in (signal.SIGINT, signal.SIGTERM, *hangup):
         signal.signal(number, lambda received, _: child.send_signal(received))
     tail: collections.deque[str] = collections.deque(maxlen=10)
     for line in child.stdout or ():

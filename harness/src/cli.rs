@@ -34,7 +34,7 @@ use inspect::{compare, export, report, repro, runs};
 /// concurrent clients while it partitions, kills, pauses and clock-skews the nodes, checks the recorded
 /// history for linearizability, and writes a report.
 #[derive(Debug, Parser)]
-#[command(name = "growler", version, max_term_width = 100, after_help = EXIT_CODES)]
+#[command(name = "growler", version = VERSION, max_term_width = 100, after_help = EXIT_CODES)]
 pub(crate) struct Cli {
     /// Print more detail (-v, -vv, -vvv)
     #[arg(short, long, action = clap::ArgAction::Count, global = true)]
@@ -48,6 +48,8 @@ pub(crate) struct Cli {
     #[command(subcommand)]
     command: Command,
 }
+
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (build ", env!("GROWLER_BUILD"), ")");
 
 const EXIT_CODES: &str = "Exit codes: 0 pass, 1 violation, 2 unknown, 3 vacuous, 4 environment, 130 interrupted, 254 usage, \
      255 internal error";

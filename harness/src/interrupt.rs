@@ -1,9 +1,11 @@
-//! Ctrl-C and SIGTERM.
+//! Ctrl-C, SIGTERM and SIGHUP.
 //!
 //! The first one ends the run in order: faults are healed, tables and processes removed, and what was
 //! recorded is checked. The second one gives up on everything that may take time (waiting for answers,
 //! removing tables, checking), but still heals and stops what growler started. The third ends the process
 //! at once; the nodes die with it.
+//!
+//! SIGHUP counts only as a first one, because a closing terminal may send it twice. Under `nohup` it stays ignored.
 //!
 //! A cluster's own condition (`halt-when`) ends a run like the first one.
 
@@ -26,6 +28,14 @@ impl Interrupt {
         let mut interrupts = signal(SignalKind::interrupt())?;
         let mut terminates = signal(SignalKind::terminate())?;
         let count = Arc::new(watch::Sender::new(0_u8));
+        if !is_hangup_ignored() {
+            let (mut hangups, sender) = (signal(SignalKind::hangup())?, Arc::clone(&count));
+            tokio::spawn(async move {
+                if hangups.recv().await.is_some() {
+                    sender.send_modify(|n| *n = (*n).max(1));
+                }
+            });
+        }
         let sender = Arc::clone(&count);
         tokio::spawn(async move {
             loop {
@@ -74,4 +84,13 @@ impl Interrupt {
         // It cannot fail: the sender is here.
         let _ = self.count.subscribe().wait_for(|n| *n >= level).await;
     }
+}
+
+/// Whether this process was started with SIGHUP ignored. Asking `sigaction` would need `unsafe`.
+fn is_hangup_ignored() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask =
+        status.lines().find_map(|line| u128::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    // SIGHUP is signal 1, the lowest bit.
+    mask.is_some_and(|mask| mask & 1 == 1)
 }

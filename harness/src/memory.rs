@@ -137,6 +137,7 @@ pub(crate) fn no_thread(error: &std::io::Error) -> String {
 
 /// Reads `500MB`, `1.5GiB` or `2g`. A single letter is a power of 1024, as in Docker and Java.
 pub(crate) fn size(text: &str) -> Result<u64, String> {
+    growler_results::internal::values::check_commas(text)?;
     let bytes = || {
         let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
         let unit = unit.to_ascii_lowercase();
@@ -147,7 +148,7 @@ pub(crate) fn size(text: &str) -> Result<u64, String> {
             "" | "i" | "ib" => 1024.0,
             _ => return None,
         };
-        Some((number.trim().parse::<f64>().ok()? * base.powi(power)) as u64)
+        Some((growler_results::internal::values::number(number)? * base.powi(power)) as u64)
     };
     bytes().filter(|&bytes| bytes > 0).ok_or_else(|| "expected a size such as 500MB or 4GiB".to_owned())
 }

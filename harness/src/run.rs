@@ -45,13 +45,14 @@ use growler_results::verdict::Crash;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use driver::try_client;
+pub(crate) use dry_run::on_aws;
 pub(crate) use dry_run::{CAP_FLAGS, Need, cap_advice, shortfall};
 pub(crate) use dry_run::{hourly_outlook, memory_warning, outlook, outlook_of_all};
 pub(crate) use end::Finished;
 pub(crate) use health::Listener;
 pub use load::{Counters, Load, Mode};
 use recording::description;
-pub(crate) use recording::description::{arguments, storable};
+pub(crate) use recording::description::{BUILD, arguments, storable, versions};
 pub(crate) use recording::marks::{Mark, Part, tell};
 pub(crate) use window::{Session, Unchecked, check_window};
 

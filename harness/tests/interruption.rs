@@ -1,8 +1,11 @@
 //! Ctrl-C in every phase, once and twice, and `kill -9` of the harness: nothing is left behind, nothing that
 //! was recorded is lost, and the next run works.
 
+use std::process::Command;
+
 use nix::sys::signal::Signal;
 
+use crate::support::store::Store;
 use crate::support::{
     Running, SHORT, children_of, code, eventually, exists, json, latest, run, state_of, stderr,
 };
@@ -88,4 +91,36 @@ fn a_killed_harness_leaves_a_history_that_can_be_checked_and_no_process() {
     assert_eq!(verdict["checks"]["linearizable"]["valid"], true, "{verdict}");
     let next = run(&[&["test", "--faults", "none", "--out", dir], &SHORT[..]].concat());
     assert_eq!(code(next.status), 0, "the next run: {}", stderr(&next));
+}
+
+#[test]
+fn a_hangup_cleans_up_even_if_it_comes_again() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    let dir = out.path().to_str().unwrap();
+    let mut command = Command::new("env");
+    command.args(["--default-signal=HUP", env!("CARGO_BIN_EXE_growler"), "test", "--endpoint", store.url()]);
+    command.args(["--rate", "20", "--time", "10m", "--out", dir]).env_remove("GITHUB_STEP_SUMMARY");
+    let mut running = Running::of(command);
+    running.wait_for_line("main");
+    eventually("the run ends", || {
+        running.signal(Signal::SIGHUP);
+        !exists(running.pid())
+    });
+    let (status, said) = running.wait();
+    assert_eq!(code(status), 130, "{said:#?}");
+    assert_eq!(json(&latest(out.path()).join("results.json"))["verdict"], "interrupted");
+    assert_eq!(store.tables(), [""; 0]);
+}
+
+#[test]
+fn an_ignored_hangup_stays_ignored() {
+    let out = tempfile::tempdir().unwrap();
+    let mut command = Command::new("nohup");
+    command.args([env!("CARGO_BIN_EXE_growler"), "test", "--nodes", "1", "--faults", "none"]).args(SHORT);
+    command.args(["--min-sensitivity", "0", "--out"]).arg(out.path()).env_remove("GITHUB_STEP_SUMMARY");
+    let mut running = Running::of(command);
+    running.wait_for_line("warm-up");
+    running.signal(Signal::SIGHUP);
+    let (status, said) = running.wait();
+    assert_eq!(code(status), 0, "{said:#?}");
 }

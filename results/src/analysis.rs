@@ -2,5 +2,6 @@
 
 pub mod availability;
 pub(crate) mod finding_context;
+mod limit;
 pub mod objective;
 pub mod performance;

@@ -71,5 +71,6 @@ pub use compat::operations;
 pub mod internal {
     pub use crate::formats::broadcast::broadcast_as_set;
     pub use crate::repro::suite::SuiteRepro;
+    pub use crate::text::values;
     pub use crate::verdict::input::VerdictInput;
 }

@@ -3,6 +3,7 @@
 use std::io;
 
 pub mod secrets;
+pub mod values;
 pub mod visible;
 pub(crate) mod words;
 

@@ -12,10 +12,12 @@
 //! from the suite's one verdict.
 //!
 //! [`shard`] divides the runs among machines, and [`mod@merge`] joins their results. [`mod@resume`] finds a suite that
-//! was cut short, and [`salvage`] the results that it did not record. A failed run is never repeated.
+//! was cut short, and [`salvage`] the results that it did not record. A failed run is repeated only on `--resume`, and
+//! only if its environment failed.
 
 mod arguments;
 pub(super) mod child;
+mod dry_run;
 mod file;
 mod matrix;
 mod merge;
@@ -35,14 +37,25 @@ use anyhow::{Context, anyhow};
 use growler_results::Results;
 use growler_results::suite::{Row, Run, Shard, SuiteFile};
 
+pub(crate) use dry_run::outlook;
 pub(crate) use file::Seeds;
 pub(crate) use merge::merge;
 pub(crate) use reports::Reports;
 pub(crate) use run::run;
 
+use self::matrix::FlatOptions;
 use crate::spec::{Arguments, TestSpec};
 
 const BYTES_MAX: u64 = 1 << 20;
+
+/// What the command line sets instead of the file.
+#[derive(Debug, Default)]
+pub(crate) struct Overrides {
+    pub(crate) seeds: Option<Seeds>,
+    pub(crate) parallel: Option<usize>,
+    /// Options of every row, by their long names.
+    pub(crate) options: FlatOptions,
+}
 
 /// A suite that is ready to run: every row of it has been checked.
 #[derive(Debug)]
@@ -84,17 +97,17 @@ impl Ready {
 /// The first mistake in the file, with its line.
 pub fn rows_of_suite(text: &str) -> anyhow::Result<usize> {
     let file = file::File::parse("suite", text)?;
-    Ok(matrix::rows(&file, "suite", text, file.seeds.0.len())?.len())
+    Ok(matrix::rows(&file, "suite", text, file.seeds.0.len(), &FlatOptions::new())?.len())
 }
 
 /// Reads a suite's file, and [`parse`]s it.
-pub(crate) fn read(path: &Path, seeds: Option<Seeds>, parallel: Option<usize>) -> anyhow::Result<Ready> {
+pub(crate) fn read(path: &Path, overrides: Overrides) -> anyhow::Result<Ready> {
     let name = path.display().to_string();
     let mut text = String::new();
     let file = File::open(path).with_context(|| name.clone())?;
     file.take(BYTES_MAX + 1).read_to_string(&mut text).with_context(|| name.clone())?;
     anyhow::ensure!(text.len() as u64 <= BYTES_MAX, "{name}: a suite file cannot exceed 1 MiB");
-    parse(&name, &text, seeds, parallel)
+    parse_with(&name, &text, overrides)
 }
 
 /// Parses a suite's file, and checks every row. `seeds` and `parallel` override the file's. The error is the first mistake,
@@ -105,9 +118,14 @@ pub(crate) fn parse(
     seeds: Option<Seeds>,
     parallel: Option<usize>,
 ) -> anyhow::Result<Ready> {
+    parse_with(name, text, Overrides { seeds, parallel, ..Overrides::default() })
+}
+
+fn parse_with(name: &str, text: &str, overrides: Overrides) -> anyhow::Result<Ready> {
+    let Overrides { seeds, parallel, options } = overrides;
     let file = file::File::parse(name, text)?;
     let seeds = seeds.unwrap_or_else(|| file.seeds.clone()).0;
-    let rows = matrix::rows(&file, name, text, seeds.len())?;
+    let rows = matrix::rows(&file, name, text, seeds.len(), &options)?;
     let mut arguments = Vec::new();
     for row in &rows {
         let checked = arguments::checked(row, &seeds);
@@ -118,7 +136,7 @@ pub(crate) fn parse(
         name: file.name.get_ref().clone(),
         // With `--resume`, the command would repeat nothing.
         command: crate::run::arguments().into_iter().filter(|argument| argument != "--resume").collect(),
-        versions: [("growler".to_owned(), env!("CARGO_PKG_VERSION").to_owned())].into(),
+        versions: crate::run::versions(),
         parallel: parallel.unwrap_or(file.parallel),
         rows: rows.into_iter().map(|row| Row { runs: runs(), ..row.record }).collect(),
         seeds,

@@ -73,14 +73,16 @@ pub(crate) struct CheckCommand {
 
     /// Report this known anomaly without failing [default: as in the run]
     #[arg(long, value_name = "NAME")]
+    #[arg(value_delimiter = ',', value_parser = crate::spec::listed_name())]
     allow: Vec<String>,
 
     /// Pass only if one of these anomalies is found, and no other [default: as in the run]
     #[arg(long, value_name = "NAME")]
+    #[arg(value_delimiter = ',', value_parser = crate::spec::listed_name())]
     expect: Vec<String>,
 
     /// Fail unless this objective is met, e.g. 'read.p99<10ms' (repeatable) [default: as in the run]
-    #[arg(long, value_name = "OBJECTIVE")]
+    #[arg(long, value_name = "OBJECTIVE", value_parser = crate::spec::objective)]
     slo: Vec<Objective>,
 
     /// Order events by `lines` or by `time` [default: lines; a history whose times contradict them is

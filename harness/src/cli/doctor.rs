@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use clap::Args;
 use growler_nemesis::doctor::Finding;
@@ -15,8 +16,8 @@ use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::mechanism::Mechanism;
 use crate::run::try_client;
-use crate::spec::{ClusterFile, key_value};
-use crate::supported_workloads::{Offer, offers};
+use crate::spec::{ClusterFile, duration, key_value};
+use crate::supported_workloads::{Offer, Survey, survey};
 use crate::target::{OwnCluster, Trial, enter_namespaces};
 
 const LOAD: &str = "A run sends requests as fast as the server responds; limit them with --rate, --max-requests, \
@@ -40,6 +41,10 @@ pub(crate) struct DoctorCommand {
     /// Use this existing table instead of creating tables, like `growler test --table`
     #[arg(long, value_name = "NAME", requires = "endpoint")]
     table: Option<String>,
+
+    /// Give up on the endpoint after this long [default: 3m, or 20m if it is not on this machine]
+    #[arg(long, value_name = "TIME", value_parser = duration, requires = "endpoint")]
+    deadline: Option<Duration>,
 
     /// Start this cluster and its client, inject each supported fault once and report which work
     #[arg(long, value_name = "FILE.toml", conflicts_with = "endpoint", group = "theirs")]
@@ -194,7 +199,8 @@ impl DoctorCommand {
     async fn ask(&self, url: &str) -> Result<Verdict, CommandError> {
         let interrupt = Interrupt::install().environment()?;
         let client = self.access.client(&[url.to_owned()]).await?;
-        let found = offers(&client, url, self.table.as_deref(), &interrupt).await;
+        let Survey { offers: found, untried } =
+            survey(&client, url, self.table.as_deref(), self.deadline, &interrupt).await;
         if let Some(Offer { answer: Err(e @ SetUpError::Unreachable { .. }), .. }) = found.last() {
             return Err(anyhow::anyhow!("{e}")).environment();
         }
@@ -204,6 +210,13 @@ impl DoctorCommand {
         } else {
             found.iter().for_each(|offer| super::print_lines(lines(offer)));
             self.needs(url, &found);
+        }
+        if !untried.is_empty() && !interrupt.requested() {
+            let untried = untried.join(", ");
+            return Err(anyhow::anyhow!(
+                "the deadline passed without an answer for {untried}; --deadline waits longer"
+            ))
+            .environment();
         }
         Ok(match found.iter().any(|offer| offer.answer.is_ok()) {
             _ if interrupt.requested() => Verdict::Interrupted,

@@ -75,6 +75,7 @@ pub(crate) struct StoreCommand {
 
     /// Enable a planted bug (repeatable); see `growler list bugs`
     #[arg(long, value_name = "NAME")]
+    #[arg(value_delimiter = ',', value_parser = crate::spec::listed_name())]
     bug: Vec<String>,
 }
 

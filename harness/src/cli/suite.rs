@@ -8,7 +8,7 @@ use growler_results::schema::Versioned;
 use growler_results::suite::{Shard, SuiteFile, table};
 use growler_results::verdict::Verdict;
 
-use crate::campaign::suite::{self, Reports, Seeds};
+use crate::campaign::suite::{self, Overrides, Reports, Seeds};
 use crate::error::{Blame, CommandError};
 use crate::terminal;
 
@@ -35,6 +35,18 @@ pub(crate) struct SuiteCommand {
     #[arg(long)]
     resume: bool,
 
+    /// Test this endpoint in every row, instead of the file's (repeatable)
+    #[arg(long, value_name = "URL")]
+    endpoint: Vec<String>,
+
+    /// Allow an --endpoint that is not on this machine
+    #[arg(long, requires = "endpoint")]
+    allow_remote: bool,
+
+    /// Check the file, and print its runs and their estimated cost without running them
+    #[arg(long, conflicts_with = "resume")]
+    dry_run: bool,
+
     /// Output directory
     #[arg(long, default_value = "runs", value_name = "DIR")]
     out: PathBuf,
@@ -49,9 +61,24 @@ impl SuiteCommand {
         if self.parallel == Some(0) {
             return Err(anyhow!("--parallel 0: at least one run at a time is needed")).usage();
         }
-        let mut ready = suite::read(&self.file, self.seeds, self.parallel).usage()?;
+        let mut overrides = Overrides { seeds: self.seeds, parallel: self.parallel, ..Overrides::default() };
+        if !self.endpoint.is_empty() {
+            overrides.options.insert("endpoint".to_owned(), self.endpoint.into());
+        }
+        if self.allow_remote {
+            overrides.options.insert("allow-remote".to_owned(), true.into());
+        }
+        let mut ready = suite::read(&self.file, overrides).usage()?;
         if let Some(shard) = self.shard {
             ready.keep_only(shard).internal()?;
+        }
+        if self.dry_run {
+            if self.json {
+                super::print_json(&Versioned::new(&ready.suite)).internal()?;
+            } else {
+                super::print_lines(suite::outlook(&ready)?);
+            }
+            return Ok(Verdict::Pass);
         }
         publish(suite::run(ready, &self.out, self.resume)?, self.json)
     }

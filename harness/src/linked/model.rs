@@ -104,7 +104,7 @@ impl CustomModel {
     /// Rejects names that growler would misread.
     pub(crate) fn validate(&self) -> anyhow::Result<()> {
         let Description { name, needs, .. } = *self.description;
-        if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c)) {
+        if name.is_empty() || !name.chars().all(|c| c.is_alphanumeric() || "-_".contains(c)) {
             bail!("a model cannot be called `{name}`: use letters, digits and hyphens");
         }
         let is_workload = growler_workloads::workloads().iter().any(|workload| workload.name == name);

@@ -139,7 +139,7 @@ fn tables(spec: &TestSpec, endpoints: &Endpoints) -> String {
 }
 
 /// What these runs would cost on AWS, and the permissions that they need there.
-fn on_aws(specs: &[TestSpec], endpoints: &Endpoints) -> Vec<String> {
+pub(crate) fn on_aws(specs: &[TestSpec], endpoints: &Endpoints) -> Vec<String> {
     let (mut total, mut limits) = (Spending::default(), BTreeSet::new());
     for (spending, limit) in specs.iter().map(estimate) {
         total = total.plus(1.0, spending);
@@ -171,6 +171,9 @@ fn price(Spending { writes, failed, reads, .. }: Spending) -> String {
 /// The planned faults: a line for each kind, or with `--verbose` for each fault.
 fn faults(spec: &TestSpec) -> Result<Vec<String>, CommandError> {
     let plan = super::faults::plan(spec, nanoseconds(spec.load.warm_up)).usage()?;
+    if let Some(lines) = super::faults::estimate(spec, &plan) {
+        return Ok(lines);
+    }
     let mut schedule = Vec::new();
     let mut kinds: BTreeMap<String, (usize, f64)> = BTreeMap::new();
     for fault in &plan.faults {

@@ -1,5 +1,7 @@
 //! Plans the faults of a run.
 
+use std::time::Duration;
+
 use growler_nemesis::cluster::Cluster;
 use growler_nemesis::internal::Property;
 use growler_nemesis::{Capability, Plan, PlanRequest};
@@ -13,9 +15,43 @@ use crate::spec::{Target, TestSpec, needs};
 /// The fraction of the main phase in which some fault should be active.
 const COVER: f64 = 0.4;
 
-/// The plan as far as it is known before the system is up: without a sequence of membership changes.
+/// The length of the main phase that [`plan`] covers, in minimum fault windows: about eight hours by default.
+const PREVIEW_WINDOWS: u32 = 20_000;
+
+/// A plan for this many times as long takes about a gigabyte.
+const SCALE_MAX: f64 = 100.0;
+
+/// The plan as far as it is known before the system is up: without a sequence of membership changes. For a very long run,
+/// it is the plan of one that is shorter by the factor [`scale`].
 pub(crate) fn plan(spec: &TestSpec, main_start_ns: u64) -> anyhow::Result<Plan> {
-    plan_for(spec, None, main_start_ns)
+    let Some(main) = preview(spec) else { return plan_for(spec, None, main_start_ns) };
+    anyhow::ensure!(
+        scale(spec) <= SCALE_MAX,
+        "--time: a run of this length has too many faults to plan; raise --fault-window, or use `growler watch`"
+    );
+    let mut shorter = spec.clone();
+    shorter.load.time = spec.load.warm_up + main;
+    plan_for(&shorter, None, main_start_ns)
+}
+
+/// The main phase that [`plan`] covers, if that is shorter than the run's.
+fn preview(spec: &TestSpec) -> Option<Duration> {
+    let main = spec.faults.window.max(Duration::from_millis(100)).saturating_mul(PREVIEW_WINDOWS);
+    let is_drawn = spec.faults.plan.is_none() && !spec.faults.kinds.is_empty();
+    (is_drawn && main < spec.load.time.saturating_sub(spec.load.warm_up)).then_some(main)
+}
+
+/// How many times as many faults the run has as [`plan`].
+pub(crate) fn scale(spec: &TestSpec) -> f64 {
+    preview(spec).map_or(1.0, |main| spec.load.time.saturating_sub(spec.load.warm_up).div_duration_f64(main))
+}
+
+/// A dry run's lines on the faults, if `plan` is that of a shorter run.
+pub(crate) fn estimate(spec: &TestSpec, plan: &Plan) -> Option<Vec<String>> {
+    preview(spec)?;
+    let (count, kinds) = (plan.faults.len() as f64 * scale(spec), spec.faults.kinds.join(", "));
+    let line = format!("faults: about {count:.0} ({kinds}), too many to list");
+    Some([line].into_iter().chain(spec.faults.skipped.iter().cloned()).collect())
 }
 
 /// The fault plan of a run whose main phase begins at `main_start_ns`.

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use clap::{Arg, ArgAction, Args, Command, FromArgMatches, ValueHint};
+use growler_results::internal::values::with_decimal_points;
 use growler_results::secrets::{REDACTED, is_secret, redacted};
 use growler_results::test_file::{TestFile, without_output};
 use growler_results::visible::without_secrets;
@@ -147,6 +148,13 @@ impl Arguments {
             }
             None => bail!("the run's test.json records no command"),
         };
+        // Earlier releases read every comma in a duration as a decimal sign.
+        for (name, value) in &mut arguments.0 {
+            let kinds = TestOptions::definition(name).and_then(Arg::get_value_names).unwrap_or_default();
+            if kinds.iter().any(|kind| matches!(kind.as_str(), "TIME" | "OBJECTIVE")) {
+                *value = value.as_deref().map(stored_time);
+            }
+        }
         // The release that recorded the run may have had other defaults.
         for (name, option) in TestOptions::definitions() {
             let has_default = !option.get_default_values().is_empty();
@@ -275,6 +283,13 @@ impl Arguments {
             anyhow!("{}", first.trim_start_matches("error: ").replace('\n', " "))
         })
     }
+}
+
+/// A recorded duration or objective, in a form that the command line accepts.
+fn stored_time(text: &str) -> String {
+    // An objective's spaces do not count.
+    let is_objective = text.contains(['<', '>']);
+    with_decimal_points(&if is_objective { text.split_whitespace().collect() } else { text.to_owned() })
 }
 
 /// The value of an option, if it is set and differs from its default.

@@ -362,7 +362,7 @@ impl Written {
         let mut nodes = BTreeMap::new();
         for (index, (name, own)) in self.nodes.iter().enumerate() {
             let (at, name) = (text.at(name), name.get_ref());
-            let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+            let is_plain = name.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c));
             // A name is a directory, and an argument of commands.
             let is_misread = matches!(name.as_str(), "" | "." | "..") || name.starts_with('-');
             if !is_plain || is_misread || name == growler_nemesis::cluster::CLIENTS {

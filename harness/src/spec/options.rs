@@ -16,6 +16,7 @@ use super::aws::AwsOptions;
 use super::bounds::Bounds;
 use super::values::{
     KeyPopularity, a_share, as_optional_path, as_path, as_table, as_text, as_texts, duration, key_value,
+    listed_name, number, objective,
 };
 use super::waits::Waits;
 use crate::linked::{self, Linked};
@@ -139,6 +140,7 @@ pub(crate) struct TestOptions {
     /// Bundled store only. Repeatable.
     #[arg(long, value_name = "NAME")]
     #[arg(help_heading = TARGET)]
+    #[arg(value_delimiter = ',', value_parser = listed_name())]
     pub(crate) bug: Vec<String>,
 
     /// Workload: see `growler list workloads`
@@ -165,7 +167,7 @@ pub(crate) struct TestOptions {
     ///
     /// With a rate, operations arrive regardless of earlier ones (open loop). Without it, each client waits
     /// for its previous operation (closed loop).
-    #[arg(long, value_name = "OPS")]
+    #[arg(long, value_name = "OPS", value_parser = number)]
     #[arg(help_heading = LOAD)]
     pub(crate) rate: Option<f64>,
 
@@ -217,7 +219,7 @@ pub(crate) struct TestOptions {
     ///
     /// [default: those of partition,kill,pause,clock that the cluster supports; none for endpoints and
     /// externally managed nodes. The global-table and restore workloads have their own: see docs/guides/running-tests.md]
-    #[arg(long, value_name = "KINDS", value_delimiter = ',')]
+    #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = listed_name())]
     #[arg(help_heading = FAULTS)]
     pub(crate) faults: Vec<String>,
 
@@ -251,18 +253,20 @@ pub(crate) struct TestOptions {
     /// Report this known anomaly without failing
     #[arg(long, value_name = "NAME")]
     #[arg(help_heading = VERDICT)]
+    #[arg(value_delimiter = ',', value_parser = listed_name())]
     pub(crate) allow: Vec<String>,
 
     /// Pass only if one of these anomalies is found, and no other
     #[arg(long, value_name = "NAME")]
     #[arg(help_heading = VERDICT)]
+    #[arg(value_delimiter = ',', value_parser = listed_name())]
     pub(crate) expect: Vec<String>,
 
     /// Fail unless this objective is met, e.g. 'read.p99<10ms' (repeatable)
     ///
     /// A figure is `[OPERATION.][healthy.|faults.]METRIC`. Metrics: p50, p90, p95, p99, p99.9, max, throughput,
     /// availability, recovery. Too few samples make the run vacuous. A miss is the anomaly `slo-missed`.
-    #[arg(long, value_name = "OBJECTIVE")]
+    #[arg(long, value_name = "OBJECTIVE", value_parser = objective)]
     #[arg(help_heading = VERDICT)]
     #[serde(serialize_with = "as_texts")]
     pub(crate) slo: Vec<Objective>,

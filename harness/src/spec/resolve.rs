@@ -23,6 +23,12 @@ use crate::linked::{self, Linked};
 /// The least time for which a fault of an endpoint is in force.
 const ENDPOINT_WINDOW: Duration = Duration::from_millis(1_500);
 
+/// A fault of a plan file that ends earlier was not timed in nanoseconds.
+pub(crate) const FAULT_END_MIN_NS: u64 = 1_000_000;
+
+/// Ten years. Plans count nanoseconds in 64 bits.
+const TIME_MAX: Duration = Duration::from_secs(3_653 * 86_400);
+
 /// What a fault may need, and finds at an endpoint.
 const OF_ENDPOINTS: &[Capability] = &[Capability::Network, Capability::Requests, Capability::Load];
 
@@ -136,7 +142,7 @@ fn read_plan(path: &Path) -> anyhow::Result<(Plan, Option<u64>)> {
     Ok((plan, origin.main_start_ns))
 }
 
-/// Rejects the faults of these kinds that wait for an impossible log line, or that the cluster file does not define.
+/// Rejects the faults of these kinds that wait for an impossible log line, are timed in seconds, or that the cluster file does not define.
 fn check_details(plan: &Plan, kinds: &[String], target: &Target) -> anyhow::Result<()> {
     let (nodes, own) = (target.nodes(), target.own_faults());
     for (index, fault) in plan.faults.iter().enumerate().filter(|(_, fault)| kinds.contains(&fault.fault)) {
@@ -145,6 +151,10 @@ fn check_details(plan: &Plan, kinds: &[String], target: &Target) -> anyhow::Resu
         let name = fault.detail["name"].as_str().unwrap_or_default();
         if needs(&fault.fault).contains(&Capability::Custom) && !own.iter().any(|known| known == name) {
             bail!("{at}: `name` must be one of the cluster file's faults: {}", own.join(", "));
+        }
+        if let [start, end @ 1..FAULT_END_MIN_NS] = fault.planned {
+            let [from, to] = [start, end].map(|seconds| seconds.saturating_mul(1_000_000_000));
+            bail!("{at}: `planned` is in nanoseconds; for {start} s to {end} s, write [{from}, {to}]");
         }
     }
     Ok(())
@@ -182,6 +192,9 @@ fn check_values(options: &TestOptions) -> anyhow::Result<()> {
     }
     if options.time < Duration::from_secs(1) {
         bail!("--time {:?}: a run must last at least one second", options.time);
+    }
+    if options.time > TIME_MAX {
+        bail!("--time: a run can last at most ten years; `growler watch` tests without end");
     }
     if options.timeout.is_zero() {
         bail!("--timeout 0: the timeout must be positive");

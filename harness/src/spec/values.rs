@@ -1,10 +1,15 @@
-//! Parses and serialises the values of options: times, shares, pairs, paths, the popularity of keys.
+//! Parses and serialises the values of options: times, numbers, shares, lists, pairs, paths, the popularity of keys.
 
+use std::ffi::OsStr;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
+use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
+use clap::{Arg, Command};
+use growler_results::internal::values::{self, check_commas};
+use growler_results::objective::Objective;
 use growler_workloads::workload::Popularity;
 use serde::{Serialize, Serializer};
 
@@ -16,20 +21,13 @@ impl FromStr for KeyPopularity {
 
     fn from_str(s: &str) -> Result<Self, String> {
         let (name, argument) = s.split_once(':').map_or((s, None), |(n, a)| (n, Some(a)));
-        let number = |default: f64| match argument {
-            None => Ok(default),
-            Some(a) => a.parse::<f64>().map_err(|_| format!("`{a}` is not a number")),
-        };
         match name {
             "uniform" if argument.is_none() => Ok(Self(Popularity::Uniform)),
-            "zipf" => match number(0.8)? {
+            "zipf" => match argument.map_or(Ok(0.8), number)? {
                 e if e > 0.0 && e <= 10.0 => Ok(Self(Popularity::Zipf(e))),
                 e => Err(format!("the exponent {e} is not between 0 and 10")),
             },
-            "hot" => match number(0.5)? {
-                s if (0.0..=1.0).contains(&s) => Ok(Self(Popularity::Hot(s))),
-                s => Err(format!("the fraction {s} is not between 0 and 1")),
-            },
+            "hot" => Ok(Self(Popularity::Hot(argument.map_or(Ok(0.5), a_share)?))),
             _ => Err("use uniform, zipf, zipf:EXPONENT, hot or hot:SHARE".to_owned()),
         }
     }
@@ -45,17 +43,56 @@ impl Display for KeyPopularity {
     }
 }
 
-/// Reads `30s`, `500ms`, `1m30s`.
+/// Reads `30s`, `500ms`, `1m30s`, `7d`.
 pub(crate) fn duration(s: &str) -> Result<Duration, String> {
-    let parsed: jiff::SignedDuration =
-        s.parse().map_err(|_| "expected a duration such as 500ms, 30s or 2m".to_owned())?;
+    check_commas(s)?;
+    let parsed = values::duration(s).ok_or("expected a duration such as 500ms, 30s, 2m or 7d")?;
     Duration::try_from(parsed).map_err(|_| "a duration cannot be negative".to_owned())
 }
 
-/// Reads a number from 0 to 1.
+/// Reads `2.5` or `2,5`.
+pub(crate) fn number(s: &str) -> Result<f64, String> {
+    check_commas(s)?;
+    values::number(s).ok_or_else(|| format!("`{s}` is not a number"))
+}
+
+/// Reads a number from 0 to 1, or a percentage.
 pub(crate) fn a_share(s: &str) -> Result<f64, String> {
-    let share = s.parse::<f64>().ok().filter(|share| (0.0..=1.0).contains(share));
-    share.ok_or_else(|| "expected a number from 0 to 1, such as 0.5".to_owned())
+    check_commas(s)?;
+    let share = values::share(s).filter(|share| (0.0..=1.0).contains(share));
+    share.ok_or_else(|| "expected a number from 0 to 1 or a percentage, such as 0.5 or 50%".to_owned())
+}
+
+/// Reads a new objective. A stored one may have an ambiguous comma.
+pub(crate) fn objective(s: &str) -> Result<Objective, String> {
+    check_commas(&s.split_whitespace().collect::<String>())?;
+    s.parse()
+}
+
+/// Parses an element of a comma-separated list without the spaces around it.
+#[derive(Clone)]
+pub(crate) struct Trimmed<P>(pub(crate) P);
+
+/// The parser of a name in such a list.
+pub(crate) fn listed_name() -> Trimmed<StringValueParser> {
+    Trimmed(StringValueParser::new())
+}
+
+impl<P: TypedValueParser> TypedValueParser for Trimmed<P> {
+    type Value = P::Value;
+
+    fn parse_ref(
+        &self,
+        command: &Command,
+        arg: Option<&Arg>,
+        value: &OsStr,
+    ) -> Result<P::Value, clap::Error> {
+        self.0.parse_ref(command, arg, value.to_str().map_or(value, |text| OsStr::new(text.trim())))
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        self.0.possible_values()
+    }
 }
 
 pub(crate) fn key_value(s: &str) -> Result<(String, String), String> {
@@ -87,4 +124,55 @@ pub(super) fn as_optional_path<S: Serializer>(
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
     path.as_deref().map(Path::to_string_lossy).serialize(serializer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_are_read_as_people_type_them() {
+        let day = 86_400_000;
+        for (text, ms) in [
+            (".5s", 500),
+            ("1,5s", 1_500),
+            ("1,2500s", 1_250),
+            ("1m, 300s", 360_000),
+            (" 2s ", 2_000),
+            ("7d", 7 * day),
+            ("1.5d", 3 * day / 2),
+            ("1d12h", 3 * day / 2),
+            ("2 days", 2 * day),
+            ("1 second", 1_000),
+        ] {
+            assert_eq!(duration(text), Ok(Duration::from_millis(ms)), "{text}");
+        }
+        for text in [
+            "",
+            ".",
+            "d",
+            "7",
+            "-1d",
+            "1d-2h",
+            "1d2h ago",
+            "1h2d",
+            "1dd",
+            "9999999999999999d",
+            "1,800s",
+            "1,000d",
+        ] {
+            assert!(duration(text).is_err(), "{text}");
+        }
+        assert_eq!(duration("1,000,000ms").unwrap_err(), "commas cannot separate thousands: write 1000000ms");
+    }
+
+    #[test]
+    fn a_percentage_is_exactly_its_fraction() {
+        for text in ["99.9%", "99,9 %", "0.999", ".999"] {
+            assert_eq!(a_share(text), Ok(0.999), "{text}");
+        }
+        for text in ["99", "101%", "%", "0,999", "99,999%", "nan", "-1%"] {
+            assert!(a_share(text).is_err(), "{text}");
+        }
+    }
 }

@@ -144,6 +144,7 @@ fn rejects_foreign_shards(place: &Place) {
     for (at, (pointer, value, why)) in [
         ("/shard/count", json!(4), "the number of shards differs (3 and 4)"),
         ("/versions/growler", json!("0.0.1"), "the version of growler differs"),
+        ("/versions/growler-build", json!("0"), "the build of growler differs"),
         ("/seeds", json!([1, 2]), "the list of seeds differs"),
         ("/rows/1/options/keys", json!(3), "keys of row `bug` differs (2 and 3)"),
         ("/rows/0/runs/0/verdict", json!("violation"), "contradicts"),
@@ -174,6 +175,11 @@ fn keeps_the_red_attempt(place: &Place) {
     place.expect("merge a again b c --out m", 1, &["ran more than once in shard 1/3"]);
     place.altered("a", "killed-a", |suite| forget(suite, 1));
     place.expect("merge killed-a again b c --out m", 1, &["bug, seed 1: violation"]);
+    place.altered("a", "out-of-memory", |suite| {
+        suite["rows"][1]["runs"][0] =
+            json!({"seed": 1, "verdict": "environment", "counts_as": "environment"});
+    });
+    place.expect("merge out-of-memory again b c --out m", 1, &["bug, seed 1: violation"]);
     place.altered("b", "killed-b", |suite| forget(suite, 0));
     place.expect("merge again killed-b c --out m", 4, &["shard 2/3 is unfinished (killed-b)"]);
     place.altered("b", "lacking", |suite| suite["rows"][0]["runs"] = json!([]));
@@ -230,4 +236,38 @@ fn resuming_repeats_only_runs_that_were_cut_short_without_a_finding() {
     assert_eq!(place.expect("suite s.toml --out moved --parallel 3 --resume", 1, &said), suite);
     assert_eq!([0, 1, 2].map(|row| directory_of(&suite, row) == before[row]), [true, true, false]);
     assert_eq!(latest(&place.path("moved")), suite.canonicalize().unwrap());
+}
+
+#[test]
+fn an_environment_error_is_repeated_and_yields_only_to_a_later_result() {
+    // The cluster's node starts only once the file `up` exists.
+    let place = Place::new("");
+    let head = HEAD.replace("nodes = 1\n", "").replace("parts", "части-1");
+    fs::write(place.path("s.toml"), head + "[[test]]\nname = \"a\"\noptions.cluster = \"c.toml\"\n").unwrap();
+    let run = format!(
+        "test -e {} && XDG_STATE_HOME={} exec {} store node -q --name n1 --client {{{{ address.client }}}} --listen {{{{ address.peer }}}} --data {{{{ data }}}}",
+        place.path("up").display(),
+        place.path("state").display(),
+        env!("CARGO_BIN_EXE_growler")
+    );
+    fs::write(place.path("c.toml"), format!("[nodes.'узел']\nports = ['client', 'peer']\nrun = '{run}'\n"))
+        .unwrap();
+    let resume = "suite s.toml --shard 1/1 --out a --resume";
+    let first = place.expect(resume, 4, &["a/части-1/"]);
+    place.copy("a/latest", "failed");
+    place.altered("a", "failed-later", |suite| {
+        suite["started"] = json!("2999-01-01T00:00:00Z");
+        suite["rows"][0]["runs"][0]["run"] = Value::Null;
+    });
+    // As an earlier release left it.
+    edit(&first.join("suite.json"), |suite| {
+        suite["versions"] = json!({"growler": suite["versions"]["growler"]})
+    });
+    fs::rename(place.path("a/части-1"), place.path("a/------1")).unwrap();
+    fs::write(place.path("up"), "").unwrap();
+    let second = place.expect(resume, 0, &["seed 1 was run again after an environment error"]);
+    assert_eq!(first.file_name(), second.file_name());
+    assert!(directory_of(&second, 0).join("nodes/узел/node.log").is_file());
+    place.expect("merge failed a --out m", 0, &["a later result replaces an environment error"]);
+    place.expect("merge a failed-later --out m", 4, &["the most severe result counts"]);
 }

@@ -124,9 +124,10 @@ fn schedule(
     let busy = ((length as f64 * busy).ceil() as u64).clamp(needed, length);
     let count = (length + window) * PERIOD[1] / (window * PERIOD[0]);
     let mut extras = OptionalEpisodes { kinds: kinds.to_vec(), deck: Vec::new() };
+    let mut all = needed;
     while (episodes.len() as u64) < count {
         let extra = extras.next(rng);
-        let all: u64 = episodes.iter().chain([&extra]).map(|e| e.shortest(window)).sum();
+        all += extra.shortest(window);
         if all > busy || length - busy < episodes.len() as u64 * window {
             break;
         }

@@ -201,7 +201,7 @@ impl FromStr for Objective {
             return Err(format!("a {better} {figure} is better: use `{0}` or `{0}=`", sign(&figure)));
         };
         let written = rest.strip_prefix('=').unwrap_or(rest);
-        let limit = limit(written, figure.metric.unit())?;
+        let limit = super::limit::limit(written, figure.metric.unit())?;
         let objective =
             Self { limit, written: written.to_owned(), is_inclusive: rest.starts_with('='), figure };
         let best = match objective.figure.metric.unit() {
@@ -214,35 +214,6 @@ impl FromStr for Objective {
         }
         Ok(objective)
     }
-}
-
-fn limit(text: &str, unit: Unit) -> Result<f64, String> {
-    let (value, most, expected) = match unit {
-        Unit::Nanoseconds => (
-            text.parse::<jiff::SignedDuration>().ok().map(|time| time.as_nanos() as f64),
-            f64::MAX,
-            "a duration such as 10ms or 1.5s",
-        ),
-        Unit::PerSecond => (
-            text.strip_suffix("/s").unwrap_or(text).parse().ok(),
-            f64::MAX,
-            "requests per second, such as 500",
-        ),
-        Unit::Factor => {
-            (text.strip_suffix('x').unwrap_or(text).parse().ok(), f64::MAX, "a multiple such as 2x")
-        }
-        // Dividing by 100 would round twice, and 999 of 1000 would miss `>=99.9%`.
-        Unit::Share => (
-            text.strip_suffix('%')
-                .map_or_else(|| text.parse(), |percent| format!("{percent}e-2").parse())
-                .ok(),
-            1.0,
-            "a share such as 99.9% or 0.999",
-        ),
-    };
-    value
-        .filter(|value| (0.0..=most).contains(value))
-        .ok_or_else(|| format!("the limit `{text}` is not {expected}"))
 }
 
 /// To show that a failure rate is below a limit, there must be enough samples to expect this many failures at that limit.

@@ -106,7 +106,7 @@ pub(crate) fn io_error(doing: &'static str, path: &Path) -> impl FnOnce(io::Erro
 impl RunFolder {
     /// Creates the directory of a new run, `<out>/<test name>/<start time>/`, and points `<out>/latest` at it.
     ///
-    /// Characters in the name other than ASCII letters, digits and `-_.` become `-`.
+    /// Characters in the name other than letters, digits and `-_.` become `-`.
     ///
     /// # Errors
     /// [`RunError::Io`] when a directory or the link cannot be created, [`RunError::TestName`] when the name is not usable.
@@ -359,8 +359,8 @@ pub fn check_name(name: &str) -> Result<(), RunError> {
 /// A directory name, in which unsafe characters become `-`.
 pub(crate) fn folder_name(name: &str) -> Result<String, RunError> {
     let clean: String =
-        name.chars().map(|c| if c.is_ascii_alphanumeric() || "-_.".contains(c) { c } else { '-' }).collect();
-    let usable = clean.chars().any(|c| c.is_ascii_alphanumeric()) && !clean.starts_with('.');
+        name.chars().map(|c| if c.is_alphanumeric() || "-_.".contains(c) { c } else { '-' }).collect();
+    let usable = clean.chars().any(char::is_alphanumeric) && !clean.starts_with('.');
     if usable && clean != LATEST { Ok(clean) } else { Err(RunError::TestName { name: name.to_owned() }) }
 }
 

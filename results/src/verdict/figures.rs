@@ -7,6 +7,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::text::values::strip_suffix_in_any_case;
 use crate::text::words::duration;
 
 /// The figures of a run: `performance` in `results.json`.
@@ -350,7 +351,8 @@ impl FromStr for Figure {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Self, String> {
-        let before = |metric: Metric| match name.strip_suffix(metric.name())? {
+        let name = name.trim();
+        let before = |metric: Metric| match strip_suffix_in_any_case(name, metric.name())? {
             "" => Some(Vec::new()),
             rest => Some(rest.strip_suffix('.')?.split('.').collect()),
         };

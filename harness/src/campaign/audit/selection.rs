@@ -25,19 +25,19 @@ fn include_help() -> String {
 #[command(next_help_heading = "Guarantees (comma-separated workload names)")]
 pub(crate) struct Selection {
     /// Test only these guarantees
-    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::spec::listed_name())]
     pub(super) only: Vec<String>,
 
-    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::spec::listed_name())]
     #[arg(help = include_help(), long_help = format!("{}\n\n{UNLESS_NAMED}", include_help()))]
     pub(super) include: Vec<String>,
 
     /// Do not test these guarantees
-    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::spec::listed_name())]
     pub(super) skip: Vec<String>,
 
     /// Fail if one of these guarantees, or with `all` any selected one, is not offered or cannot be tested
-    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::spec::listed_name())]
     pub(super) require: Vec<String>,
 }
 

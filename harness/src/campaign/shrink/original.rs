@@ -19,7 +19,7 @@ use serde_json::Value;
 use super::candidate::{Candidate, select};
 use crate::compat;
 use crate::error::{Blame, CommandError};
-use crate::spec::{Arguments, TestSpec, What};
+use crate::spec::{Arguments, FAULT_END_MIN_NS, TestSpec, What};
 use crate::terminal::{say, warn};
 
 /// The options that `growler replay` and `growler shrink` share.
@@ -43,6 +43,7 @@ pub(crate) struct Source {
 
     /// Leave out a recorded option, such as `bug`
     #[arg(long, value_name = "OPTION")]
+    #[arg(value_delimiter = ',', value_parser = crate::spec::listed_name())]
     without: Vec<String>,
 
     /// Output directory
@@ -266,7 +267,11 @@ fn faults(plan: &Plan, main_start_ns: u64) -> Vec<PlannedFault> {
     let mut order: Vec<usize> = (0..plan.faults.len()).filter(|&i| plan.faults[i].fault != TOLD).collect();
     order.sort_by_key(|&i| plan.faults[i].planned[0]);
     let planned = |fault: PlannedFault| PlannedFault {
-        planned: fault.planned.map(|at| at.saturating_sub(main_start_ns)),
+        planned: {
+            let [start, end] = fault.planned.map(|at| at.saturating_sub(main_start_ns));
+            // Earlier releases accepted times that `--plan` now takes for seconds.
+            [start, if end == 0 { 0 } else { end.max(FAULT_END_MIN_NS) }]
+        },
         actual: None,
         outcome: None,
         reason: None,

@@ -164,6 +164,9 @@ impl std::str::FromStr for Seeds {
             }
             return Self::these((from..=to).collect());
         }
+        if text.split(',').skip(1).any(|group| group.len() == 3 && group.starts_with('0')) {
+            return Err(format!("the comma is ambiguous: for a count, write {}", text.replace(',', "")));
+        }
         if text.contains(',') {
             return Self::these(text.trim_end_matches(',').split(',').map(number).collect::<Result<_, _>>()?);
         }

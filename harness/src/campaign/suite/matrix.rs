@@ -1,7 +1,7 @@
 //! Expands a suite file into rows: one for each combination of a test's matrix, in the order of the file, with the last
 //! option of the matrix changing fastest.
 //!
-//! A row's options are those of `[defaults]`, overridden by those of the test, and those of its combination.
+//! A row's options are those of `[defaults]`, overridden by those of the test, its combination and the command line.
 //! Settings of the store and variables of a cluster file are merged one by one, and named `set.NAME` and `var.NAME` here.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +21,7 @@ pub(super) const RUNS_MAX: usize = 10_000;
 const COPIES_MAX: usize = 64 << 20;
 
 /// Options by their long names, settings of the store as `set.NAME`.
-pub(super) type FlatOptions = BTreeMap<String, Value>;
+pub(crate) type FlatOptions = BTreeMap<String, Value>;
 
 /// A row whose options are not checked yet.
 #[derive(Debug)]
@@ -34,8 +34,14 @@ pub(super) struct PlannedRow {
 }
 
 /// The rows of a file called `name`, each of which will run `seeds` times.
-pub(super) fn rows(file: &File, name: &str, text: &str, seeds: usize) -> anyhow::Result<Vec<PlannedRow>> {
-    let source = Source { name, text };
+pub(super) fn rows(
+    file: &File,
+    name: &str,
+    text: &str,
+    seeds: usize,
+    overrides: &FlatOptions,
+) -> anyhow::Result<Vec<PlannedRow>> {
+    let source = Source { name, text, overrides };
     let defaults: FlatOptions =
         source.flat(&file.defaults)?.into_iter().map(|e| (e.option, e.value)).collect();
     let mut rows: Vec<PlannedRow> = Vec::new();
@@ -79,10 +85,11 @@ struct Entry {
     line: usize,
 }
 
-/// The suite file's name and text, for the positions in errors.
+/// The suite file's name and text, for the positions in errors, and the options of the command line.
 struct Source<'a> {
     name: &'a str,
     text: &'a str,
+    overrides: &'a FlatOptions,
 }
 
 impl Source<'_> {
@@ -123,6 +130,12 @@ impl Source<'_> {
         let matrix = self.matrix(test, &own)?;
         options.extend(own.into_iter().map(|entry| (entry.option, entry.value)));
         let line = line_of(self.text, &test.name);
+        let is_set =
+            |name: &str| options.contains_key(name) || matrix.iter().any(|(option, _)| option == name);
+        if self.overrides.contains_key("endpoint") && is_set("endpoint") && is_set("streams-endpoint") {
+            bail!("{}:{line}: --endpoint cannot replace an endpoint that has a streams-endpoint", self.name);
+        }
+        options.extend(self.overrides.clone());
         let count = matrix.iter().try_fold(1_usize, |n, (_, values)| n.checked_mul(values.len()));
         // Every row has a copy of the options.
         if count.is_none_or(|count| count > most || count.saturating_mul(self.text.len()) > COPIES_MAX) {
@@ -159,6 +172,9 @@ impl Source<'_> {
             let at = format!("{}:{line}: matrix of `{}`", self.name, test.name.get_ref());
             if own.iter().any(|entry| entry.option == option) {
                 bail!("{at}: {option} also appears in the test's options; remove one");
+            }
+            if self.overrides.contains_key(&option) {
+                bail!("{at}: --{option} cannot replace an option of a matrix");
             }
             match value {
                 Value::Array(values) if values.is_empty() => bail!("{at}: {option} has no value"),

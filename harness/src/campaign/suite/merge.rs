@@ -1,7 +1,7 @@
 //! `growler merge`: the shards of a suite as one ordinary suite.
 //!
 //! The shards are only read. Each run of the suite must have a final result in one of them, and of several results the
-//! most severe is kept, so that repeating a shard cannot make it pass.
+//! most severe is kept, so that repeating a shard cannot make it pass. Only an environment error yields to a later result.
 
 mod copy;
 mod shards;
@@ -44,12 +44,14 @@ pub(crate) fn merge(roots: &[PathBuf], out: &Path) -> Result<Reports, CommandErr
 fn without_results(first: &StoredShard, all: &[StoredShard]) -> SuiteFile {
     let suites = || all.iter().map(|found| &found.suite);
     let runs = || first.suite.seeds.iter().map(|seed| Run { seed: *seed, ..Run::default() }).collect();
+    let mut versions = first.suite.versions.clone();
+    versions.retain(|name, _| suites().all(|suite| suite.versions.contains_key(name)));
     SuiteFile {
         name: first.suite.name.clone(),
         started: suites().map(|suite| suite.started.clone()).min().unwrap_or_default(),
         took_ms: suites().filter_map(|suite| suite.took_ms).max(),
         command: record::without_options(&first.suite.command, &["--shard", "--out"]),
-        versions: first.suite.versions.clone(),
+        versions,
         parallel: suites().map(|suite| suite.parallel).max().unwrap_or(1),
         seeds: first.suite.seeds.clone(),
         map: first.suite.map.clone(),
@@ -71,6 +73,18 @@ struct Attempt<'a> {
     run: Run,
     /// What its files show, if its shard did not record that.
     salvaged: Option<Outcome>,
+}
+
+impl Attempt<'_> {
+    /// The name of a run's directory is its start time. A resumed shard keeps its own start, and adds to its duration.
+    fn is_after(&self, other: &Attempt<'_>) -> bool {
+        let start = |run: &Run| Path::new(run.run.as_ref()?).file_name().map(ToOwned::to_owned);
+        let (one, another) = (&self.found.suite, &other.found.suite);
+        match (start(&self.run), start(&other.run)) {
+            (Some(later), Some(earlier)) => later > earlier,
+            _ => (&one.started, one.took_ms) > (&another.started, another.took_ms),
+        }
+    }
 }
 
 impl Merger {
@@ -100,15 +114,18 @@ impl Merger {
         row.verdict = row.runs.iter().filter_map(|run| run.counts_as).reduce(Verdict::combine);
     }
 
-    /// A failure that the shard was killed too early to record.
+    /// A failure that the shard was killed too early to record, or that a killed run's history holds.
     async fn salvage<'a>(&self, found: &'a StoredShard, row: usize, recorded: &Run) -> Option<Attempt<'a>> {
         let (planned, stem) = (&self.suite.rows[row], record::stem(&self.suite, row, recorded.seed));
-        if record::is_final(planned, recorded) || self.interrupt.requested() {
+        if record::is_settled(planned, recorded) || self.interrupt.requested() {
             return None;
         }
         let relative = salvage::last_attempt(&found.folder, &stem)?;
         let (directory, log) = (found.folder.directory(&relative)?, salvage::log_of(&self.folder, "merge"));
         let outcome = salvage::examine(&directory, &log, &self.interrupt).await?;
+        if record::is_final(planned, recorded) && !salvage::is_settled(planned, &outcome) {
+            return None;
+        }
         let log = Some(format!("logs/{stem}.log"));
         let mut run = Run { run: Some(relative), log, ..outcome.to_run(recorded.seed) };
         run.counts_as = record::counts_as(planned, &run);
@@ -116,8 +133,32 @@ impl Merger {
         is_failure.then_some(Attempt { found, run, salvaged: Some(outcome) })
     }
 
+    /// Drops the environment errors that a later result replaces, with a note.
+    fn without_repeated<'a>(&mut self, row: usize, attempts: Vec<Attempt<'a>>) -> Vec<Attempt<'a>> {
+        let planned = &self.suite.rows[row];
+        let is_replaced = |attempt: &Attempt<'_>| {
+            record::is_repeatable(planned, &attempt.run)
+                && attempt.salvaged.as_ref().is_none_or(|outcome| !salvage::is_settled(planned, outcome))
+                && attempts
+                    .iter()
+                    .any(|other| record::is_final(planned, &other.run) && other.is_after(attempt))
+        };
+        let replaced: Vec<bool> = attempts.iter().map(is_replaced).collect();
+        let mut kept = Vec::new();
+        for (attempt, is_replaced) in attempts.into_iter().zip(replaced) {
+            if is_replaced {
+                let note = format!("seed {}: a later result replaces an environment error", attempt.run.seed);
+                record::add_note(&mut self.suite, row, note);
+            } else {
+                kept.push(attempt);
+            }
+        }
+        kept
+    }
+
     /// The most severe final result of a run; without any, one that says how far the run came.
-    fn choose<'a>(&mut self, row: usize, mut attempts: Vec<Attempt<'a>>) -> Option<Attempt<'a>> {
+    fn choose<'a>(&mut self, row: usize, attempts: Vec<Attempt<'a>>) -> Option<Attempt<'a>> {
+        let mut attempts = self.without_repeated(row, attempts);
         let planned = &self.suite.rows[row];
         let is_final = |attempt: &Attempt<'_>| record::is_final(planned, &attempt.run);
         attempts.sort_by_cached_key(|attempt| {

@@ -6,6 +6,8 @@ use growler_results::suite::{Ending, Row, Run, Shard, SuiteFile, count};
 use growler_results::verdict::Verdict;
 use serde_json::Value;
 
+use crate::run::BUILD;
+
 /// The first difference between what two suites were to run. Comments and the layout of their files make none.
 pub(super) fn difference(one: &SuiteFile, other: &SuiteFile) -> Option<String> {
     let shards = |suite: &SuiteFile| suite.shard.map_or(1, |shard| shard.count).to_string();
@@ -20,8 +22,15 @@ pub(super) fn difference(one: &SuiteFile, other: &SuiteFile) -> Option<String> {
     let of_suite = pairs.into_iter().find(|(_, one, other)| one != other);
     of_suite
         .map(|(what, one, other)| format!("{what} differs ({one} and {other})"))
+        .or_else(|| build_difference(one, other))
         .or_else(|| one.rows.iter().zip(&other.rows).find_map(|(one, other)| row_difference(one, other)))
         .or_else(|| (one.map != other.map).then(|| "the map differs".to_owned()))
+}
+
+/// The build of an earlier release is unknown, and makes no difference.
+fn build_difference(one: &SuiteFile, other: &SuiteFile) -> Option<String> {
+    let (one, other) = (one.versions.get(BUILD)?, other.versions.get(BUILD)?);
+    (one != other).then(|| format!("the build of growler differs ({one} and {other})"))
 }
 
 fn row_difference(one: &Row, other: &Row) -> Option<String> {
@@ -58,7 +67,7 @@ pub(super) fn counts_as(row: &Row, run: &Run) -> Option<Verdict> {
     run.verdict.map(|verdict| count(Ending { verdict, also: &run.also }, row.judge, row.expect_verdict).0)
 }
 
-/// Whether a run must not be repeated: it ended by itself, or it had failed before it was interrupted.
+/// Whether a run has a result: it ended by itself, or it had failed before it was interrupted.
 pub(super) fn is_final(row: &Row, run: &Run) -> bool {
     match run.verdict {
         None | Some(Verdict::Interrupted) => false,
@@ -68,6 +77,16 @@ pub(super) fn is_final(row: &Row, run: &Run) -> bool {
             counts_as(row, run) != Some(Verdict::Interrupted)
         }
     }
+}
+
+/// Whether only the environment failed, so that a later attempt may replace this result. A row may also expect that.
+pub(super) fn is_repeatable(row: &Row, run: &Run) -> bool {
+    run.verdict == Some(Verdict::Environment) && counts_as(row, run) == Some(Verdict::Environment)
+}
+
+/// Whether a run must not be repeated.
+pub(super) fn is_settled(row: &Row, run: &Run) -> bool {
+    is_final(row, run) && !is_repeatable(row, run)
 }
 
 /// The start of the names of a run's log and measurements. It is the same in every shard.

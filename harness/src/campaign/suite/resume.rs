@@ -73,7 +73,7 @@ fn difference(earlier: &SuiteFile, planned: &SuiteFile) -> Option<String> {
 fn wait_for_runs(folder: &SuiteFolder, suite: &SuiteFile) -> anyhow::Result<()> {
     let deadline = Instant::now() + EXIT_WAIT;
     for (at, row) in suite.rows.iter().enumerate() {
-        for run in row.runs.iter().filter(|run| !record::is_final(row, run)) {
+        for run in row.runs.iter().filter(|run| !record::is_settled(row, run)) {
             let path = salvage::log_of(folder, &record::stem(suite, at, run.seed));
             let log = match File::options().append(true).open(&path) {
                 Err(e) if e.kind() == io::ErrorKind::NotFound => continue,

@@ -11,7 +11,7 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 use growler_results::Results;
-use growler_results::suite::{Measured, Run, SuiteFile, SuiteFolder};
+use growler_results::suite::{Measured, Row, Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
@@ -99,7 +99,7 @@ struct Job {
     stem: String,
 }
 
-/// The runs that have no result, or whose result or measurement was interrupted.
+/// The runs that have no result, whose environment failed, or whose result or measurement was interrupted.
 fn jobs(suite: &SuiteFile) -> VecDeque<Job> {
     let rows = suite.rows.iter().enumerate();
     let all: Vec<_> =
@@ -107,7 +107,8 @@ fn jobs(suite: &SuiteFile) -> VecDeque<Job> {
     let job = |(place, &(row, at)): (usize, &(usize, usize))| {
         let planned = &suite.rows[row];
         let Run { seed, counts_as, .. } = planned.runs[at];
-        matches!(counts_as, None | Some(Verdict::Interrupted)).then(|| Job {
+        let is_repeatable = record::is_repeatable(planned, &planned.runs[at]);
+        (is_repeatable || matches!(counts_as, None | Some(Verdict::Interrupted))).then(|| Job {
             row,
             at,
             seed,
@@ -168,22 +169,21 @@ impl Runner {
         reports.write_progress();
     }
 
-    /// Keeps the result of an earlier attempt if that is final, and returns whether it was.
+    /// Keeps the result of an earlier attempt if that is settled, and returns whether it was.
     async fn keep_earlier(&self, job: &Job) -> bool {
         let row = self.reports.borrow().suite.rows[job.row].clone();
         let (recorded, log) = (&row.runs[job.at], salvage::log_of(&self.folder, &job.stem));
         let attempt = salvage::last_attempt(&self.folder, &job.stem);
         let Some(directory) = attempt.map(|relative| self.folder.path().join(relative)) else {
-            return record::is_final(&row, recorded);
+            self.note_repeat(job, &row, recorded, false);
+            return record::is_settled(&row, recorded);
         };
         let outcome = salvage::examine(&directory, &log, &self.interrupt).await;
-        let Some(outcome) = outcome.filter(|outcome| record::is_final(&row, &outcome.to_run(job.seed)))
-        else {
-            let is_final = record::is_final(&row, recorded);
-            if !is_final && !self.interrupt.requested() {
-                self.add_notes(job.row, [format!("seed {} was cut short, and was run again", job.seed)]);
-            }
-            return is_final;
+        let found = outcome.as_ref().map(|outcome| outcome.to_run(job.seed));
+        let Some(outcome) = outcome.filter(|outcome| salvage::is_settled(&row, outcome)) else {
+            let failed = found.as_ref().filter(|found| record::is_repeatable(&row, found));
+            self.note_repeat(job, &row, failed.unwrap_or(recorded), true);
+            return record::is_settled(&row, recorded);
         };
         if let Err(e) = salvage::complete(&directory, &outcome) {
             self.add_notes(job.row, [format!("seed {} has no report: {e:#}", job.seed)]);
@@ -193,6 +193,22 @@ impl Runner {
         say(&format!("kept  {}: {label}", job.title));
         self.store(job, run);
         true
+    }
+
+    /// Notes why a run is about to be repeated, if it is.
+    fn note_repeat(&self, job: &Job, row: &Row, earlier: &Run, has_begun: bool) {
+        if self.interrupt.requested() || record::is_settled(row, &row.runs[job.at]) {
+            return;
+        }
+        if record::is_repeatable(row, earlier) {
+            let why = earlier.reasons.first().map_or_else(String::new, |why| format!(": {why}"));
+            self.add_notes(
+                job.row,
+                [format!("seed {} was run again after an environment error{why}", job.seed)],
+            );
+        } else if has_begun {
+            self.add_notes(job.row, [format!("seed {} was cut short, and was run again", job.seed)]);
+        }
     }
 
     /// Runs a job and its measurements, and stores the result.

@@ -7,7 +7,7 @@ use std::path::{Component, Path, PathBuf};
 
 use growler_checker::verdict::Validity;
 use growler_results::run::read_json;
-use growler_results::suite::SuiteFolder;
+use growler_results::suite::{Row, SuiteFolder};
 use growler_results::verdict::Verdict;
 use growler_results::{Results, RunFolder};
 use nix::sys::signal::Signal;
@@ -15,6 +15,7 @@ use serde_json::Value;
 
 use super::child::{self, Ended};
 use super::outcome::Outcome;
+use super::record;
 use crate::compat;
 use crate::interrupt::Interrupt;
 use crate::status_file::{self, Record};
@@ -54,6 +55,12 @@ pub(super) async fn examine(directory: &Path, log: &Path, interrupt: &Interrupt)
             vec![format!("the history of the unfinished run could not be checked: {stderr_tail}")];
     }
     Some(outcome)
+}
+
+/// Whether what [`examine`] found forbids another attempt. A history that could not be checked may hold a violation.
+pub(super) fn is_settled(row: &Row, outcome: &Outcome) -> bool {
+    let run = outcome.to_run(0);
+    record::is_settled(row, &run) || (record::is_final(row, &run) && outcome.results.is_none())
 }
 
 fn stored_results(directory: &Path) -> Option<(Results, Value)> {

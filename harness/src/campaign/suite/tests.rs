@@ -12,7 +12,7 @@ fn read(text: &str) -> Result<Ready, String> {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("s.toml");
     std::fs::write(&path, text).unwrap();
-    let read = super::read(&path, None, None);
+    let read = super::read(&path, super::Overrides::default());
     read.map_err(|e| format!("{e:#}").replace(&path.display().to_string(), "s.toml"))
 }
 
@@ -25,7 +25,8 @@ fn refused(text: &str, fragments: &[&str]) {
 }
 
 fn planned(text: &str) -> Vec<PlannedRow> {
-    matrix::rows(&File::parse("s.toml", text).unwrap(), "s.toml", text, 1).unwrap()
+    matrix::rows(&File::parse("s.toml", text).unwrap(), "s.toml", text, 1, &matrix::FlatOptions::new())
+        .unwrap()
 }
 
 const HEAD: &str = "name = \"s\"\n[[test]]\nname = \"a\"\n";
@@ -246,7 +247,7 @@ fn the_examples_are_suites() {
     assert_eq!(gate.suite.rows.len(), 3);
     let text = include_str!("../../../../examples/quorum-map.toml");
     let map = File::parse("quorum-map.toml", text).unwrap();
-    let rows = matrix::rows(&map, "quorum-map.toml", text, 1).unwrap();
+    let rows = matrix::rows(&map, "quorum-map.toml", text, 1, &matrix::FlatOptions::new()).unwrap();
     assert_eq!(rows.len(), (1 + 4 + 9) * 2 * 2);
     let setting = |row: &PlannedRow, name: &str| row.options.get(name).and_then(serde_json::Value::as_u64);
     for row in &rows {

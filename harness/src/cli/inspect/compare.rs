@@ -59,13 +59,14 @@ pub(crate) struct CompareCommand {
 /// The sign is required, because `0.1` could mean 10 % or 0.1 %.
 fn percent(text: &str) -> Result<f64, String> {
     let number = if text == "0" { Some(text) } else { text.strip_suffix('%') };
-    let number = number.and_then(|number| number.trim().parse::<f64>().ok());
+    let number = number.map(crate::spec::number).transpose()?;
     let valid = number.filter(|number| (0.0..=1e6).contains(number));
     valid.map(|number| number / 100.0).ok_or_else(|| "expected a percentage, such as 10%".to_owned())
 }
 
 impl CompareCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
+        self.html.iter().try_for_each(|page| super::destination::check("--html", page)).usage()?;
         let mut options = Options::default();
         options.threshold = self.threshold.unwrap_or(options.threshold);
         options.availability_threshold =

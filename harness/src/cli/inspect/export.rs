@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use anyhow::anyhow;
+use anyhow::{anyhow, bail};
 use clap::{Args, ValueEnum};
 use growler_checker::history::Event;
 use growler_results::formats::{self, Annotations, ExportError, ExportOptions, Exported, Format};
@@ -66,6 +66,7 @@ enum Tool {
 
 impl ExportCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
+        self.out.iter().try_for_each(|out| self.check_destination(out)).usage()?;
         let (_, history) = formats::read(&self.run, None).usage()?;
         for warning in &history.warnings {
             warn(&format!("growler: warning: {warning}"));
@@ -92,6 +93,19 @@ impl ExportCommand {
             ));
         }
         Ok(Verdict::Pass)
+    }
+
+    /// Rejects the input and a run's own files. A run may gain a whole copy of its history in the other compression.
+    fn check_destination(&self, out: &Path) -> anyhow::Result<()> {
+        let real = |path: &Path| path.canonicalize().ok();
+        if out.is_file() && real(out) == real(&self.run) {
+            bail!("--out {}: that is the history to export; choose another name", out.display());
+        }
+        let is_copy = self.key.is_none()
+            && !out.exists()
+            && out.ends_with(format!("history.{}", self.format.info().name))
+            && real(&self.run) == out.parent().and_then(|parent| real(&Path::new(".").join(parent)));
+        if is_copy { Ok(()) } else { super::destination::check("--out", out) }
     }
 
     /// What a trace shows beside the history. Another history that lies in a run's directory is not the run's.

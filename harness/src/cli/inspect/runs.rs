@@ -31,7 +31,7 @@ pub(crate) struct RunsCommand {
     directory: PathBuf,
 
     /// List only runs with one of these verdicts
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = verdict_parser())]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::spec::Trimmed(verdict_parser()))]
     verdict: Vec<Verdict>,
 
     /// List only the newest N

@@ -96,6 +96,7 @@ pub(super) struct NodeCommand {
 
     /// Enable a planted bug (repeatable)
     #[arg(long, value_name = "NAME")]
+    #[arg(value_delimiter = ',', value_parser = crate::spec::listed_name())]
     bug: Vec<String>,
 
     /// Random seed

@@ -31,6 +31,7 @@ pub(super) fn operations(spec: &TestSpec) -> f64 {
         return rate(spec) * spec.load.time.as_secs_f64();
     };
     let surging: Duration = surge::windows(&plan).map(|[from, to]| to.min(time).saturating_sub(from)).sum();
+    let surging = surging.mul_f64(faults::scale(spec));
     rate(spec)
         * (surge::load_end(spec, &plan, time).as_secs_f64() + surge::ADDED as f64 * surging.as_secs_f64())
 }

@@ -11,6 +11,15 @@ use crate::spec::{TestSpec, UserClient, stored, stored_text};
 /// Options that concern one invocation, not the test. `plan.json` holds the faults of `--plan`.
 const NOT_SETTINGS: [&str; 6] = ["wait", "allow-remote", "cacert", "plan", "out", "json"];
 
+/// The key of `versions` that identifies the build (`harness/build.rs`). Earlier releases lack it.
+pub(crate) const BUILD: &str = "growler-build";
+
+/// The `versions` of `test.json` and `suite.json`.
+pub(crate) fn versions() -> BTreeMap<String, String> {
+    let versions = [("growler", env!("CARGO_PKG_VERSION")), (BUILD, env!("GROWLER_BUILD"))];
+    versions.map(|(name, version)| (name.to_owned(), version.to_owned())).into()
+}
+
 /// What is known before anything has been started.
 pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
     TestFile {
@@ -18,7 +27,7 @@ pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
         options: options(spec),
         command: command(spec),
         seed: spec.seeds.root(),
-        versions: BTreeMap::from([("growler".to_owned(), env!("CARGO_PKG_VERSION").to_owned())]),
+        versions: versions(),
         workload: spec.workload.name.to_owned(),
         model: spec.workload.model.to_owned(),
         promise: spec.promise.clone(),

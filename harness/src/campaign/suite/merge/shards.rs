@@ -8,6 +8,7 @@ use growler_results::suite::{Row, Shard, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 
 use crate::campaign::suite::record;
+use crate::run::BUILD;
 use crate::terminal::warn;
 
 pub(super) struct StoredShard {
@@ -39,6 +40,8 @@ pub(super) fn find(roots: &[PathBuf]) -> anyhow::Result<Vec<StoredShard>> {
     let Some(first) = all.first() else {
         bail!("every shard is missing: pass the directories that `growler suite --shard I/N` wrote")
     };
+    // A shard of an earlier release names no build, so it cannot stand for the others.
+    let first = all.iter().find(|found| found.suite.versions.contains_key(BUILD)).unwrap_or(first);
     for other in &all {
         if let Some(difference) = record::difference(&first.suite, &other.suite) {
             let (one, other) = (first.folder.path().display(), other.folder.path().display());
