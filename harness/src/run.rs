@@ -49,7 +49,7 @@ pub(crate) use dry_run::on_aws;
 pub(crate) use dry_run::{CAP_FLAGS, Need, cap_advice, shortfall};
 pub(crate) use dry_run::{hourly_outlook, memory_warning, outlook, outlook_of_all};
 pub(crate) use end::Finished;
-pub(crate) use health::Listener;
+pub(crate) use health::{Access, Listener, Outage, Scope};
 pub use load::{Counters, Load, Mode};
 use recording::description;
 pub(crate) use recording::description::{BUILD, arguments, storable, versions};

@@ -10,6 +10,7 @@
 pub(crate) mod alarm;
 mod budget;
 mod metrics;
+mod pace;
 mod reporter;
 mod retention;
 mod settings;
@@ -26,17 +27,18 @@ pub(crate) use settings::WatchOptions;
 use self::alarm::Alarms;
 use self::budget::Budget;
 use self::metrics::Metrics;
+use self::pace::Pacer;
 use self::reporter::Reporter;
 use self::settings::Settings;
-use self::verdicts::Verdicts;
+use self::verdicts::{Queued, Verdicts};
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
-use crate::run::{Session, Unchecked, check_window, hourly_outlook, prepare};
+use crate::run::{Session, check_window, hourly_outlook, prepare};
 use crate::spec::{Secrets, TestOptions};
 use crate::terminal::{print_lines, say, warn};
 
-/// A window that could not be set up is followed by a pause, of at most its length.
-const SET_UP_PAUSE: Duration = Duration::from_secs(2);
+/// A window that the environment has cut short is followed by a pause, of at most its length.
+const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 
 /// Watches until the time is over or a signal comes.
 pub(crate) fn watch(options: WatchOptions, test: TestOptions) -> Result<Verdict, CommandError> {
@@ -45,14 +47,18 @@ pub(crate) fn watch(options: WatchOptions, test: TestOptions) -> Result<Verdict,
     if let Some(folder) = &options.check_window {
         return check_window(spec.clone(), folder);
     }
+    options.alarms.check().usage()?;
     if options.dry_run {
         crate::run::check(spec)?;
-        print_lines([settings.describe()].into_iter().chain(hourly_outlook(spec, options.budget.caps())));
+        print_lines(outlook(&settings));
         return Ok(Verdict::Pass);
     }
     let metrics = Metrics::new();
     let urls = spec.target.access().into_iter().flat_map(|access| &access.urls);
     let alarms = Alarms::new(&options.alarms, Secrets::of(urls.map(String::as_str)), &metrics).usage()?;
+    if options.alarms.test_alarm {
+        return Ok(if alarms.test() { Verdict::Pass } else { Verdict::Environment });
+    }
     // Before growler enters its namespaces.
     let listener = options.metrics.bind().environment()?;
     prepare(spec)?;
@@ -67,11 +73,25 @@ pub(crate) fn watch(options: WatchOptions, test: TestOptions) -> Result<Verdict,
     verdict
 }
 
+fn pacer(settings: &Settings) -> Pacer {
+    Pacer::new(&settings.spec, settings.options.carried_keys)
+}
+
+/// The settings, the cost, and what the hourly caps do to the first window.
+fn outlook(settings: &Settings) -> Vec<String> {
+    let Settings { options, spec, .. } = settings;
+    let mut lines = vec![settings.describe()];
+    lines.extend(hourly_outlook(spec, options.budget.caps()));
+    lines.extend(
+        Budget::new(&options.budget, pacer(settings), &Metrics::new()).pace().map(|pace| pace.to_string()),
+    );
+    lines
+}
+
 async fn run(settings: &Settings, reporter: &Arc<Reporter>) -> Result<Verdict, CommandError> {
     let Settings { options, spec, .. } = settings;
     let interrupt = Interrupt::install().environment()?;
-    say(&settings.describe());
-    hourly_outlook(spec, options.budget.caps()).iter().for_each(|line| say(line));
+    outlook(settings).iter().for_each(|line| say(line));
     let carried = options.carried_keys.into();
     let session = tokio::select! {
         session = Session::start(spec, carried, options.outage_after, reporter.clone(), interrupt.clone()) => session?,
@@ -80,7 +100,11 @@ async fn run(settings: &Settings, reporter: &Arc<Reporter>) -> Result<Verdict, C
     let (queue, queued) = mpsc::channel(1);
     let verdicts = Verdicts::new(settings, Arc::clone(reporter), interrupt.clone());
     let checks = tokio::spawn(verdicts.check_all(queued));
-    let ended = windows(settings, &session, reporter, &interrupt, queue).await;
+    let beside = async { tokio::join!(session.follow_health(), reporter.keep_time(options.untested_after)) };
+    let ended = tokio::select! {
+        ended = windows(settings, &session, reporter, &interrupt, queue) => ended,
+        _ = beside => Ok(()),
+    };
     let left = session.end().await;
     left.iter().for_each(|what| warn(&format!("warning: {what}")));
     let verdict = checks.await.internal()?;
@@ -99,9 +123,9 @@ async fn windows(
     session: &Session,
     reporter: &Reporter,
     interrupt: &Interrupt,
-    queue: mpsc::Sender<(u64, Unchecked)>,
+    queue: mpsc::Sender<Queued>,
 ) -> Result<(), CommandError> {
-    let mut budget = Budget::new(&settings.options.budget, &reporter.metrics);
+    let mut budget = Budget::new(&settings.options.budget, pacer(settings), &reporter.metrics);
     let began = Instant::now();
     let left = || settings.total.map_or(Duration::MAX, |total| total.saturating_sub(began.elapsed()));
     for number in 1.. {
@@ -112,12 +136,26 @@ async fn windows(
             caps = budget.grant(spec.load.caps) => caps,
             () = tokio::time::sleep(left()) => break,
         };
-        let window = session.window(number, spec).await.inspect_err(|e| reporter.stopped(e.describe()))?;
-        let [requests, write_units, read_units] = window.spent;
-        // Without caps the client counts nothing.
-        let operations = reporter.take_operations();
-        budget.spend([if requests > 0 { requests } else { operations }, write_units, read_units]);
-        let (had_load, fatal) = (window.had_load, window.fatal.clone());
+        budget.pace().inspect(|pace| pace.apply(&mut spec, left()));
+        reporter.expect_rate(spec.load.rate);
+        let (planned, keys) = (Instant::now() + spec.load.time, spec.load.keys);
+        let window = match session.window(number, spec).await {
+            Ok(window) => Ok(window),
+            // Such as a full disk, which may pass.
+            Err(e @ CommandError::Environment(_)) if number > 1 => Err(e.describe()),
+            Err(e) => {
+                reporter.stopped(e.describe());
+                return Err(e);
+            }
+        };
+        let (operations, ran) = (reporter.take_operations(), window.as_ref().ok());
+        let (had_load, fatal) = (ran.is_some_and(|ran| ran.had_load), ran.and_then(|ran| ran.fatal.clone()));
+        let was_cut = !had_load || (Instant::now() < planned && !ran.is_some_and(|ran| ran.had_alarm));
+        let spent = ran.map_or([0; 3], |ran| ran.spent);
+        budget.spend(spent, operations, session.take_probes());
+        if !was_cut && ran.is_some_and(|ran| !ran.had_outage) {
+            budget.learn(spent, operations, keys);
+        }
         if queue.send((number, window)).await.is_err() || (number == 1 && !had_load) {
             break;
         }
@@ -125,8 +163,8 @@ async fn windows(
             reporter.stopped(why);
             break;
         }
-        if !had_load {
-            let _ = tokio::time::timeout(SET_UP_PAUSE.min(settings.spec.load.time), interrupt.wait()).await;
+        if was_cut {
+            let _ = tokio::time::timeout(FAILURE_PAUSE.min(settings.spec.load.time), interrupt.wait()).await;
         }
         if left().is_zero() {
             break;

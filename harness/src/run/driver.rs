@@ -98,6 +98,11 @@ pub(crate) trait Driver: Criteria {
     /// Keeps the set-up and the tear-down away from the nodes with these indexes, which are not members.
     fn avoid(&self, _absent: &[usize]) {}
 
+    /// The indexes of the nodes that a watch leaves out, because they keep failing without a fault.
+    fn avoided(&self) -> Vec<usize> {
+        Vec::new()
+    }
+
     /// Why the clients cannot go on.
     fn lapse(&self) -> Option<String> {
         None

@@ -1,13 +1,61 @@
-//! Reports a watch's events as they happen, and detects outages.
+//! Reports a watch's events as they happen, and detects outages: for each endpoint, and for reads and writes apart.
+//!
+//! An outage belongs to one endpoint while another is known to serve such requests. Otherwise it belongs to the whole system,
+//! so that one cause is reported once.
 
+mod record;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use growler_checker::history::EventType;
 use parking_lot::Mutex;
+use tokio::sync::watch;
 
-/// Fewer failures in a row are no outage, however low the rate is.
-const FAILURES_MIN: u32 = 3;
+use self::record::Record;
+
+/// The load leaves a failing endpoint after this time, even if `--outage-after` is longer.
+const AVOID_AFTER: Duration = Duration::from_secs(3);
+
+/// A kind of request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Access {
+    Read,
+    Write,
+}
+
+impl Access {
+    pub(crate) const ALL: [Self; 2] = [Self::Read, Self::Write];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Read => "read",
+            Self::Write => "write",
+        }
+    }
+}
+
+/// What an outage affects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Scope {
+    System,
+    /// The endpoint with this index, while others serve.
+    Endpoint(usize),
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Outage {
+    pub(crate) scope: Scope,
+    /// The URL, unless several endpoints are affected.
+    pub(crate) endpoint: Option<String>,
+    /// Whether no request of a kind succeeds. Otherwise most fail.
+    pub(crate) is_total: bool,
+    pub(crate) began: Instant,
+    pub(crate) explanation: String,
+}
 
 /// Receives a watch's events. No method may block.
 pub(crate) trait Listener: Send + Sync {
@@ -15,69 +63,220 @@ pub(crate) trait Listener: Send + Sync {
     fn completed(&self, function: &str, outcome: EventType, latency: Duration);
     /// The online monitor is certain of a violation.
     fn violation(&self, kind: &str, explanation: String);
-    /// The system has stopped serving.
-    fn outage(&self, explanation: String);
-    /// It serves: for the first time, or again after an outage of this length.
-    fn serves(&self, after: Option<Duration>);
+    fn outage_begins(&self, outage: &Outage);
+    /// `is_narrowed`: it continues as the outage of single endpoints.
+    fn outage_ends(&self, outage: &Outage, is_narrowed: bool);
+    /// An endpoint has begun or ceased to serve such requests.
+    fn serves(&self, endpoint: &str, access: Access, serves: bool);
 }
 
-/// Whether the system serves, across windows.
+/// What each endpoint serves, across windows.
 pub(crate) struct Health {
     pub(crate) listener: Arc<dyn Listener>,
+    urls: Vec<String>,
     outage_after: Duration,
+    /// Nodes that growler runs are never avoided: their silence is a finding.
+    may_avoid: bool,
     state: Mutex<State>,
+    avoided: watch::Sender<Vec<usize>>,
 }
 
 #[derive(Default)]
 struct State {
-    served: Option<Instant>,
-    /// When the first request that failed since then was sent.
-    failing: Option<Instant>,
-    failures: u32,
-    outage: Option<String>,
-    /// The last outage in this window.
-    of_window: Option<String>,
+    /// By endpoint and [`Access`].
+    records: Vec<[Record; 2]>,
+    outages: BTreeMap<Scope, Outage>,
+    /// The outages of this window.
+    of_window: BTreeMap<Scope, String>,
+    expects_failures: bool,
+}
+
+impl State {
+    fn others(&self, node: usize, access: Access) -> impl Iterator<Item = &Record> {
+        let others = self.records.iter().enumerate().filter(move |(other, _)| *other != node);
+        others.map(move |(_, records)| &records[access as usize])
+    }
 }
 
 impl Health {
-    pub(crate) fn new(listener: Arc<dyn Listener>, outage_after: Duration) -> Self {
-        Self { listener, outage_after, state: Mutex::default() }
+    pub(crate) fn new(
+        listener: Arc<dyn Listener>,
+        urls: Vec<String>,
+        outage_after: Duration,
+        may_avoid: bool,
+    ) -> Self {
+        let state = State { records: vec![Default::default(); urls.len()], ..State::default() };
+        let avoided = watch::Sender::new(Vec::new());
+        Self { listener, urls, outage_after, may_avoid, state: Mutex::new(state), avoided }
     }
 
-    pub(crate) fn served(&self) {
-        let mut state = self.state.lock();
-        let length = state.failing.take().map(|since| since.elapsed());
-        state.failures = 0;
-        let is_first = state.served.replace(Instant::now()).is_none();
-        if state.outage.take().is_some() {
-            self.listener.serves(length);
-        } else if is_first {
-            self.listener.serves(None);
-        }
+    pub(crate) fn endpoints(&self) -> usize {
+        self.urls.len()
+    }
+
+    pub(crate) fn served(&self, node: usize, access: Access) {
+        self.served_at(Instant::now(), node % self.urls.len(), access);
     }
 
     /// A request that was sent at `sent` was not served.
-    pub(crate) fn failed(&self, sent: Instant, error: &str) {
+    pub(crate) fn failed(&self, node: usize, access: Access, sent: Instant, error: &str) {
+        self.failed_at(Instant::now(), node % self.urls.len(), access, sent, error);
+    }
+
+    fn served_at(&self, now: Instant, node: usize, access: Access) {
         let mut state = self.state.lock();
-        let sent = state.served.map_or(sent, |served| served.max(sent));
-        let length = state.failing.get_or_insert(sent).elapsed();
-        state.failures = state.failures.saturating_add(1);
-        if state.outage.is_none() && state.failures >= FAILURES_MIN && length >= self.outage_after {
-            let why = format!("outage: no request succeeded for {:.1} s: {error}", length.as_secs_f64());
-            (state.outage, state.of_window) = (Some(why.clone()), Some(why.clone()));
-            self.listener.outage(why);
+        let record = &mut state.records[node][access as usize];
+        let (is_first, was_unfit, scope) = (record.served.is_none(), record.is_unfit, record.outage);
+        record.succeed(now);
+        if record.outage.is_none() && (is_first || scope.is_some()) {
+            self.listener.serves(&self.urls[node], access, true);
+        }
+        if was_unfit && !record.is_unfit {
+            self.steer(&state);
+            scope.into_iter().for_each(|scope| self.leave(&mut state, scope, false));
         }
     }
 
-    /// Whether the latest requests have failed.
-    pub(crate) fn is_failing(&self) -> bool {
-        self.state.lock().failures >= FAILURES_MIN
+    fn failed_at(&self, now: Instant, node: usize, access: Access, sent: Instant, error: &str) {
+        let mut state = self.state.lock();
+        let is_excused = state.expects_failures;
+        let record = &mut state.records[node][access as usize];
+        if is_excused && !record.is_unfit {
+            return;
+        }
+        record.fail(sent);
+        if !record.is_unfit && record.has_failed_for(now, self.outage_after.min(AVOID_AFTER)) {
+            record.is_unfit = true;
+            self.steer(&state);
+        }
+        let record = state.records[node][access as usize];
+        let Some(scope) = self.new_scope(&state, now, node, access) else { return };
+        state.records[node][access as usize].outage = Some(scope);
+        if !state.outages.contains_key(&scope) {
+            let outage = self.describe(&state, now, (node, access), scope, error);
+            self.listener.outage_begins(&outage);
+            state.of_window.insert(scope, outage.explanation.clone());
+            state.outages.insert(scope, outage);
+        }
+        match record.outage {
+            None => self.listener.serves(&self.urls[node], access, false),
+            Some(before) => self.leave(&mut state, before, true),
+        }
     }
 
-    /// Ends a window, and returns its outage. One that continues counts in the next window too.
-    pub(crate) fn end_window(&self) -> Option<String> {
+    /// The outage that these requests belong to from now on, if that changes.
+    fn new_scope(&self, state: &State, now: Instant, node: usize, access: Access) -> Option<Scope> {
+        let record = &state.records[node][access as usize];
+        let mut others = state.others(node, access);
+        match record.outage {
+            None if record.has_failed_for(now, self.outage_after) => {
+                let began = record.troubled_since?;
+                let is_alone = others.any(|other| other.is_healthy() && other.served > Some(began));
+                Some(if is_alone { Scope::Endpoint(node) } else { Scope::System })
+            }
+            // Others have come back. While the system's outage lasts, their next failure would not be reported.
+            Some(Scope::System) if record.is_silent_for(now, self.outage_after) => {
+                let wait = self.outage_after.max(AVOID_AFTER);
+                others.any(|other| other.is_healthy_for(wait)).then_some(Scope::Endpoint(node))
+            }
+            _ => None,
+        }
+    }
+
+    fn describe(
+        &self,
+        state: &State,
+        now: Instant,
+        (node, access): (usize, Access),
+        scope: Scope,
+        error: &str,
+    ) -> Outage {
+        let (records, url) = (&state.records[node], &self.urls[node]);
+        let record = &records[access as usize];
+        let is_total = record.is_silent_for(now, self.outage_after);
+        let began = if is_total { record.silent_since } else { record.troubled_since }.unwrap_or(now);
+        let has_both =
+            records.iter().all(|one| one.is_troubled() && (!is_total || one.served <= Some(began)));
+        let what = if has_both { "request" } else { access.name() };
+        let what = if is_total { format!("no {what} succeeded") } else { format!("most {what}s failed") };
+        let is_one = scope != Scope::System || self.urls.len() == 1;
+        let rest = if is_one { "" } else { ", and no other endpoint is known to be healthy" };
+        let seconds = (now - began).as_secs_f64();
+        let explanation = format!("outage: {what} for {seconds:.1} s at {url}{rest}: {error}");
+        Outage { scope, endpoint: is_one.then(|| url.clone()), is_total, began, explanation }
+    }
+
+    /// Ends an outage if nothing belongs to it any more.
+    fn leave(&self, state: &mut State, scope: Scope, is_narrowed: bool) {
+        if state.records.iter().flatten().all(|record| record.outage != Some(scope))
+            && let Some(outage) = state.outages.remove(&scope)
+        {
+            self.listener.outage_ends(&outage, is_narrowed);
+        }
+    }
+
+    fn steer(&self, state: &State) {
+        let is_unfit = |node: &usize| state.records[*node].iter().any(|record| record.is_unfit);
+        let mut unfit: Vec<_> = (0..self.urls.len()).filter(is_unfit).collect();
+        if !self.may_avoid || unfit.len() == self.urls.len() {
+            unfit.clear();
+        }
+        self.avoided.send_if_modified(|avoided| std::mem::replace(avoided, unfit) != *avoided);
+    }
+
+    /// The endpoints that keep failing while others do not. Only probes go to them.
+    pub(crate) fn avoided(&self) -> Vec<usize> {
+        self.avoided.borrow().clone()
+    }
+
+    pub(crate) fn follow_avoided(&self) -> watch::Receiver<Vec<usize>> {
+        self.avoided.subscribe()
+    }
+
+    /// While faults are injected, failures begin no outage: the recovery probes decide.
+    pub(crate) fn expect_failures(&self, expects: bool) {
+        self.state.lock().expects_failures = expects;
+    }
+
+    /// Whether a probe would tell something: if these requests have recovered, or if they share the trouble of others.
+    pub(crate) fn needs_probe(&self, node: usize, access: Access) -> bool {
+        let state = self.state.lock();
+        let record = &state.records[node][access as usize];
+        if state.expects_failures || record.is_troubled() {
+            return record.is_unfit || !state.expects_failures;
+        }
+        let mut suspects = state.records.iter().flatten().filter(|other| other.is_suspect());
+        suspects.any(|suspect| !record.is_healthy() || record.served <= suspect.troubled_since)
+    }
+
+    /// Whether these requests are part of a reported outage.
+    pub(crate) fn is_down(&self, node: usize, access: Access) -> bool {
+        self.state.lock().records[node][access as usize].outage.is_some()
+    }
+
+    /// Whether some endpoint has served nothing for this long.
+    pub(crate) fn has_idle_endpoint(&self, time: Duration) -> bool {
+        let is_idle = |record: &Record| record.served.is_none_or(|at| at.elapsed() >= time);
+        self.state.lock().records.iter().any(|records| records.iter().all(is_idle))
+    }
+
+    /// Whether some failures may yet turn out to be an outage.
+    pub(crate) fn is_undecided(&self) -> bool {
+        self.state.lock().records.iter().flatten().any(|record| record.is_suspect() && !record.is_unfit)
+    }
+
+    /// Whether writes keep failing at an endpoint that is in use.
+    pub(crate) fn are_writes_failing(&self) -> bool {
+        let (avoided, state) = (self.avoided(), self.state.lock());
+        let mut used = state.records.iter().enumerate().filter(|(node, _)| !avoided.contains(node));
+        used.any(|(_, records)| records[Access::Write as usize].is_failing())
+    }
+
+    /// Ends a window, and returns its outages. One that continues counts in the next window too.
+    pub(crate) fn end_window(&self) -> Vec<String> {
         let mut state = self.state.lock();
-        let going_on = state.outage.clone();
-        std::mem::replace(&mut state.of_window, going_on)
+        let going_on = state.outages.iter().map(|(scope, outage)| (*scope, outage.explanation.clone()));
+        let going_on = going_on.collect();
+        std::mem::replace(&mut state.of_window, going_on).into_values().collect()
     }
 }

@@ -23,7 +23,7 @@ use super::load::burst::{self, Bursts};
 use super::load::process_ids::Processes;
 use super::load::surge::{self, Surges};
 use super::load::{Crowd, Load, Member, Mode, Purpose};
-use super::load::{noise, readers, recording, scheduler_lag};
+use super::load::{avoidance, noise, readers, recording, scheduler_lag};
 use super::recording::marks::Marks;
 use super::recovery::{self, Probes};
 use super::{FINAL_READS, NOTABLE_WAIT, Run, faults};
@@ -59,6 +59,8 @@ impl Run {
         let control = Control::new(self.interrupt.clone(), watching).context("cannot start a thread")?;
         let load = Arc::new(self.new_load(scene, &control));
         let following = super::load::members::follow(&load, &scene.probes.roster, &scene.probes.nodes);
+        let avoiding =
+            self.window.as_ref().map(|(_, all)| avoidance::follow(&load, all.health.follow_avoided()));
         let mut workers = start(&load, scene, self.spec.load.concurrency)?;
         let warm_up_end = self.clock.elapsed() + self.spec.load.warm_up;
         let main_end = warm_up_end + self.spec.load.time - self.spec.load.warm_up;
@@ -84,7 +86,8 @@ impl Run {
         }
 
         halting.spawn(following);
-        if let Some((_, tenancy)) = &self.window {
+        if let Some(((_, tenancy), avoiding)) = self.window.as_ref().zip(avoiding) {
+            halting.spawn(avoiding);
             let (signal, listener) = (control.signal(), Arc::clone(&tenancy.health.listener));
             halting.spawn(async move {
                 signal.raised().await;
@@ -346,13 +349,12 @@ impl Run {
         let Scene { system, probes, .. } = scene;
         let unbroken = self.test.timings.recoveries.is_empty();
         if unbroken {
-            let interrupt = self.interrupt.clone();
-            let check = probes.measure(self.clock.now_ns(), async move { interrupt.wait().await }).await;
+            let check = self.probe_all(probes).await;
             self.test.timings.recoveries.extend(check.missed().then_some(check));
         }
         let missed = Recovery::missed;
         if !self.test.timings.recoveries.iter().any(missed) {
-            return true;
+            return self.can_end_without(probes);
         }
         if !system.is_foreign() {
             self.notes.warnings.extend(probes.refusals.lock().of_loss());
@@ -392,7 +394,14 @@ impl Run {
     /// Keeps the final reads away from corrupted nodes that do not serve, and says so.
     async fn avoid_lost_nodes(&mut self, load: &Load, probes: &Probes) {
         let lost = probes.lost_nodes().await;
-        load.avoid(&[super::load::members::absent(&probes.roster, &probes.nodes), lost.clone()].concat());
+        load.avoid(
+            &[
+                super::load::members::absent(&probes.roster, &probes.nodes),
+                lost.clone(),
+                probes.driver.avoided(),
+            ]
+            .concat(),
+        );
         let note = |node: &usize| {
             format!(
                 "{} does not serve since it was corrupted: the final reads leave it out",

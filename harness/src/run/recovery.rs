@@ -5,7 +5,8 @@
 //! cut short only with the run (Ctrl-C, `--fail-fast`). If a probe is still unserved at the deadline, the system has *not
 //! recovered*.
 //!
-//! Corrupted nodes and non-members are left out. The canary items have their own table, and are not in the history.
+//! Corrupted nodes, non-members and the endpoints that a watch avoids are left out.
+//! The canary items have their own table, and are not in the history.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -86,8 +87,10 @@ impl Probes {
     /// Measures one recovery, until every probe is served, the deadline passes, or `cut_short` ends.
     pub(crate) async fn measure(&self, healed_ns: u64, cut_short: impl Future<Output = ()>) -> Recovery {
         let is_member = |node: &str| self.roster.standing(node) == Some(growler_nemesis::Standing::Member);
-        self.measure_through(|node| is_member(node) && !self.excuses.is_corrupted(node), healed_ns, cut_short)
-            .await
+        let avoided = self.driver.avoided();
+        let is_avoided = |node: &str| avoided.iter().any(|index| self.nodes[*index] == node);
+        let is_probed = |node: &str| is_member(node) && !self.excuses.is_corrupted(node) && !is_avoided(node);
+        self.measure_through(is_probed, healed_ns, cut_short).await
     }
 
     /// The indexes of the corrupted nodes that do not serve.

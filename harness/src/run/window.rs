@@ -3,21 +3,23 @@
 //! A window goes through the phases of any run, up to its tear-down. A child process checks it ([`checking`]), so that no
 //! history stays in this one.
 
+mod avoided;
 mod checking;
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use growler_nemesis::internal::Property;
 use growler_results::run::RunFolder;
+use growler_results::visible::without_secrets;
 
 pub(crate) use checking::{Unchecked, check_window};
 
 use super::driver::Tenancy;
-use super::health::{Health, Listener};
+use super::health::{Access, Health, Listener};
 use super::progress::Progress;
 use super::recording::log_times::LogTimes;
 use super::{Run, SET_UP};
@@ -25,6 +27,12 @@ use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::spec::TestSpec;
 use crate::target::{Connector, System};
+
+/// An endpoint that has served nothing for this long is asked whether it accepts a connection.
+const IDLE: Duration = Duration::from_secs(2);
+
+/// How long the end of a window waits to learn whether its last failures are an outage.
+const DECISION_WAIT: Duration = Duration::from_secs(10);
 
 /// A system that is up, and what its windows share.
 pub(crate) struct Session {
@@ -56,7 +64,8 @@ impl Session {
         // Left by a killed watch that had the same process id, as is usual in containers.
         let _ = fs::remove_dir_all(&logs);
         let system = System::start(spec, logs.clone()).await.environment()?;
-        let health = Health::new(listener, outage_after);
+        let urls = system.endpoints().iter().map(|endpoint| without_secrets(&endpoint.url)).collect();
+        let health = Health::new(listener, urls, outage_after, system.is_foreign());
         let tenancy = match Tenancy::new(spec, &system, &connector, carried_keys, health) {
             Ok(tenancy) => Arc::new(tenancy),
             Err(e) => {
@@ -69,6 +78,7 @@ impl Session {
 
     /// Runs window `number`, counted from 1.
     pub(crate) async fn window(&self, number: u64, spec: TestSpec) -> Result<Unchecked, CommandError> {
+        self.tenancy.prober.follow_rate(spec.load.rate);
         let connector = Some(Arc::clone(&self.connector));
         let mut run = Run::begin(spec, connector, self.interrupt.clone(), Progress::silent())?;
         run.window = Some((number, Arc::clone(&self.tenancy)));
@@ -88,10 +98,47 @@ impl Session {
             }
             self.system.excuses().logs_were_cut();
         }
-        let outage = self.tenancy.health.end_window();
-        let had_outage = outage.is_some();
-        run.notes.environment.extend(outage);
+        let (health, ended) = (&self.tenancy.health, Instant::now());
+        // Under faults, or after a violation, the verdict does not depend on it.
+        let matters = self.spec.faults.kinds.is_empty() && run.notes.alarm.is_none();
+        while matters
+            && health.is_undecided()
+            && ended.elapsed() < DECISION_WAIT
+            && !self.interrupt.requested()
+        {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        let outages = health.end_window();
+        let had_outage = !outages.is_empty();
+        run.notes.environment.splice(0..0, outages);
         Ok(Unchecked::of(run, had_outage))
+    }
+
+    /// Follows the health of the endpoints, in and between windows, until the future is dropped.
+    pub(crate) async fn follow_health(&self) {
+        tokio::join!(self.tenancy.prober.keep_probing(), self.try_connections());
+    }
+
+    /// Finds a dead endpoint while the load is slow or paused. A connection without a request costs nothing.
+    async fn try_connections(&self) {
+        let (health, nodes) = (&self.tenancy.health, self.system.nodes());
+        loop {
+            tokio::time::sleep(IDLE).await;
+            if !health.has_idle_endpoint(IDLE) {
+                continue;
+            }
+            let (sent, gone) = (Instant::now(), self.system.gone().await);
+            for (node, _) in nodes.iter().enumerate().filter(|(_, name)| gone.contains(name)) {
+                Access::ALL
+                    .into_iter()
+                    .for_each(|access| health.failed(node, access, sent, "cannot connect"));
+            }
+        }
+    }
+
+    /// The reads and the writes of the health probes that were served since the last call. No cap rejects them.
+    pub(crate) fn take_probes(&self) -> [u64; 2] {
+        self.tenancy.prober.take_served()
     }
 
     /// Removes the tables and stops the system. Returns what is left behind.

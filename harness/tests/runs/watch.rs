@@ -84,7 +84,7 @@ fn an_outage_raises_one_alarm_and_is_neither_a_pass_nor_a_violation() {
     signal(Signal::SIGSTOP);
     watch.wait_for_line("ALARM");
     signal(Signal::SIGCONT);
-    watch.wait_for_line("the outage is over");
+    watch.wait_for_line("RESOLVED");
     let verdicts =
         || windows(out.path(), "endpoint-register").into_iter().map(|(_, all)| all["verdict"].clone());
     eventually("a pass after the outage", || {

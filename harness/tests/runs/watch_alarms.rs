@@ -1,10 +1,11 @@
 //! What a watch does around its windows: metrics, the alarm command, retention and hourly caps. Also the warning that
 //! sends a long test to `growler watch`.
 
-use std::io::{Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
+use std::sync::{Arc, Mutex};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -23,9 +24,15 @@ struct Watch {
 
 impl Watch {
     fn start(habit: Habit, options: &[&str]) -> Self {
-        let (server, folder) = (Hostile::start(habit, false), tempfile::tempdir().unwrap());
+        let server = Hostile::start(habit, false);
+        let url = server.url().to_owned();
+        Self::through(&url, server, options)
+    }
+
+    fn through(url: &str, server: Hostile, options: &[&str]) -> Self {
+        let folder = tempfile::tempdir().unwrap();
         let log = std::fs::File::create(folder.path().join("log")).unwrap();
-        let mut command = growler(&["watch", "--endpoint", server.url(), "--window", "1s", "--rate", "100"]);
+        let mut command = growler(&["watch", "--endpoint", url, "--window", "1s", "--rate", "100"]);
         command.args(["--seed", "1", "--keys", "2", "--concurrency", "2", "--timeout", "30s"]);
         command.args(["--metrics", "0", "--out", "runs"]).args(options).current_dir(folder.path());
         command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log);
@@ -34,6 +41,16 @@ impl Watch {
 
     fn read(&self, name: &str) -> String {
         std::fs::read_to_string(self.folder.path().join(name)).unwrap_or_default()
+    }
+
+    /// What a command has appended to this file.
+    fn received(&self, name: &str) -> Vec<Value> {
+        self.read(name).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    }
+
+    fn wait_for_windows(&mut self, more: f64) {
+        let count = self.metric("growler_windows_total") + more;
+        eventually("more windows", || self.metric("growler_windows_total") >= count);
     }
 
     /// Waits for a line with this text, and returns what follows it.
@@ -86,12 +103,132 @@ impl Drop for Watch {
     }
 }
 
+const COMMANDS: [&str; 4] = ["--on-alarm", "cat >> alarms", "--on-resolve", "cat >> resolved"];
+
+#[derive(Clone, Copy, PartialEq)]
+enum Mode {
+    Serves,
+    DeniesWrites,
+    /// It closes every connection.
+    Dead,
+}
+
+/// An endpoint in front of the server, and the switch for its mode.
+fn front(server: &Hostile) -> (String, Arc<Mutex<Mode>>) {
+    let (listener, mode) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::new(Mutex::new(Mode::Serves)));
+    let front = (format!("http://{}", listener.local_addr().unwrap()), Arc::clone(&mode));
+    let address = server.url().trim_start_matches("http://").to_owned();
+    std::thread::spawn(move || {
+        for client in listener.incoming().map_while(Result::ok) {
+            let (server, mode) = (TcpStream::connect(&address).unwrap(), Arc::clone(&mode));
+            std::thread::spawn(move || relay(client, server, &mode));
+        }
+    });
+    front
+}
+
+fn relay(client: TcpStream, server: TcpStream, mode: &Mutex<Mode>) -> Option<()> {
+    let (mut client, mut server) = (BufReader::new(client), BufReader::new(server));
+    loop {
+        let (request, mode) = (message(&mut client)?, *mode.lock().unwrap());
+        let is_write =
+            [".PutItem", ".DeleteItem", ".BatchWriteItem"].iter().any(|name| request.contains(name));
+        let response = match mode {
+            Mode::Dead => return None,
+            Mode::DeniesWrites if is_write => {
+                let body = r#"{"__type":"x#AccessDeniedException"}"#;
+                format!("HTTP/1.1 400 X\r\ncontent-length: {}\r\n\r\n{body}", body.len())
+            }
+            Mode::Serves | Mode::DeniesWrites => {
+                server.get_mut().write_all(request.as_bytes()).ok()?;
+                message(&mut server)?
+            }
+        };
+        client.get_mut().write_all(response.as_bytes()).ok()?;
+    }
+}
+
+fn message(reader: &mut impl BufRead) -> Option<String> {
+    let mut text = String::new();
+    while !text.ends_with("\r\n\r\n") {
+        reader.read_line(&mut text).ok().filter(|length| *length > 0)?;
+    }
+    let length = text.to_lowercase().split_once("content-length: ")?.1.lines().next()?.parse().ok()?;
+    reader.take(length).read_to_string(&mut text).ok()?;
+    Some(text)
+}
+
+/// Waits for the resolution of the only outage, and returns its firing.
+fn only_outage(watch: &mut Watch) -> Value {
+    watch.after("the outage is over");
+    eventually("all is up", || watch.metric("growler_endpoint_up") == 1.0);
+    assert_eq!(watch.stop(), 4, "{}", watch.read("log"));
+    // A busy machine can make a window vacuous.
+    let [alarms, resolved] = ["alarms", "resolved"].map(|name| {
+        Vec::from_iter(watch.received(name).into_iter().filter(|one| one["type"] != "window-vacuous"))
+    });
+    let ([alarm], [resolved]) = (&alarms[..], &resolved[..]) else { panic!("{}", watch.read("log")) };
+    assert!(alarm["status"] == "firing" && alarm["ends_at"].is_null(), "{alarm}");
+    assert!(resolved["status"] == "resolved" && resolved["ends_at"].is_string(), "{resolved}");
+    assert!(["key", "starts_at", "endpoint"].iter().all(|field| alarm[field] == resolved[field]));
+    alarm.clone()
+}
+
+#[test]
+fn testing_goes_on_while_one_endpoint_is_dead() {
+    let server = Hostile::start(Habit::Honest, false);
+    // The first endpoint is the home of the set-up.
+    let ((dying, mode), live) = (front(&server), server.url().to_owned());
+    let mut watch = Watch::through(&dying, server, &[&COMMANDS[..], &["--endpoint", &live]].concat());
+    watch.window(1);
+    *mode.lock().unwrap() = Mode::Dead;
+    watch.after(": endpoint-down: ");
+    watch.wait_for_windows(2.0);
+    let writes = r#"growler_operations_total{function="write",outcome="ok"}"#;
+    let before = watch.metric(writes);
+    eventually("more writes", || watch.metric(writes) > before + 50.0);
+    let serving = |url| format!(r#"growler_endpoint_serving{{endpoint="{url}""#);
+    assert_eq!([watch.metric(&serving(&dying)), watch.metric(&serving(&live))], [0.0, 2.0]);
+    assert_eq!(watch.metric("growler_endpoint_up"), 0.0);
+    assert!(!watch.read("log").contains("is over"));
+    *mode.lock().unwrap() = Mode::Serves;
+    let alarm = only_outage(&mut watch);
+    assert!(alarm["key"] == format!("outage:{dying}") && alarm["endpoint"] == dying, "{alarm}");
+}
+
+#[test]
+fn denied_writes_are_one_outage_although_reads_succeed() {
+    let server = Hostile::start(Habit::Honest, false);
+    let (url, mode) = front(&server);
+    let mut watch = Watch::through(&url, server, &[&COMMANDS[..], &["--recovery", "2s"]].concat());
+    watch.window(1);
+    *mode.lock().unwrap() = Mode::DeniesWrites;
+    assert!(watch.after("outage: no write succeeded").contains("AccessDeniedException"));
+    watch.wait_for_windows(2.0);
+    let serving = |access| format!(r#"growler_endpoint_serving{{endpoint="{url}",access="{access}"}}"#);
+    assert_eq!([watch.metric(&serving("read")), watch.metric(&serving("write"))], [1.0, 0.0]);
+    assert!(watch.metric("growler_untested_seconds_total") > 0.0);
+    *mode.lock().unwrap() = Mode::Serves;
+    assert_eq!(only_outage(&mut watch)["key"], "outage");
+}
+
+#[test]
+fn a_test_alarm_reaches_both_commands_and_tells_if_one_fails() {
+    let mut watch = Watch::start(Habit::Honest, &[&COMMANDS[..], &["--test-alarm"]].concat());
+    assert_eq!(code(watch.process.wait().unwrap()), 0, "{}", watch.read("log"));
+    for (file, status) in [("alarms", "firing"), ("resolved", "resolved")] {
+        let received = watch.received(file);
+        assert!(received.len() == 1 && received[0]["type"] == "test" && received[0]["status"] == status);
+    }
+    assert_eq!(code(run(&["watch", "--test-alarm", "--on-alarm", "false"]).status), 4);
+}
+
 #[test]
 fn alarms_reach_the_command_and_disk_stays_bounded_when_every_window_fails() {
     let command = "cat >> alarms # hunter2";
     let mut watch = Watch::start(Habit::ShowsTheFirst, &["--on-alarm", command, "--keep-failing", "2"]);
     let removed = watch.after("\nremoved ");
-    assert!(watch.metric("growler_alarms_total") >= 3.0);
+    assert!(watch.metric("growler_alarms_total") >= 1.0);
     assert!(watch.metric(r#"growler_windows_total{verdict="violation"}"#) >= 3.0);
     assert_eq!(watch.stop(), 1);
 
@@ -99,6 +236,11 @@ fn alarms_reach_the_command_and_disk_stays_bounded_when_every_window_fails() {
     assert_eq!(alarms.lines().count(), log.matches("ALARM ").count(), "{log}");
     let alarms: Vec<Value> = alarms.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert!(alarms.iter().all(|alarm| alarm["schema"] == 1 && alarm["type"].is_string()), "{alarms:?}");
+    let violations = Vec::from_iter(alarms.iter().filter(|alarm| alarm["key"] == "violation"));
+    assert_eq!(violations.iter().filter(|alarm| alarm["repeat"] == 0).count(), 1, "{log}");
+    let findings = violations.iter().filter(|alarm| alarm["anomaly"].is_object());
+    let types: std::collections::BTreeSet<_> = findings.map(|alarm| alarm["type"].to_string()).collect();
+    assert!(violations.len() <= types.len() + 1, "{log}");
     let finding = alarms.iter().find(|alarm| alarm["anomaly"]["ops"].is_array()).unwrap();
     let first = PathBuf::from(finding["run"].as_str().unwrap());
     assert!(first.join("index.html").is_file(), "{log}");
@@ -145,17 +287,34 @@ fn metrics_are_served_beside_a_silent_client_and_old_passing_windows_go() {
 }
 
 #[test]
-fn an_hourly_cap_pauses_the_watch_and_sigterm_ends_the_pause() {
+fn an_hourly_cap_lowers_the_rate_and_a_dead_endpoint_still_alarms() {
     let mut plan = Watch::start(Habit::Honest, &["--max-requests-per-hour", "150", "--dry-run"]);
     assert!(plan.after("per hour: ").starts_with("about 150 requests (--max-requests-per-hour 150)"));
-    let mut watch = Watch::start(Habit::Honest, &["--max-requests-per-hour", "150"]);
-    assert!(watch.after("paused for ").contains("--max-requests-per-hour 150"));
-    assert_eq!(watch.metric("growler_paused"), 1.0);
-    let (requests, operations) =
-        (watch.metric("growler_requests_total"), watch.metric("growler_operations_total"));
-    assert!(operations > 0.0 && requests > 0.0 && requests <= 150.0, "{operations} {requests}");
-    watch.stop();
-    assert!(!watch.read("log").contains("resumed"));
+    plan.after("lower the rate to about 0.0");
+    let store = crate::support::store::Store::start(&["--nodes", "1"]);
+    let mut watch = Watch::through(
+        store.url(),
+        Hostile::start(Habit::Honest, false),
+        &["--max-requests-per-hour", "150"],
+    );
+    eventually("the set-up", || watch.metric("growler_endpoint_up") == 1.0);
+    assert!(watch.metric("growler_target_rate") * 3600.0 < 150.0);
+    store.stop();
+    watch.after(": endpoint-down: ");
+    assert_eq!(watch.metric("growler_paused"), 0.0);
+}
+
+#[test]
+fn time_without_testing_is_an_alarm() {
+    let server = Hostile::start(Habit::Honest, false);
+    let (url, mode) = front(&server);
+    let mut watch = Watch::through(&url, server, &["--outage-after", "1h", "--untested-after", "1s"]);
+    watch.window(1);
+    *mode.lock().unwrap() = Mode::Dead;
+    watch.after(": not-testing: no operation has succeeded");
+    assert_eq!(watch.metric(r#"growler_alarms_firing{key="not-testing"}"#), 1.0);
+    *mode.lock().unwrap() = Mode::Serves;
+    watch.after("not-testing: operations succeed again");
 }
 
 #[test]
@@ -165,6 +324,7 @@ fn a_port_in_use_and_a_broken_command_are_reported_at_the_start() {
     for (options, expected, message) in [
         (["--metrics", &address], 4, "choose another address with --metrics"),
         (["--on-alarm", "echo 'open"], 254, "--on-alarm is not a valid shell command"),
+        (["--on-resolve", "./absent.sh"], 254, "`./absent.sh` is not an executable file"),
     ] {
         let output = run(&[&["watch"][..], &options].concat());
         assert_eq!(code(output.status), expected, "{}", stderr(&output));

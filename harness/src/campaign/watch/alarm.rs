@@ -1,11 +1,13 @@
-//! Raises alarms: a log line, a metric, and the user's command with the alarm as JSON on its standard input.
+//! Fires and resolves alarms: a log line, a metric, and the user's command with the alarm as JSON on its standard input.
 //!
-//! Commands run one at a time, in order, on a thread of their own. Raising an alarm never waits for them.
+//! [`states`] decides what is sent. Commands run one at a time, in order, on a thread of their own. Firing an alarm never
+//! waits for them.
 
 mod command;
+mod notification;
 mod runner;
+mod states;
 
-use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
@@ -13,16 +15,17 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use clap::Args;
-use growler_checker::verdict::Anomaly;
 use growler_results::schema::Versioned;
 use growler_results::visible::without_secrets;
 use parking_lot::Mutex;
-use serde::Serialize;
 use serde_json::Value;
 
+pub(crate) use notification::{Alarm, Evidence};
 pub(crate) use runner::serve as serve_commands;
 
+use self::notification::{Notification, Status};
 use self::runner::Runner;
+use self::states::States;
 use super::metrics::Metrics;
 use crate::spec::{Secrets, duration};
 use crate::terminal::warn;
@@ -31,16 +34,59 @@ const QUEUE_MAX: usize = 64;
 
 /// The flags of alarms.
 #[derive(Debug, Clone, Args)]
+#[command(group(clap::ArgGroup::new("alarm_commands").args(["on_alarm", "on_resolve"]).multiple(true)))]
 pub(crate) struct AlarmOptions {
-    /// Run this shell command for each alarm, with the alarm as JSON on its standard input
+    /// Run this shell command when an alarm fires or repeats, with the alarm as JSON on its standard input
     #[arg(long, value_name = "COMMAND", help_heading = "Alarms and metrics")]
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     on_alarm: Option<String>,
 
-    /// Kill the alarm command after this time
-    #[arg(long, default_value = "30s", value_parser = timeout, value_name = "TIME", requires = "on_alarm")]
+    /// Run this shell command when an alarm resolves, with the same input
+    #[arg(long, value_name = "COMMAND", help_heading = "Alarms and metrics")]
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    on_resolve: Option<String>,
+
+    /// Repeat an alarm that is still firing after this time
+    #[arg(long, default_value = "1h", value_parser = interval, value_name = "TIME")]
+    #[arg(help_heading = "Alarms and metrics")]
+    repeat_alarm: Duration,
+
+    /// Kill either command after this time
+    #[arg(long, default_value = "30s", value_parser = timeout, value_name = "TIME", requires = "alarm_commands")]
     #[arg(help_heading = "Alarms and metrics")]
     alarm_timeout: Duration,
+
+    /// Fire and resolve an alarm of type `test`, and exit
+    #[arg(
+        long,
+        requires = "alarm_commands",
+        conflicts_with = "dry_run",
+        help_heading = "Alarms and metrics"
+    )]
+    pub(super) test_alarm: bool,
+}
+
+impl AlarmOptions {
+    /// Finds a command that cannot work now, and not at the first alarm. Runs neither.
+    pub(super) fn check(&self) -> anyhow::Result<()> {
+        for (flag, command) in [("--on-alarm", &self.on_alarm), ("--on-resolve", &self.on_resolve)] {
+            command.as_ref().map_or(Ok(()), |command| command::check(flag, command))?;
+        }
+        Ok(())
+    }
+
+    fn command(&self, status: Status) -> Option<&str> {
+        match status {
+            Status::Firing => self.on_alarm.as_deref(),
+            Status::Resolved => self.on_resolve.as_deref(),
+        }
+    }
+}
+
+fn interval(text: &str) -> Result<Duration, String> {
+    let interval = duration(text)?;
+    let is_sound = (1..=365 * 24 * 3600).contains(&interval.as_secs());
+    is_sound.then_some(interval).ok_or_else(|| "expected at least 1s and at most a year".to_owned())
 }
 
 fn timeout(text: &str) -> Result<Duration, String> {
@@ -49,49 +95,11 @@ fn timeout(text: &str) -> Result<Duration, String> {
     is_sound.then_some(limit).ok_or_else(|| "expected more than 0s and at most 1h".to_owned())
 }
 
-/// What the command reads, after `schema`.
-#[derive(Debug, Clone, Serialize)]
-pub(crate) struct Alarm {
-    /// An anomaly's name, or another kebab-case word such as `endpoint-down`.
-    #[serde(rename = "type")]
-    pub(crate) kind: String,
-    /// When it was raised, in RFC 3339.
-    pub(crate) time: String,
-    pub(crate) window: u64,
-    /// The window's run directory. Its report may not be written yet.
-    pub(crate) run: Option<PathBuf>,
-    /// One sentence.
-    pub(crate) explanation: String,
-    /// As in `results.json`.
-    pub(crate) anomaly: Option<Anomaly>,
-}
-
-impl Alarm {
-    pub(crate) fn new(kind: &str, explanation: String, window: u64, run: Option<PathBuf>) -> Self {
-        let time = jiff::Timestamp::now().to_string();
-        // The command may change its directory. JSON cannot hold a path that is not UTF-8.
-        let run = run.map(|run| std::path::absolute(&run).unwrap_or(run).to_string_lossy().as_ref().into());
-        Self { kind: kind.to_owned(), time, window, run, explanation, anomaly: None }
-    }
-
-    pub(crate) fn of(anomaly: &Anomaly, window: u64, run: Option<PathBuf>) -> Self {
-        let alarm = Self::new(&anomaly.kind, anomaly.explanation.clone(), window, run);
-        Self { anomaly: Some(anomaly.clone()), ..alarm }
-    }
-
-    fn line(&self) -> String {
-        let key = self.anomaly.as_ref().and_then(|anomaly| anomaly.key.as_ref());
-        let key = key.map_or(String::new(), |key| format!(" on {key}"));
-        let run = self.run.as_ref().map_or(String::new(), |run| format!(" ({})", run.display()));
-        format!("ALARM {} window {}: {}{key}: {}{run}", self.time, self.window, self.kind, self.explanation)
-    }
-}
-
 /// Logs, counts and delivers alarms. Share it in an `Arc`.
 pub(crate) struct Alarms {
     delivery: Arc<Delivery>,
     /// None before the first alarm and after [`Alarms::finish`].
-    worker: Mutex<Option<(SyncSender<Alarm>, JoinHandle<()>)>>,
+    worker: Mutex<Option<(SyncSender<Notification>, JoinHandle<()>)>>,
 }
 
 /// The state of the thread that runs the commands.
@@ -99,6 +107,7 @@ struct Delivery {
     options: AlarmOptions,
     secrets: Secrets,
     metrics: Arc<Metrics>,
+    states: Mutex<States>,
     /// Without one, commands start from this process.
     runner: Mutex<Option<Runner>>,
     /// When the last command must end, once the watch is ending.
@@ -113,34 +122,68 @@ impl Alarms {
         secrets: Secrets,
         metrics: &Arc<Metrics>,
     ) -> anyhow::Result<Self> {
-        let mut runner = None;
-        if let Some(command) = &options.on_alarm {
-            command::check(command)?;
-            runner = Some(Runner::start().context("cannot start the process for --on-alarm")?);
-        }
+        let has_commands = options.on_alarm.is_some() || options.on_resolve.is_some();
+        let runner = has_commands.then(Runner::start).transpose();
+        let runner = runner.context("cannot start the process for --on-alarm")?;
         Ok(Self::with(options.clone(), secrets, Arc::clone(metrics), runner))
     }
 
     fn with(options: AlarmOptions, secrets: Secrets, metrics: Arc<Metrics>, runner: Option<Runner>) -> Self {
         let (runner, deadline) = (Mutex::new(runner), OnceLock::new());
-        let delivery = Arc::new(Delivery { options, secrets, metrics, runner, deadline });
+        let states = Mutex::new(States::new(options.repeat_alarm));
+        let delivery = Arc::new(Delivery { options, secrets, metrics, states, runner, deadline });
         Self { delivery, worker: Mutex::default() }
     }
 
-    /// Logs and counts the alarm, and queues its command.
-    pub(crate) fn raise(&self, alarm: Alarm) {
-        let delivery = &self.delivery;
-        delivery.metrics.alarm(&alarm.kind);
-        warn(&delivery.redact(&alarm.line()));
-        if delivery.options.on_alarm.is_some() {
-            let (kind, window) = (alarm.kind.clone(), alarm.window);
-            if let Err(why) = self.enqueue(alarm) {
-                delivery.report(&kind, window, &format!("was not run: {why}"));
+    /// Fires the alarm. If its key is firing, it only replaces what the next repeat says, unless it is a new finding.
+    pub(crate) fn fire(&self, alarm: Alarm) {
+        self.change(|states, now| Vec::from_iter(states.fire(now, alarm)));
+    }
+
+    /// Resolves the alarm with this key, if it is firing.
+    pub(crate) fn resolve(&self, key: &str, explanation: String) {
+        self.change(|states, now| {
+            states.resolve(now, key, explanation);
+            states.take_due(now)
+        });
+    }
+
+    pub(super) fn is_firing(&self, key: &str) -> bool {
+        self.delivery.states.lock().is_firing(key)
+    }
+
+    /// Sends the repeats, and whatever else was waiting for its time.
+    pub(super) fn send_due(&self) {
+        self.change(States::take_due);
+    }
+
+    /// Fires and resolves a test alarm. False if a command failed.
+    pub(super) fn test(&self) -> bool {
+        self.fire(Alarm::new("test", "a test of the alarm command; nothing is wrong".to_owned(), 0, None));
+        self.resolve("test", "the test is over".to_owned());
+        self.finish();
+        self.delivery.metrics.undelivered.get() == 0
+    }
+
+    /// Logs and counts what a change sends, and queues its commands. The lock keeps them in order.
+    fn change(&self, change: impl FnOnce(&mut States, Instant) -> Vec<Notification>) {
+        let (delivery, mut states) = (&self.delivery, self.delivery.states.lock());
+        for notification in change(&mut states, Instant::now()) {
+            let Notification { alarm, status, .. } = &notification;
+            if notification.is_news {
+                delivery.metrics.alarm(&alarm.kind);
+            }
+            delivery.metrics.firing(&delivery.redact(&alarm.key), *status == Status::Firing);
+            warn(&delivery.redact(&notification.line()));
+            if delivery.options.command(*status).is_some()
+                && let Err(why) = self.enqueue(notification.clone())
+            {
+                delivery.report(&mut states, &notification, &format!("was not run: {why}"));
             }
         }
     }
 
-    fn enqueue(&self, alarm: Alarm) -> Result<(), String> {
+    fn enqueue(&self, notification: Notification) -> Result<(), String> {
         let mut worker = self.worker.lock();
         let (queue, _) = match &mut *worker {
             Some(worker) => worker,
@@ -152,11 +195,12 @@ impl Alarms {
                 none.insert((queue, thread.map_err(|e| e.to_string())?))
             }
         };
-        queue.try_send(alarm).map_err(|_| format!("{QUEUE_MAX} alarms are already waiting for it"))
+        queue.try_send(notification).map_err(|_| format!("{QUEUE_MAX} alarms are already waiting for it"))
     }
 
     /// Blocks until the queued commands have run, for at most one `--alarm-timeout` in all.
     pub(crate) fn finish(&self) {
+        self.change(States::take_unsent);
         self.delivery.deadline.get_or_init(|| Instant::now() + self.delivery.options.alarm_timeout);
         let worker = self.worker.lock().take();
         if let Some((queue, thread)) = worker {
@@ -176,22 +220,22 @@ impl Drop for Alarms {
 }
 
 impl Delivery {
-    fn work(&self, queued: &Receiver<Alarm>) {
-        for alarm in queued {
-            if let Err(failure) = self.deliver(&alarm) {
-                self.report(&alarm.kind, alarm.window, &failure);
+    fn work(&self, queued: &Receiver<Notification>) {
+        for notification in queued {
+            if let Err(failure) = self.deliver(&notification) {
+                self.report(&mut self.states.lock(), &notification, &failure);
             }
         }
     }
 
-    fn deliver(&self, alarm: &Alarm) -> Result<(), String> {
+    fn deliver(&self, notification: &Notification) -> Result<(), String> {
         let left = self.deadline.get().map(|end| end.saturating_duration_since(Instant::now()));
         let limit = left.unwrap_or(self.options.alarm_timeout);
         if limit.is_zero() {
             return Err("was not run: the watch has ended".to_owned());
         }
-        let input = self.json(alarm).map_err(|e| format!("was not run: {e}"))?;
-        let command = self.options.on_alarm.as_deref().unwrap_or_default();
+        let input = self.json(notification).map_err(|e| format!("was not run: {e}"))?;
+        let command = self.options.command(notification.status).unwrap_or_default();
         let mut runner = self.runner.lock();
         match runner.as_mut().map(|runner| runner.run(command, &input, limit)) {
             Some(Ok(result)) => return result,
@@ -206,15 +250,18 @@ impl Delivery {
     }
 
     /// One line.
-    fn json(&self, alarm: &Alarm) -> serde_json::Result<String> {
-        let mut alarm = alarm.clone();
-        alarm.explanation = self.redact(&alarm.explanation);
+    fn json(&self, notification: &Notification) -> serde_json::Result<String> {
+        let mut notification = notification.clone();
+        let alarm = &mut notification.alarm;
+        for text in [&mut alarm.explanation, &mut alarm.key].into_iter().chain(&mut alarm.endpoint) {
+            *text = self.redact(text);
+        }
         if let Some(anomaly) = &mut alarm.anomaly {
             let mut value = serde_json::to_value(&*anomaly)?;
             self.redact_strings(&mut value);
             *anomaly = serde_json::from_value(value)?;
         }
-        Ok(serde_json::to_string(&Versioned::new(&alarm))? + "\n")
+        Ok(serde_json::to_string(&Versioned::new(&notification))? + "\n")
     }
 
     fn redact_strings(&self, value: &mut Value) {
@@ -231,10 +278,17 @@ impl Delivery {
     }
 
     /// The command's text is never printed: it may hold a webhook's token.
-    fn report(&self, kind: &str, window: u64, failure: &str) {
+    fn report(&self, states: &mut States, notification: &Notification, failure: &str) {
+        let Notification { alarm: Alarm { kind, key, window, .. }, status, .. } = notification;
         self.metrics.undelivered.inc();
-        let failure = Secrets::of(self.options.on_alarm.as_deref().into_iter()).redact(failure);
-        warn(&self.redact(&format!("warning: the alarm command for {kind} in window {window} {failure}")));
+        let name = if *status == Status::Firing {
+            states.retry(Instant::now(), key);
+            "alarm"
+        } else {
+            "resolve"
+        };
+        let failure = Secrets::of(self.options.command(*status).into_iter()).redact(failure);
+        warn(&self.redact(&format!("warning: the {name} command for {kind} in window {window} {failure}")));
     }
 }
 
@@ -243,7 +297,13 @@ mod tests {
     use super::*;
 
     fn alarms(command: &str, limit: Duration) -> (Alarms, Arc<Metrics>) {
-        let options = AlarmOptions { on_alarm: Some(command.to_owned()), alarm_timeout: limit };
+        let options = AlarmOptions {
+            on_alarm: Some(command.to_owned()),
+            on_resolve: None,
+            repeat_alarm: Duration::from_secs(3600),
+            alarm_timeout: limit,
+            test_alarm: false,
+        };
         let (metrics, secrets) = (Metrics::new(), Secrets::of(["client --secret hunter2"].into_iter()));
         (Alarms::with(options, secrets, Arc::clone(&metrics), None), metrics)
     }
@@ -254,7 +314,7 @@ mod tests {
         let file = folder.path().join("alarms");
         let (alarms, metrics) = alarms(&format!("cat >> '{}'", file.display()), Duration::from_secs(60));
         for window in 0..3 {
-            alarms.raise(Alarm::new("stale-read", "'$(exit 1)' hunter2".to_owned(), window, None));
+            alarms.fire(Alarm::new(&format!("a{window}"), "'$(exit 1)' hunter2".to_owned(), window, None));
         }
         alarms.finish();
         let text = std::fs::read_to_string(file).unwrap();
@@ -272,7 +332,7 @@ mod tests {
     fn every_alarm_behind_a_hanging_command_is_accounted_for() {
         let (alarms, metrics) = alarms("sleep 600", Duration::from_millis(100));
         for window in 0..70 {
-            alarms.raise(Alarm::new("stale-read", String::new(), window, None));
+            alarms.fire(Alarm::new(&format!("a{window}"), String::new(), window, None));
         }
         alarms.finish();
         assert!(metrics.text().contains("growler_alarm_command_failures_total 70\n"));

@@ -1,13 +1,8 @@
 //! Cost caps per hour, for any 60 minutes and not only those of the clock.
 //!
-//! A window is granted what is left of the last hour as its own caps, which the client enforces request by request. Its
-//! spending counts from its end, which can only overstate the last hour. Windows must not overlap:
-//!
-//! ```text
-//! let caps = budget.grant(spec.load.caps).await;   // may pause; drop the future to stop waiting
-//! … run a window with `caps` …
-//! budget.spend(used);                              // also set-up, and reads of carried keys
-//! ```
+//! The load is slowed to a [`Pace`] that the caps can sustain. Besides, a window is granted what is left of the last hour as
+//! its own caps, which the client enforces request by request. Its spending counts from its end, which can only overstate
+//! the last hour. Windows must not overlap. The watch pauses only if they cost more than expected.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,6 +11,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 
 use super::metrics::Metrics;
+use super::pace::{Pace, Pacer};
 use crate::terminal::warn;
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -33,7 +29,7 @@ const WINDOW_MIN: u64 = 50;
 /// The flags of the hourly caps.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct BudgetOptions {
-    /// Send at most this many requests in any hour; pause when they are used up
+    /// Send at most this many requests in any hour, by lowering the rate
     #[arg(long, value_name = "N", help_heading = "Cost")]
     #[arg(value_parser = clap::value_parser!(u64).range(HELD_BACK[0] + WINDOW_MIN..))]
     max_requests_per_hour: Option<u64>,
@@ -71,12 +67,28 @@ pub(crate) struct Budget {
     caps: [Option<u64>; 3],
     /// When each amount stops counting, earliest first.
     spent: VecDeque<(Instant, [u64; 3])>,
+    pacer: Pacer,
     metrics: Arc<Metrics>,
 }
 
 impl Budget {
-    pub(crate) fn new(options: &BudgetOptions, metrics: &Arc<Metrics>) -> Self {
-        Self { caps: options.caps(), spent: VecDeque::new(), metrics: Arc::clone(metrics) }
+    pub(super) fn new(options: &BudgetOptions, pacer: Pacer, metrics: &Arc<Metrics>) -> Self {
+        Self { caps: options.caps(), spent: VecDeque::new(), pacer, metrics: Arc::clone(metrics) }
+    }
+
+    /// The pace of the next window. None if the caps allow the requested one.
+    pub(super) fn pace(&self) -> Option<Pace> {
+        self.pace_at(Instant::now())
+    }
+
+    fn pace_at(&self, now: Instant) -> Option<Pace> {
+        let usable = std::array::from_fn(|at| Some(self.caps[at]?.saturating_sub(HELD_BACK[at])));
+        self.pacer.pace(usable, self.left(now))
+    }
+
+    /// See [`Pacer::learn`].
+    pub(super) fn learn(&mut self, spent: [u64; 3], operations: u64, keys: usize) {
+        self.pacer.learn(spent, operations, keys);
     }
 
     /// The caps for the next window: its `own`, or less. Pauses, and says so, while too little is left.
@@ -94,9 +106,16 @@ impl Budget {
         std::array::from_fn(|at| own[at].into_iter().chain(left[at]).min())
     }
 
-    /// Records the requests, write units and read units that were spent since the last call. Call it with or
-    /// without caps: it feeds the metrics.
-    pub(crate) fn spend(&mut self, amounts: [u64; 3]) {
+    /// Records the requests, write units and read units of a window, and the reads and writes of the health probes. Call
+    /// it with or without caps: it feeds the metrics.
+    pub(crate) fn spend(&mut self, window: [u64; 3], operations: u64, [reads, writes]: [u64; 2]) {
+        let [requests, write_units, read_units] = window;
+        // Without caps the client counts nothing.
+        let amounts = if self.caps == [None; 3] {
+            [operations, 0, 0]
+        } else {
+            [requests, write_units + writes, read_units + reads]
+        };
         self.spend_at(Instant::now(), amounts);
     }
 
@@ -114,13 +133,11 @@ impl Budget {
         })
     }
 
-    /// The longest wait that a cap demands. A window needs twice the most that one has spent, because its load may
-    /// leave half of its caps for the final reads.
+    /// The longest wait that a cap demands before the smallest useful window.
     fn pause(&self, now: Instant) -> Option<Pause> {
         let pauses = (0..3).filter_map(|at| {
             let cap = self.caps[at]?;
-            let most = self.spent.iter().map(|(_, amounts)| amounts[at]).max()?;
-            let needed = most.saturating_mul(2).max(WINDOW_MIN).min(cap.saturating_sub(HELD_BACK[at]));
+            let needed = self.pacer.least()[at].max(WINDOW_MIN).min(cap.saturating_sub(HELD_BACK[at]));
             let moments = std::iter::once(now).chain(self.spent.iter().map(|(expiry, _)| *expiry));
             let until = moments.filter(|&t| t >= now).find(|&t| self.left(t)[at] >= Some(needed))?;
             (until > now).then_some(Pause { until, flag: FLAGS[at], cap })
@@ -133,30 +150,54 @@ impl Budget {
 mod tests {
     use super::*;
 
-    #[test]
-    fn no_hour_exceeds_the_cap_and_most_of_it_is_used() {
-        const WINDOW: Duration = Duration::from_secs(30);
-        for (cap, appetite) in [(10_000, 300), (10_000, 7), (50, 300), (1000, 999)] {
-            let caps = [Some(cap), None, None];
-            let mut budget = Budget { caps, spent: VecDeque::new(), metrics: Metrics::new() };
-            let (start, mut windows) = (Instant::now(), Vec::new());
-            let mut now = start;
-            while now < start + 4 * HOUR {
-                now = budget.pause(now).map_or(now, |pause| pause.until);
-                let spent = budget.left(now)[0].unwrap().min(appetite);
-                windows.push((now, spent));
-                now += WINDOW;
-                budget.spend_at(now, [spent, 0, 0]);
-            }
-            // A window may spend everything in its first moment, or in its last.
-            for &(last, _) in &windows {
-                let within =
-                    windows.iter().filter(|(begin, _)| *begin <= last && *begin + WINDOW + HOUR > last);
-                assert!(within.map(|(_, spent)| spent).sum::<u64>() <= cap, "{cap} {appetite}");
-            }
-            let total: u64 = windows.iter().map(|(_, spent)| spent).sum();
-            assert!(total >= 3 * cap.min(120 * appetite), "{cap} {appetite}: {total}");
-            assert!(budget.spent.len() <= 121);
+    /// Runs windows for a day under a cap on requests. Each operation takes `cost` requests. Returns when each window began
+    /// and ended and what it spent, and the time in pauses.
+    fn simulate(cap: u64, cost: f64) -> (Vec<(Instant, Instant, u64)>, Duration) {
+        let (caps, pacer) = ([Some(cap), None, None], Pacer::example());
+        let mut budget = Budget { caps, spent: VecDeque::new(), pacer, metrics: Metrics::new() };
+        let (start, mut windows, mut paused) = (Instant::now(), Vec::new(), Duration::ZERO);
+        let mut now = start;
+        while now < start + 24 * HOUR {
+            let began = budget.pause(now).map_or(now, |pause| pause.until);
+            paused += began - now;
+            let requested = Pace { rate: 10.0, window: Duration::from_secs(60), keys: 32 };
+            let Pace { rate, window, keys } = budget.pace_at(began).unwrap_or(requested);
+            // With the final reads. Arrivals are random.
+            let luck = [1.0, 1.2, 0.8][windows.len() % 3];
+            let operations = (luck * rate * window.as_secs_f64()) as u64 + keys as u64 + 8;
+            let wanted = (cost * operations as f64) as u64 + keys as u64 + 5;
+            let spent = budget.left(began)[0].unwrap().min(wanted);
+            now = began + window + Duration::from_millis(100);
+            windows.push((began, now, spent));
+            budget.spend_at(now, [spent, 0, 0]);
+            budget.learn([spent, 0, 0], operations * spent / wanted, keys);
         }
+        assert!(budget.spent.len() <= 61);
+        (windows, paused)
+    }
+
+    #[test]
+    fn no_hour_exceeds_the_cap_and_the_load_does_not_pause() {
+        for (cap, cost) in [(50, 1.0), (200, 1.0), (1000, 1.0), (1000, 3.0), (10_000, 1.0), (30_000, 2.0)] {
+            let (windows, paused) = simulate(cap, cost);
+            // A window may spend everything in its first moment, or in its last.
+            for &(last, ..) in &windows {
+                let within =
+                    windows.iter().filter(|(began, ended, _)| *began <= last && *ended + HOUR > last);
+                assert!(within.map(|(.., spent)| spent).sum::<u64>() <= cap, "{cap} {cost}");
+            }
+            let total: u64 = windows.iter().map(|(.., spent)| spent).sum();
+            // The headroom of a window is a larger part of a small cap.
+            let quarters = 1 + u64::from(cap >= 1000) + u64::from(cap >= 10_000);
+            assert!(total >= 24 * cap * quarters / 4, "{cap} {cost}: {total}");
+            // The smallest cap cannot pay for a window each hour.
+            assert!(cap == 50 || paused.is_zero(), "{cap} {cost}: {paused:?}");
+        }
+    }
+
+    #[test]
+    fn a_cap_that_is_not_in_the_way_changes_nothing() {
+        let (windows, _) = simulate(60_000, 1.0);
+        assert!(windows.iter().all(|(.., spent)| *spent >= 480 + 32 + 8));
     }
 }

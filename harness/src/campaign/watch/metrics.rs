@@ -92,7 +92,12 @@ pub(crate) struct Metrics {
     alarms: Family<Labels<1>, Counter>,
     pub(super) undelivered: Counter,
     pub(super) up: Gauge,
+    serving: Family<Labels<2>, Gauge>,
+    firing: Family<Labels<1>, Gauge>,
     pub(super) paused: Gauge,
+    pub(super) rate: Gauge<f64, AtomicU64>,
+    pub(super) untested: Counter<f64, AtomicU64>,
+    last_tested: Gauge<f64, AtomicU64>,
     last_window: Gauge<f64, AtomicU64>,
     requests: Counter,
     units: Family<Labels<1>, Counter>,
@@ -112,9 +117,14 @@ impl Metrics {
             operations: register(r, "operations", "Completed operations"),
             latency,
             windows: register(r, "windows", "Checked windows"),
-            alarms: register(r, "alarms", "Alarms raised"),
+            alarms: register(r, "alarms", "Alarms fired, without their repeats"),
             undelivered: register(r, "alarm_command_failures", "Alarms whose command failed or was not run"),
-            up: register(r, "endpoint_up", "Whether the system under test responds"),
+            up: register(r, "endpoint_up", "Whether every endpoint serves reads and writes"),
+            serving: register(r, "endpoint_serving", "Whether an endpoint serves a kind of request"),
+            firing: register(r, "alarms_firing", "Whether an alarm is firing"),
+            rate: register(r, "target_rate", "Operations per second that the load aims for"),
+            untested: register(r, "untested_seconds", "Time in which no operation succeeded"),
+            last_tested: register(r, "last_tested_timestamp_seconds", "When an operation last succeeded"),
             paused: register(r, "paused", "Whether an hourly cap has paused the load"),
             last_window: register(r, "last_window_timestamp_seconds", "When the last window was checked"),
             requests: register(r, "requests", "Requests of finished windows"),
@@ -150,6 +160,20 @@ impl Metrics {
     pub(crate) fn window(&self, verdict: Verdict) {
         self.windows.get_or_create(&[("verdict", verdict.name().into())]).inc();
         self.last_window.set(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64());
+    }
+
+    pub(super) fn tested(&self) {
+        self.last_tested.set(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64());
+    }
+
+    pub(super) fn serves(&self, endpoint: &str, access: &str, serves: bool) {
+        let labels = [("endpoint", endpoint.into()), ("access", access.into())];
+        self.serving.get_or_create(&labels).set(serves.into());
+    }
+
+    /// Keys come from the options, so they are few.
+    pub(super) fn firing(&self, key: &str, is_firing: bool) {
+        self.firing.get_or_create(&[("key", key.into())]).set(is_firing.into());
     }
 
     /// Counts spent requests, write units and read units.

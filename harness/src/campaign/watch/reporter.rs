@@ -1,17 +1,31 @@
-//! Turns what happens in a window into metrics and alarms.
+//! Turns what happens in a window into metrics and alarms, and notices when nothing happens.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use growler_checker::history::EventType;
 use parking_lot::Mutex;
 
-use super::alarm::{Alarm, Alarms};
+use super::alarm::{Alarm, Alarms, Evidence};
 use super::metrics::Metrics;
-use crate::run::Listener;
-use crate::terminal::warn;
+use crate::run::{Access, Listener, Outage, Scope};
+
+/// The key of all violations: one defect shows as several anomalies.
+pub(super) const VIOLATION: &str = "violation";
+/// The key of windows that do not pass for another reason.
+pub(super) const WINDOW: &str = "window";
+const OUTAGE: &str = "outage";
+const NOT_TESTING: &str = "not-testing";
+
+const TICK: Duration = Duration::from_millis(100);
+
+/// A shorter gap between operations is not time without testing.
+const GAP_MIN: Duration = Duration::from_secs(2);
+/// Neither is a gap of fewer mean intervals. Random arrivals leave a longer one once in three million.
+const GAP_INTERVALS: f64 = 15.0;
 
 pub(super) struct Reporter {
     pub(super) metrics: Arc<Metrics>,
@@ -19,11 +33,29 @@ pub(super) struct Reporter {
     /// The number and directory of the window that is running.
     window: Mutex<(u64, Option<PathBuf>)>,
     operations: AtomicU64,
+    /// The last window in which the online monitor found a violation.
+    violated: AtomicU64,
+    /// When an operation last succeeded.
+    tested: Mutex<Instant>,
+    /// The longest gap between operations that the rate explains.
+    gap: Mutex<Duration>,
+    /// What is not served.
+    down: Mutex<BTreeSet<(String, Access)>>,
 }
 
 impl Reporter {
     pub(super) fn new(metrics: Arc<Metrics>, alarms: Alarms) -> Self {
-        Self { metrics, alarms, window: Mutex::default(), operations: AtomicU64::new(0) }
+        metrics.tested();
+        Self {
+            metrics,
+            alarms,
+            window: Mutex::default(),
+            operations: AtomicU64::new(0),
+            violated: AtomicU64::new(0),
+            tested: Mutex::new(Instant::now()),
+            gap: Mutex::new(GAP_MIN),
+            down: Mutex::default(),
+        }
     }
 
     /// The operations since the last call.
@@ -31,13 +63,51 @@ impl Reporter {
         self.operations.swap(0, Ordering::Relaxed)
     }
 
-    pub(super) fn stopped(&self, why: String) {
-        self.raise("watch-stopped", why);
+    pub(super) fn last_violated(&self) -> u64 {
+        self.violated.load(Ordering::Relaxed)
     }
 
-    fn raise(&self, kind: &str, explanation: String) {
+    /// Sets the operations per second of the next window.
+    pub(super) fn expect_rate(&self, rate: Option<f64>) {
+        self.metrics.rate.set(rate.unwrap_or(f64::INFINITY));
+        let gap = rate.and_then(|rate| Duration::try_from_secs_f64(GAP_INTERVALS / rate).ok());
+        *self.gap.lock() = gap.unwrap_or_default().max(GAP_MIN);
+    }
+
+    pub(super) fn stopped(&self, why: String) {
+        self.alarms.fire(self.alarm("watch-stopped", why));
+    }
+
+    /// Sends the alarms that come due, and measures the time without testing, until the future is dropped.
+    pub(super) async fn keep_time(&self, untested_after: Duration) {
+        loop {
+            let before = Instant::now();
+            tokio::time::sleep(TICK).await;
+            let (idle, gap) = (self.tested.lock().elapsed(), *self.gap.lock());
+            if idle > gap {
+                self.metrics.untested.inc_by(before.elapsed().as_secs_f64());
+            }
+            if idle <= gap.max(untested_after) {
+                self.alarms.resolve(NOT_TESTING, "operations succeed again".to_owned());
+            } else if !self.alarms.is_firing(OUTAGE) && !self.alarms.is_firing(WINDOW) {
+                let cause = if self.metrics.paused.get() > 0 { ": an hourly cap is used up" } else { "" };
+                let why = format!("no operation has succeeded for {} s{cause}", idle.as_secs());
+                self.alarms.fire(self.alarm(NOT_TESTING, why));
+            }
+            self.alarms.send_due();
+        }
+    }
+
+    fn alarm(&self, kind: &str, explanation: String) -> Alarm {
         let (number, folder) = self.window.lock().clone();
-        self.alarms.raise(Alarm::new(kind, explanation, number, folder));
+        Alarm::new(kind, explanation, number, folder)
+    }
+}
+
+fn key_of(outage: &Outage) -> String {
+    match (outage.scope, &outage.endpoint) {
+        (Scope::Endpoint(_), Some(url)) => format!("{OUTAGE}:{url}"),
+        _ => OUTAGE.to_owned(),
     }
 }
 
@@ -49,21 +119,43 @@ impl Listener for Reporter {
     fn completed(&self, function: &str, outcome: EventType, latency: Duration) {
         self.operations.fetch_add(1, Ordering::Relaxed);
         self.metrics.operation(function, outcome, latency);
+        if outcome == EventType::Ok {
+            *self.tested.lock() = Instant::now();
+            self.metrics.tested();
+        }
     }
 
     fn violation(&self, kind: &str, explanation: String) {
-        self.raise(kind, explanation);
+        let alarm = self.alarm(kind, explanation).keyed(VIOLATION);
+        self.violated.store(alarm.window, Ordering::Relaxed);
+        self.alarms.fire(Alarm { evidence: Evidence::Preliminary, ..alarm });
     }
 
-    fn outage(&self, explanation: String) {
-        self.metrics.up.set(0);
-        self.raise("endpoint-down", explanation);
+    fn outage_begins(&self, outage: &Outage) {
+        let kind = if outage.is_total { "endpoint-down" } else { "requests-failing" };
+        let alarm = self.alarm(kind, outage.explanation.clone()).keyed(&key_of(outage));
+        self.alarms.fire(Alarm { endpoint: outage.endpoint.clone(), ..alarm });
     }
 
-    fn serves(&self, after: Option<Duration>) {
-        self.metrics.up.set(1);
-        if let Some(outage) = after {
-            warn(&format!("the outage is over after {:.1} s", outage.as_secs_f64()));
+    fn outage_ends(&self, outage: &Outage, is_narrowed: bool) {
+        let seconds = outage.began.elapsed().as_secs_f64();
+        let place = outage.endpoint.as_ref().map(|url| format!(" at {url}")).unwrap_or_default();
+        let why = if is_narrowed {
+            format!("some endpoints serve again after {seconds:.1} s; the others have their own alarms")
+        } else {
+            format!("the outage is over after {seconds:.1} s{place}")
+        };
+        self.alarms.resolve(&key_of(outage), why);
+    }
+
+    fn serves(&self, endpoint: &str, access: Access, serves: bool) {
+        let (mut down, requests) = (self.down.lock(), (endpoint.to_owned(), access));
+        if serves {
+            down.remove(&requests);
+        } else {
+            down.insert(requests);
         }
+        self.metrics.serves(endpoint, access.name(), serves);
+        self.metrics.up.set(down.is_empty().into());
     }
 }

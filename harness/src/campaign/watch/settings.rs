@@ -35,10 +35,15 @@ pub(crate) struct WatchOptions {
     #[command(flatten)]
     pub(super) retention: RetentionOptions,
 
-    /// Report an outage when requests fail, and none succeeds, for this long
+    /// Report an outage when all or most of an endpoint's reads, or writes, fail for this long
     #[arg(long, default_value = "3s", value_parser = duration, value_name = "TIME")]
     #[arg(help_heading = "Alarms and metrics")]
     pub(super) outage_after: Duration,
+
+    /// Fire an alarm when no operation has succeeded for this long
+    #[arg(long, default_value = "5m", value_parser = duration, value_name = "TIME")]
+    #[arg(help_heading = "Alarms and metrics")]
+    pub(super) untested_after: Duration,
 
     #[command(flatten)]
     pub(super) alarms: AlarmOptions,

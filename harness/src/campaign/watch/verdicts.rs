@@ -3,12 +3,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use growler_checker::anomaly::SLO_MISSED;
 use growler_results::schema::Versioned;
 use growler_results::verdict::{Results, Verdict};
 use tokio::sync::mpsc::Receiver;
 
-use super::alarm::Alarm;
-use super::reporter::Reporter;
+use super::alarm::{Alarm, Evidence};
+use super::reporter::{Reporter, VIOLATION, WINDOW};
 use super::retention::Retention;
 use super::settings::Settings;
 use crate::interrupt::Interrupt;
@@ -25,6 +26,12 @@ const MOST_SEVERE_FIRST: [Verdict; 6] = [
     Verdict::Vacuous,
 ];
 
+/// So many passing windows in a row resolve a violation: a defect need not show in each.
+const PASSES_TO_RESOLVE: u64 = 3;
+
+/// A window's number, and the window or why it could not begin.
+pub(super) type Queued = (u64, Result<Unchecked, String>);
+
 pub(super) struct Verdicts {
     reporter: Arc<Reporter>,
     interrupt: Interrupt,
@@ -32,7 +39,8 @@ pub(super) struct Verdicts {
     fail_fast: bool,
     json: bool,
     counts: [(Verdict, u64); 8],
-    previous: Verdict,
+    /// Passing windows in a row.
+    passes: u64,
 }
 
 impl Verdicts {
@@ -44,43 +52,23 @@ impl Verdicts {
             fail_fast: settings.fail_fast,
             json: settings.json,
             counts: Verdict::ALL.map(|verdict| (verdict, 0)),
-            previous: Verdict::Pass,
+            passes: 0,
         }
     }
 
     /// Checks windows until no more come, and returns the verdict of the watch.
-    pub(super) async fn check_all(mut self, mut queued: Receiver<(u64, Unchecked)>) -> Verdict {
+    pub(super) async fn check_all(mut self, mut queued: Receiver<Queued>) -> Verdict {
         while let Some((number, window)) = queued.recv().await {
-            let (folder, had_outage, had_alarm) =
-                (window.folder.path().to_owned(), window.had_outage, window.had_alarm);
-            let checked = tokio::select! {
-                biased;
-                () = self.interrupt.wait_insisted() => Err("interrupted twice".to_owned()),
-                results = window.check() => results.map_err(|e| format!("{e:#}")),
-            };
-            let verdict = match checked {
-                Ok(results) => {
-                    self.print(number, &folder, &results);
-                    self.raise(number, &folder, &results, had_outage);
-                    // The signal that ends a watch must not hide an outage.
-                    let is_hidden = had_outage && results.verdict == Verdict::Interrupted;
-                    if is_hidden { Verdict::Environment } else { results.verdict }
-                }
+            let verdict = match window {
+                Ok(window) => self.check(number, window).await,
                 Err(why) => {
-                    let why = format!("not checked: {why}; `growler check` can still do it");
-                    self.reporter.alarms.raise(Alarm::new(
-                        "window-unknown",
-                        why,
-                        number,
-                        Some(folder.clone()),
-                    ));
-                    Verdict::Unknown
+                    warn(&format!("window {number} could not begin: {why}"));
+                    self.fire_for_window(Verdict::Environment, why, number, None);
+                    Verdict::Environment
                 }
             };
-            self.previous = verdict;
             self.reporter.metrics.window(verdict);
             self.counts.iter_mut().for_each(|(counted, count)| *count += u64::from(*counted == verdict));
-            self.retention.add(&folder, if had_alarm { Verdict::Violation } else { verdict });
             if self.fail_fast && verdict == Verdict::Violation {
                 self.interrupt.halt(format!("window {number} had a violation (--fail-fast)"));
             }
@@ -93,6 +81,33 @@ impl Verdicts {
         let worst =
             MOST_SEVERE_FIRST.into_iter().find(|severe| seen.clone().any(|(verdict, _)| verdict == severe));
         worst.unwrap_or(Verdict::Pass)
+    }
+
+    async fn check(&mut self, number: u64, window: Unchecked) -> Verdict {
+        let (folder, had_outage, had_alarm) =
+            (window.folder.path().to_owned(), window.had_outage, window.had_alarm);
+        let checked = tokio::select! {
+            biased;
+            () = self.interrupt.wait_insisted() => Err("interrupted twice".to_owned()),
+            results = window.check() => results.map_err(|e| format!("{e:#}")),
+        };
+        let verdict = match checked {
+            Ok(results) => {
+                self.print(number, &folder, &results);
+                self.alarm(number, &folder, &results, had_outage);
+                // The signal that ends a watch must not hide an outage.
+                let is_hidden = had_outage && results.verdict == Verdict::Interrupted;
+                if is_hidden { Verdict::Environment } else { results.verdict }
+            }
+            Err(why) => {
+                let why = format!("not checked: {why}; `growler check` can still do it");
+                warn(&format!("window {number} was {why}"));
+                self.fire_for_window(Verdict::Unknown, why, number, Some(&folder));
+                Verdict::Unknown
+            }
+        };
+        self.retention.add(&folder, if had_alarm { Verdict::Violation } else { verdict });
+        verdict
     }
 
     fn print(&self, number: u64, folder: &Path, results: &Results) {
@@ -109,24 +124,51 @@ impl Verdicts {
         print(&format!("window {number}: {verdict}  {counts}  {}{reason}", folder.display()));
     }
 
-    /// Every violation raises an alarm. Any other failure raises one when it begins, unless an outage has raised one.
-    fn raise(&self, number: u64, folder: &Path, results: &Results, had_outage: bool) {
-        let (verdict, run) = (results.verdict, Some(folder.to_owned()));
-        let is_news = match verdict {
-            Verdict::Pass | Verdict::Interrupted => false,
-            Verdict::Violation => true,
-            _ => verdict != self.previous && !had_outage,
-        };
-        if !is_news {
-            return;
-        }
-        let mut anomalies = results.all_worth_telling().into_iter().map(|(_, anomaly)| anomaly);
-        let anomaly = anomalies.find(|anomaly| !results.allowed.contains(&anomaly.kind));
-        self.reporter.alarms.raise(match anomaly {
-            Some(anomaly) => Alarm::of(anomaly, number, run),
-            None => {
-                Alarm::new(&format!("window-{}", verdict.name()), results.reasons.join("; "), number, run)
+    /// Fires or resolves the alarms that a verdict decides. An outage has its own, which explains the window's failure.
+    fn alarm(&mut self, number: u64, folder: &Path, results: &Results, had_outage: bool) {
+        let (alarms, why) = (&self.reporter.alarms, results.reasons.join("; "));
+        match without_objectives(results) {
+            Verdict::Interrupted => (),
+            Verdict::Pass => {
+                self.passes += 1;
+                alarms.resolve(WINDOW, format!("window {number} had no such problem"));
+                // The monitor is a window ahead.
+                if self.passes >= PASSES_TO_RESOLVE && number > self.reporter.last_violated() {
+                    alarms.resolve(VIOLATION, format!("the last {} windows had no violation", self.passes));
+                }
             }
-        });
+            Verdict::Violation => {
+                self.passes = 0;
+                let run = Some(folder.to_owned());
+                let mut anomalies = results.all_worth_telling().into_iter().map(|(_, anomaly)| anomaly);
+                let alarm = match anomalies
+                    .find(|one| !results.allowed.contains(&one.kind) && one.kind != SLO_MISSED)
+                {
+                    Some(anomaly) => Alarm::of(anomaly, number, run),
+                    None => Alarm::new("window-violation", why, number, run),
+                };
+                alarms.fire(Alarm { evidence: Evidence::Finding, ..alarm.keyed(VIOLATION) });
+            }
+            Verdict::Environment | Verdict::Vacuous if had_outage => self.passes = 0,
+            verdict => self.fire_for_window(verdict, why, number, Some(folder)),
+        }
     }
+
+    fn fire_for_window(&mut self, verdict: Verdict, why: String, number: u64, folder: Option<&Path>) {
+        self.passes = 0;
+        let alarm =
+            Alarm::new(&format!("window-{}", verdict.name()), why, number, folder.map(Path::to_owned));
+        self.reporter.alarms.fire(alarm.keyed(WINDOW));
+    }
+}
+
+/// The verdict that a window would have without its missed objectives, which have their own alarms.
+fn without_objectives(results: &Results) -> Verdict {
+    let violations = || results.typed_reasons.iter().filter(|reason| reason.verdict == Verdict::Violation);
+    let are_objectives = violations().next().is_some()
+        && violations().all(|reason| reason.anomaly.as_deref() == Some(SLO_MISSED));
+    if results.verdict == Verdict::Violation && are_objectives {
+        return results.also.first().copied().unwrap_or(Verdict::Pass);
+    }
+    results.verdict
 }

@@ -1,5 +1,6 @@
 //! The driver of growler's own DynamoDB client: tables, the canary, spending caps, request faults and credentials.
 
+mod prober;
 mod tear_down;
 mod tenancy;
 mod windowed;

@@ -62,7 +62,7 @@ pub(crate) fn may_read(f: &str) -> bool {
     is_read(f, &Value::Array(Vec::new()))
 }
 
-fn is_read(f: &str, argument: &Value) -> bool {
+pub(crate) fn is_read(f: &str, argument: &Value) -> bool {
     match f {
         "read" | "poll" => true,
         "txn" => argument.as_array().is_some_and(|steps| steps.iter().all(|step| step[0] == "r")),

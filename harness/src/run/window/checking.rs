@@ -40,6 +40,8 @@ struct Handover {
     /// Why the window was interrupted, unless the user did it.
     halted: Option<String>,
     elapsed: Duration,
+    /// The rate and the length of the load, which hourly caps can change.
+    pace: (Option<f64>, Duration),
     faults: Vec<String>,
     functions: Vec<String>,
     races: bool,
@@ -90,6 +92,7 @@ impl Unchecked {
                 cap: notes.cap.map(|cap| (cap.what.to_owned(), cap.limit)),
                 halted: run.interrupt.why().map(str::to_owned),
                 elapsed: run.clock.elapsed(),
+                pace: (spec.load.rate, spec.load.time),
                 faults: spec.faults.kinds,
                 functions,
                 races: driver.is_some_and(|driver| driver.races()),
@@ -171,7 +174,7 @@ impl Criteria for Recorded {
 pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict, CommandError> {
     let handover =
         serde_json::from_reader(std::io::stdin().lock()).context("--check-window is for a watch itself");
-    let Handover { mut notes, cap, halted, elapsed, faults, functions, races } = handover.usage()?;
+    let Handover { mut notes, cap, halted, elapsed, pace, faults, functions, races } = handover.usage()?;
     notes.cap = cap.map(|(what, limit)| CapReached { what: what.leak(), limit });
     if let (Some(phase), Some(why)) = (&mut notes.interrupted, halted) {
         *phase += &format!(": {why}");
@@ -180,6 +183,7 @@ pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict,
     let test: Option<TestFile> = folder.read_json(&folder.test_json()).environment()?;
     let test = test.context("the window has no test.json").environment()?;
     (spec.seeds, spec.faults.kinds) = (Seeds::new(test.seed), faults);
+    (spec.load.rate, spec.load.time) = pace;
     let terms = terms(&spec.target, spec.options.bounds);
     let criteria = Recorded { model: spec.workload.model, terms, functions, races };
 

@@ -14,15 +14,35 @@ const STDERR_BYTES_MAX: usize = 2048;
 /// The time limit for reading what an exited command left in its pipe.
 const LAST_OUTPUT: Duration = Duration::from_millis(20);
 
-/// Finds a syntax error at the start, and not at the first alarm. Runs nothing.
-pub(super) fn check(command: &str) -> anyhow::Result<()> {
-    let output = std::process::Command::new("sh").args(["-n", "-c", command]).stdin(Stdio::null()).output();
-    let output = output.map_err(|e| anyhow::anyhow!("--on-alarm needs `sh`: {e}"))?;
+/// Finds a syntax error or a missing program. Runs nothing of the command.
+pub(super) fn check(flag: &str, command: &str) -> anyhow::Result<()> {
+    let shell = |arguments: &[&str]| {
+        let output = std::process::Command::new("sh").args(arguments).stdin(Stdio::null()).output();
+        output.map_err(|e| anyhow::anyhow!("{flag} needs `sh`: {e}"))
+    };
+    let output = shell(&["-n", "-c", command])?;
     // Some shells quote the whole command after the first line.
     let stderr = String::from_utf8_lossy(&output.stderr);
     let why = stderr.lines().next().unwrap_or_default();
-    anyhow::ensure!(output.status.success(), "--on-alarm is not a valid shell command: {why}");
+    anyhow::ensure!(output.status.success(), "{flag} is not a valid shell command: {why}");
+    let Some(program) = program(command) else { return Ok(()) };
+    let (test, problem) = if program.contains('/') {
+        (r#"test -f "$1" && test -x "$1""#, "is not an executable file")
+    } else {
+        (r#"command -v -- "$1""#, "is not on the PATH; write ./ before a script in this directory")
+    };
+    anyhow::ensure!(shell(&["-c", test, "sh", program])?.status.success(), "{flag}: `{program}` {problem}");
     Ok(())
+}
+
+/// The first word, if it certainly must be a program: it is plain text, defines nothing, and has no fallback.
+fn program(command: &str) -> Option<&str> {
+    let command = command.trim_start();
+    let end = command.find(|c: char| !c.is_alphanumeric() && !"_./+-".contains(c)).unwrap_or(command.len());
+    let (word, rest) = command.split_at(end);
+    let is_whole = rest.chars().next().is_none_or(|c| c.is_whitespace() || ";|&".contains(c));
+    let is_needed = !rest.trim_start().starts_with('(') && !rest.contains("||");
+    (!word.is_empty() && is_whole && is_needed).then_some(word)
 }
 
 /// Blocks until the command has ended and is reaped. The error continues the sentence "the alarm command …".
@@ -107,8 +127,14 @@ mod tests {
     }
 
     #[test]
-    fn a_syntax_error_is_found_without_running_anything() {
-        assert!(check("exit 1").is_ok());
-        assert!(check("echo 'open").is_err());
+    fn a_command_that_cannot_work_is_found_without_running_anything() {
+        let sound =
+            ["exit 1", "A=b cat", "f () { :; }; f", "if :; then :; fi", "./absent || :", "2>&1 cat", "$X"];
+        for command in sound {
+            assert!(check("--on-alarm", command).is_ok(), "{command}");
+        }
+        for command in ["echo 'open", "./absent now", "growler-absent | cat", "/", "./Cargo.toml"] {
+            assert!(check("--on-alarm", command).is_err(), "{command}");
+        }
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use growler_workloads::SharedTable;
 use growler_workloads::dynamodb::{Caps, Client};
 use growler_workloads::internal::PrepareError;
@@ -15,22 +16,22 @@ use growler_workloads::workload::{SetUpError, Workload};
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
+use super::prober::{Prober, RETRY};
 use super::tear_down::TEAR_DOWN;
 use crate::clean::{self, keep_marking, table_prefix};
 use crate::interrupt::Interrupt;
 use crate::run::driver::carried_registers::Carried;
-use crate::run::health::Health;
+use crate::run::health::{Access, Health};
 use crate::spec::TestSpec;
 use crate::target::{Connector, System};
 
-/// Between two attempts to reach a system that is out of service.
-const RETRY: Duration = Duration::from_millis(500);
 /// Windows whose keys may wait for their removal.
 const BACKLOG_MAX: usize = 32;
 
 /// The state that the windows of a watch share.
 pub(crate) struct Tenancy {
-    pub(crate) health: Health,
+    pub(crate) health: Arc<Health>,
+    pub(crate) prober: Prober,
     pub(super) table: SharedTable,
     pub(super) canary: Arc<Canary>,
     pub(super) carried: Arc<Mutex<Carried>>,
@@ -58,10 +59,12 @@ impl Tenancy {
         let existing = spec.target.access().and_then(|access| access.table.clone());
         let tables = Tables { prefix: table_prefix(Path::new(&started)), existing };
         let clients = connector.factory(system.endpoints(), spec.load.timeout, Caps::default())?;
+        let (health, canary) = (Arc::new(health), Arc::new(Canary::new(&tables)));
         Ok(Self {
+            prober: Prober::new(spec, Arc::clone(&health), Arc::clone(&canary), clients.client(0)?),
             health,
             table: SharedTable::new(&tables),
-            canary: Arc::new(Canary::new(&tables)),
+            canary,
             carried: Arc::new(Mutex::new(Carried::new(carried_keys))),
             tables,
             client: Arc::new(clients.client(0)?),
@@ -78,33 +81,24 @@ impl Tenancy {
         Tables { prefix, existing: Some(self.table.name().to_owned()) }
     }
 
-    /// Waits until the system serves, for at most `patience`, and returns the probe keys. The first window does not wait.
+    /// Waits until each endpoint serves or is avoided, for at most `patience`, and returns the probe keys. `client` then
+    /// keeps to the endpoints that serve. The first window does not wait.
     pub(super) async fn reach(
         &self,
         client: &Client,
         patience: Duration,
     ) -> Result<Vec<(String, String)>, PrepareError> {
-        let (began, keys) = (Instant::now(), self.probe_keys.lock().clone());
-        let Some((key, _)) = keys.first() else {
+        let keys = self.probe_keys.lock().clone();
+        if keys.is_empty() {
             self.create(client).await?;
             self.marks.lock().spawn(keep_marking(Arc::clone(&self.canary), Arc::clone(&self.client)));
             let keys = self.canary.find_keys(client, client.nodes()).await?;
             self.probe_keys.lock().clone_from(&keys);
+            self.prober.use_key(keys.first().map(|(key, _)| key.clone()));
             return Ok(keys);
-        };
-        for node in 0.. {
-            let sent = Instant::now();
-            let Err(failure) = self.canary.write(client, node, key).await else { break };
-            self.health.failed(sent, &failure.to_string());
-            if failure.error == "ResourceNotFoundException" {
-                self.has_tables.store(false, Ordering::Relaxed);
-                break;
-            }
-            if began.elapsed() >= patience {
-                break;
-            }
-            tokio::time::sleep(RETRY).await;
         }
+        self.await_writes(patience).await;
+        self.steer(client);
         if !self.has_tables.load(Ordering::Relaxed) {
             // If they were lost, the reads of the carried registers will show it.
             self.create(client).await?;
@@ -112,30 +106,61 @@ impl Tenancy {
         Ok(keys)
     }
 
+    async fn await_writes(&self, patience: Duration) {
+        let (began, mut waiting) = (Instant::now(), Vec::from_iter(0..self.health.endpoints()));
+        loop {
+            let avoided = self.health.avoided();
+            waiting.retain(|node| !avoided.contains(node));
+            let failures = join_all(waiting.iter().map(|node| self.prober.probe(*node, Access::Write))).await;
+            if failures.iter().flatten().any(|failure| failure.error == "ResourceNotFoundException") {
+                return self.has_tables.store(false, Ordering::Relaxed);
+            }
+            waiting = waiting
+                .into_iter()
+                .zip(failures)
+                .filter_map(|(node, failure)| failure.map(|_| node))
+                .collect();
+            let Some(node) = waiting.first().filter(|_| began.elapsed() < patience) else { return };
+            tokio::time::sleep(self.prober.pause(*node, Access::Write)).await;
+        }
+    }
+
+    /// Keeps this client, and the heartbeats, away from the avoided endpoints.
+    pub(super) fn steer(&self, client: &Client) {
+        let avoided = self.health.avoided();
+        client.avoid(&avoided);
+        self.client.avoid(&avoided);
+    }
+
     /// Does work that retries by itself, and probes the system while that takes long: it must not hide an outage.
-    pub(super) async fn probed<T>(
-        self: &Arc<Self>,
-        client: &Arc<Client>,
-        work: impl Future<Output = T>,
-    ) -> T {
-        let key = self.probe_keys.lock().first().map(|(key, _)| key.clone());
+    pub(super) async fn probed<T>(self: &Arc<Self>, client: &Client, work: impl Future<Output = T>) -> T {
         let (mut work, mut probes, mut node) = (std::pin::pin!(work), JoinSet::new(), 0);
         loop {
             if let Ok(done) = tokio::time::timeout(RETRY, &mut work).await {
                 return done;
             }
+            self.steer(client);
             while probes.try_join_next().is_some() {}
-            let Some(key) = key.clone() else { continue };
-            let (tenancy, client) = (Arc::clone(self), Arc::clone(client));
-            node += 1;
-            probes.spawn(async move {
-                let sent = Instant::now();
-                match tenancy.canary.write(&client, node, &key).await {
-                    Ok(_) => tenancy.health.served(),
-                    Err(failure) => tenancy.health.failed(sent, &failure.to_string()),
-                }
-            });
+            node = (node + 1) % self.health.endpoints();
+            if !self.health.is_down(node, Access::Write) {
+                let tenancy = Arc::clone(self);
+                probes.spawn(async move { tenancy.prober.probe(node, Access::Write).await });
+            }
         }
+    }
+
+    /// Probes reads and writes at each endpoint in use, to learn whether an outage is behind a failure.
+    pub(super) async fn survey(&self) {
+        let avoided = self.health.avoided();
+        let used = (0..self.health.endpoints()).filter(|node| !avoided.contains(node));
+        let probes = used.flat_map(|node| {
+            Access::ALL.map(|access| async move {
+                // One failure is not enough for a suspicion.
+                self.prober.probe(node, access).await?;
+                self.prober.probe(node, access).await
+            })
+        });
+        join_all(probes).await;
     }
 
     async fn create(&self, client: &Client) -> Result<(), PrepareError> {
@@ -174,6 +199,7 @@ impl Tenancy {
         marks.shutdown().await;
         let endpoints = spec.target.outliving()?;
         let (client, existing) = (&*self.client, self.tables.existing.as_deref());
+        self.steer(client);
         let tracker = Tracker::new(spec.deadlines.tables, |_| ());
         let removal = tracker.track(async {
             let items = async {

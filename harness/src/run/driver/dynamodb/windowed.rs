@@ -6,10 +6,10 @@ use std::time::Instant;
 
 use async_trait::async_trait;
 use growler_checker::finding::Note;
-use growler_checker::history::EventType;
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
 use growler_results::test_file::Recovery;
+use growler_workloads::dynamodb::outcome::CAP_REACHED;
 use growler_workloads::dynamodb::{Answer, CapReached, Outcome, exchange};
 use growler_workloads::internal::PrepareError;
 use growler_workloads::workload::{
@@ -24,6 +24,8 @@ use crate::run::Run;
 use crate::run::driver::adaptation;
 use crate::run::driver::carried_registers::{self, Carrying, is_carried};
 use crate::run::driver::{Criteria, Driver, Prepared, SetUpFailure};
+use crate::run::health::Access;
+use crate::run::load::readers;
 use crate::target::{Connector, System};
 
 /// A workload in one window.
@@ -85,10 +87,13 @@ impl Criteria for Windowed {
 #[async_trait]
 impl Driver for Windowed {
     async fn set_up(&mut self) -> Result<Prepared, SetUpFailure> {
-        let began = Instant::now();
         let error = match self.prepare().await {
             Ok(prepared) => {
-                self.tenancy.health.served();
+                if self.number == 1 {
+                    // So that every endpoint has its metrics from the start.
+                    self.tenancy.survey().await;
+                }
+                self.tenancy.health.expect_failures(!self.inner.spec.faults.kinds.is_empty());
                 return Ok(prepared);
             }
             Err(error) => error.released(),
@@ -97,28 +102,27 @@ impl Driver for Windowed {
         if self.number == 1 && matches!(error, SetUpError::Unsupported { .. }) {
             return Err(SetUpFailure::Usage(error.to_string()));
         }
-        if self.cap_reached().is_none() {
-            self.tenancy.health.failed(began, &error.to_string());
+        if self.number > 1 && self.cap_reached().is_none() {
+            self.tenancy.survey().await;
         }
         Err(SetUpFailure::Environment(error.to_string()))
     }
 
     fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
-        let DynamoDb { workload, clients, spec, .. } = &self.inner;
+        let DynamoDb { workload, clients, .. } = &self.inner;
         Ok(Box::new(Metered {
             sender: Sender { workload: workload.clone(), client: clients.client(node)? },
             tenancy: Arc::clone(&self.tenancy),
-            has_faults: !spec.faults.kinds.is_empty(),
         }))
     }
 
     async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), String> {
         let sent = Instant::now();
         let result = self.inner.probe(node, key, service).await;
+        let access = if service == Service::Write { Access::Write } else { Access::Read };
         match &result {
-            Ok(()) => self.tenancy.health.served(),
-            Err(error) if self.inner.spec.faults.kinds.is_empty() => self.tenancy.health.failed(sent, error),
-            Err(_) => (),
+            Ok(()) => self.tenancy.health.served(node, access),
+            Err(error) => self.tenancy.health.failed(node, access, sent, error),
         }
         result
     }
@@ -126,9 +130,11 @@ impl Driver for Windowed {
     async fn tear_down(&self) -> Vec<Note> {
         let DynamoDb { clients, client, workload, interrupt, .. } = &self.inner;
         clients.caps().begin_clean_up();
+        self.tenancy.health.expect_failures(false);
+        self.tenancy.steer(client);
         let mut notes = self.tenancy.carried.lock().end();
         notes.extend(self.tenancy.retire(workload.clone()));
-        if !self.tenancy.health.is_failing() {
+        if !self.tenancy.health.are_writes_failing() {
             let why = tokio::select! {
                 biased;
                 () = interrupt.wait() => None,
@@ -154,6 +160,10 @@ impl Driver for Windowed {
         self.inner.with_faults(cluster)
     }
 
+    fn avoided(&self) -> Vec<usize> {
+        self.tenancy.health.avoided()
+    }
+
     fn lapse(&self) -> Option<String> {
         self.inner.lapse()
     }
@@ -171,12 +181,34 @@ impl Driver for Windowed {
     }
 }
 
+fn access(op: &Invocation) -> Access {
+    let f = op.f.as_str();
+    let reads = readers::is_read(f, &op.value) || f.ends_with("read") || matches!(f, "GetItem" | "Scan");
+    if reads { Access::Read } else { Access::Write }
+}
+
+/// The error of a failed operation, unless it says nothing about the endpoint: a cap of growler's, or the load's own
+/// contention.
+fn unavailability(completion: &Completion) -> Option<&str> {
+    let error = completion.error.as_ref();
+    let parts =
+        error.map_or(&[][..], |error| error.as_array().map_or(std::slice::from_ref(error), Vec::as_slice));
+    let mut parts = parts.iter().filter_map(Value::as_str);
+    let name = parts.next().unwrap_or_default();
+    let is_ours = match name {
+        CAP_REACHED | "TransactionConflictException" => true,
+        "TransactionCanceledException" => {
+            parts.all(|code| matches!(code, "None" | "TransactionConflict" | "ConditionalCheckFailed"))
+        }
+        _ => false,
+    };
+    (!is_ours).then_some(name)
+}
+
 /// Sends the operations of the workload and those on carried registers, and reports each.
 struct Metered {
     sender: Sender,
     tenancy: Arc<Tenancy>,
-    /// Then failures are expected, and the recovery probes decide whether the system serves.
-    has_faults: bool,
 }
 
 #[async_trait]
@@ -192,14 +224,11 @@ impl Executor for Metered {
             false => self.sender.invoke(op).await,
         };
         health.listener.completed(op.f.as_str(), completion.kind, sent.elapsed());
-        let error = completion.error.as_ref().map(|error| error.get(0).unwrap_or(error));
-        let error = error.and_then(Value::as_str).unwrap_or_default();
-        let is_ours =
-            completion.kind == EventType::Fail && error == growler_workloads::dynamodb::outcome::CAP_REACHED;
+        let node = op.node.unwrap_or(self.home());
         if completion.is_at_work() {
-            health.served();
-        } else if !self.has_faults && !is_ours {
-            health.failed(sent, error);
+            health.served(node, access(op));
+        } else if let Some(error) = unavailability(&completion) {
+            health.failed(node, access(op), sent, error);
         }
         completion
     }

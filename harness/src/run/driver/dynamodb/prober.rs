@@ -1,0 +1,93 @@
+//! The probes that tell an outage from a stray failure, and find its end, whatever the rate of the load is.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use growler_workloads::dynamodb::{Client, Failure};
+use growler_workloads::probe::{Canary, Service};
+use growler_workloads::workload::Mode;
+use parking_lot::Mutex;
+
+use crate::run::health::{Access, Health};
+use crate::spec::TestSpec;
+
+/// Between two probes of one kind at one endpoint.
+pub(super) const RETRY: Duration = Duration::from_millis(500);
+
+/// The same at most, during an outage under a low rate.
+const RETRY_MAX: Duration = Duration::from_secs(30);
+
+/// Sends requests for the canary to single endpoints, and reports their outcomes to [`Health`].
+pub(crate) struct Prober {
+    health: Arc<Health>,
+    canary: Arc<Canary>,
+    /// It avoids no endpoint.
+    client: Client,
+    read: Service,
+    /// None until the canary's table exists.
+    key: Mutex<Option<String>>,
+    /// After a failed probe in an outage.
+    pause: Mutex<Duration>,
+    /// By [`Access`].
+    served: [AtomicU64; 2],
+}
+
+impl Prober {
+    pub(super) fn new(spec: &TestSpec, health: Arc<Health>, canary: Arc<Canary>, client: Client) -> Self {
+        let is_strong = Mode::of(&spec.promise) == Mode::Strong;
+        let read = if is_strong { Service::StrongRead } else { Service::EventualRead };
+        let (key, pause) = (Mutex::default(), Mutex::new(RETRY));
+        Self { health, canary, client, read, key, pause, served: Default::default() }
+    }
+
+    pub(super) fn use_key(&self, key: Option<String>) {
+        *self.key.lock() = key;
+    }
+
+    /// During an outage, probes come no faster than a load of this rate.
+    pub(crate) fn follow_rate(&self, rate: Option<f64>) {
+        let seconds = rate.map_or(0.0, f64::recip).clamp(RETRY.as_secs_f64(), RETRY_MAX.as_secs_f64());
+        *self.pause.lock() = Duration::from_secs_f64(seconds);
+    }
+
+    /// How long to wait after a failed probe.
+    pub(super) fn pause(&self, node: usize, access: Access) -> Duration {
+        if self.health.is_down(node, access) { *self.pause.lock() } else { RETRY }
+    }
+
+    /// The reads and the writes that were served since the last call.
+    pub(crate) fn take_served(&self) -> [u64; 2] {
+        self.served.each_ref().map(|count| count.swap(0, Ordering::Relaxed))
+    }
+
+    /// Sends one probe, and returns its failure. Sends nothing before the first set-up.
+    pub(super) async fn probe(&self, node: usize, access: Access) -> Option<Failure> {
+        let key = self.key.lock().clone()?;
+        let service = if access == Access::Read { self.read } else { Service::Write };
+        let sent = Instant::now();
+        let failure = self.canary.ask(&self.client, node, &key, service).await.err();
+        if let Some(failure) = &failure {
+            self.health.failed(node, access, sent, &failure.to_string());
+        } else {
+            self.served[access as usize].fetch_add(1, Ordering::Relaxed);
+            self.health.served(node, access);
+        }
+        failure
+    }
+
+    /// Probes whatever is in doubt, until the future is dropped.
+    pub(crate) async fn keep_probing(&self) {
+        let all = (0..self.health.endpoints()).flat_map(|node| Access::ALL.map(|access| (node, access)));
+        join_all(all.map(|(node, access)| self.follow(node, access))).await;
+    }
+
+    async fn follow(&self, node: usize, access: Access) {
+        loop {
+            let has_failed =
+                self.health.needs_probe(node, access) && self.probe(node, access).await.is_some();
+            tokio::time::sleep(if has_failed { self.pause(node, access) } else { RETRY }).await;
+        }
+    }
+}

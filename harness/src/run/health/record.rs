@@ -1,0 +1,84 @@
+//! How one kind of request has fared at one endpoint.
+//!
+//! Trouble begins with a failure, and ends when successes have made up for the failures. So one success among many failures
+//! does not end an outage.
+
+use std::time::{Duration, Instant};
+
+use super::Scope;
+
+/// Fewer equal outcomes in a row show nothing, however low the rate is.
+const STREAK_MIN: u32 = 3;
+
+/// This excess of failures over successes shows that most requests fail. So many successes end any trouble.
+const EXCESS_MAX: u32 = 10;
+
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) struct Record {
+    /// The last success.
+    pub(super) served: Option<Instant>,
+    /// When the request that began the trouble was sent.
+    pub(super) troubled_since: Option<Instant>,
+    /// When the first request that failed since the last success was sent.
+    pub(super) silent_since: Option<Instant>,
+    /// The first success since the last failure.
+    serving_since: Option<Instant>,
+    /// Outcomes in a row like the last one.
+    streak: u32,
+    excess: u32,
+    /// Whether the load should go elsewhere. It lasts until the trouble ends, as does `outage`.
+    pub(super) is_unfit: bool,
+    pub(super) outage: Option<Scope>,
+}
+
+impl Record {
+    pub(super) fn succeed(&mut self, now: Instant) {
+        self.streak = if self.silent_since.take().is_some() { 1 } else { self.streak.saturating_add(1) };
+        self.served = Some(now);
+        self.serving_since.get_or_insert(now);
+        self.excess = self.excess.saturating_sub(1);
+        if self.excess == 0 {
+            (self.troubled_since, self.is_unfit, self.outage) = (None, false, None);
+        }
+    }
+
+    pub(super) fn fail(&mut self, sent: Instant) {
+        let sent = self.served.map_or(sent, |served| served.max(sent));
+        self.streak = if self.serving_since.take().is_some() { 1 } else { self.streak.saturating_add(1) };
+        self.silent_since.get_or_insert(sent);
+        self.troubled_since.get_or_insert(sent);
+        self.excess = (self.excess + 1).min(EXCESS_MAX);
+    }
+
+    pub(super) fn is_troubled(&self) -> bool {
+        self.excess > 0
+    }
+
+    /// Whether there is more than a stray failure, and no outage yet.
+    pub(super) fn is_suspect(&self) -> bool {
+        self.excess > 1 && self.outage.is_none()
+    }
+
+    pub(super) fn is_failing(&self) -> bool {
+        self.excess >= STREAK_MIN
+    }
+
+    pub(super) fn is_healthy(&self) -> bool {
+        !self.is_troubled() && self.streak >= STREAK_MIN
+    }
+
+    pub(super) fn is_healthy_for(&self, time: Duration) -> bool {
+        self.is_healthy() && self.serving_since.zip(self.served).is_some_and(|(from, to)| to - from >= time)
+    }
+
+    /// Whether requests have failed, and none has succeeded, for this long.
+    pub(super) fn is_silent_for(&self, now: Instant, time: Duration) -> bool {
+        self.streak >= STREAK_MIN && self.silent_since.is_some_and(|since| now - since >= time)
+    }
+
+    /// Whether all or most requests have failed for this long.
+    pub(super) fn has_failed_for(&self, now: Instant, time: Duration) -> bool {
+        let most = self.excess == EXCESS_MAX && self.troubled_since.is_some_and(|since| now - since >= time);
+        most || self.is_silent_for(now, time)
+    }
+}

@@ -1,0 +1,69 @@
+//! Outages on a simulated clock: each cause is reported once, and stray failures never.
+
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+
+use super::*;
+
+#[derive(Default)]
+struct Events(Mutex<Vec<String>>);
+
+impl Listener for Events {
+    fn window_begins(&self, _: u64, _: &std::path::Path) {}
+    fn completed(&self, _: &str, _: EventType, _: Duration) {}
+    fn violation(&self, _: &str, _: String) {}
+    fn serves(&self, _: &str, _: Access, _: bool) {}
+
+    fn outage_begins(&self, outage: &Outage) {
+        self.0.lock().push(format!("+{:?}", outage.scope));
+    }
+
+    fn outage_ends(&self, outage: &Outage, _: bool) {
+        self.0.lock().push(format!("-{:?}", outage.scope));
+    }
+}
+
+/// The share of requests that fail, by endpoint and kind.
+type Failures = fn(usize, Access) -> f64;
+
+const NONE: Failures = |_, _| 0.0;
+
+/// The outages of three endpoints in phases of a minute, with ten requests a second and the probes.
+fn outages(seed: u64, phases: &[Failures]) -> String {
+    let (events, mut rng) = (Arc::new(Events::default()), ChaCha8Rng::seed_from_u64(seed));
+    let health = Health::new(events.clone(), vec![String::new(); 3], Duration::from_secs(3), true);
+    let mut now = Instant::now();
+    for (failures, step) in phases.iter().flat_map(|phase| (0..600).map(move |step| (phase, step))) {
+        now += Duration::from_millis(100);
+        let used: Vec<_> = (0..3).filter(|node| !health.avoided().contains(node)).collect();
+        let mut requests = vec![(used[rng.random_range(0..used.len())], Access::ALL[rng.random_range(0..2)])];
+        let all = (0..3).flat_map(|node| Access::ALL.map(|access| (node, access)));
+        requests.extend(all.filter(|&(node, access)| step % 5 == 0 && health.needs_probe(node, access)));
+        for (node, access) in requests {
+            if rng.random_bool(failures(node, access)) {
+                health.failed_at(now, node, access, now, "no");
+            } else {
+                health.served_at(now, node, access);
+            }
+        }
+    }
+    events.0.lock().join(" ")
+}
+
+#[test]
+fn each_cause_is_one_outage() {
+    let dead: Failures = |node, _| f64::from(node == 1);
+    let cases: [(&[Failures], &str); 6] = [
+        (&[NONE, |_, _| 0.1, NONE], ""),
+        (&[NONE, dead, NONE], "+Endpoint(1) -Endpoint(1)"),
+        (&[NONE, |_, access| f64::from(access == Access::Write), NONE], "+System -System"),
+        (&[NONE, |_, _| 0.85, NONE], "+System -System"),
+        (&[NONE, |_, _| 1.0, dead, NONE], "+System +Endpoint(1) -System -Endpoint(1)"),
+        (&[NONE, dead, |_, _| 1.0, dead], "+Endpoint(1) +System -System"),
+    ];
+    for seed in 0..20 {
+        for (phases, expected) in cases {
+            assert_eq!(outages(seed, phases), expected, "seed {seed}");
+        }
+    }
+}
