@@ -60,7 +60,7 @@ def apply(f: str, path: str, value: Any) -> dict[str, Any]:
         try:
             wait(zk.create_async(path, new) if old is None else zk.set_async(path, new, version))
         except (BadVersionError, NodeExistsError):
-            return {"type": "fail", "error": "version-changed"}
+            return {"type": "fail", "error": "conflict: the version changed"}
     else:
         wait(zk.ensure_path_async(root))
     return {"type": "ok"}

@@ -69,6 +69,7 @@ pub use compat::operations;
 /// For growler's other crates. Not part of the public interface.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::analysis::objective::sequential::{Decision, SequentialTest};
     pub use crate::formats::broadcast::broadcast_as_set;
     pub use crate::repro::suite::SuiteRepro;
     pub use crate::text::values;

@@ -19,6 +19,7 @@ mod ranges;
 mod report;
 mod run_folder;
 mod runs_index;
+mod sequential_objectives;
 mod spellings;
 mod suite;
 mod support;

@@ -144,6 +144,12 @@ fn figures_agree_with_a_naive_computation() {
                     );
                     assert_eq!(samples, all as u64);
                 }
+                let objective = format!("{kind}{scope}p99<150ms").parse().unwrap();
+                let run = Some((&TestFile { window: Some(1), ..test.clone() }, &RunEnd::default()));
+                let window = Assessment::new(&[objective], &pair(&events).unwrap(), run, Some(&plan));
+                let counts = window.results(&Judgement::default(), &admits).objectives[0].counts.unwrap();
+                let slow = latencies.iter().filter(|latency| **latency >= 150e6).count();
+                assert_eq!((counts.samples, counts.observed), (all as u64, slow as u64));
                 let served = latencies.iter().filter(|latency| latency.is_finite()).count();
                 assert_eq!(get("availability").0, served as f64 / all as f64);
                 let completed =
@@ -179,7 +185,10 @@ fn limits_are_exact_and_need_enough_samples() {
         ("read.p99<=2ms", 300, Pass),
         ("read.p99<2ms", 300, Violation),
         ("read.p99<=2ms", 299, Vacuous),
-        ("read.p99<2ms", 299, Vacuous),
+        ("read.p99<2ms", 299, Violation),
+        ("read.p99<2ms", 4, Violation),
+        ("read.p99<2ms", 3, Vacuous),
+        ("availability>=100%", 1000, Vacuous),
         ("read.healthy.p50<3ms", 20, Pass),
         ("max<1ms", 1, Violation),
         ("max<3ms", 1, Vacuous),
@@ -273,6 +282,111 @@ fn a_recovery_that_was_cut_short_took_at_least_that_long() {
         let found = judged(objective, &reads(100), &test_file(&Value::Null, &heals), Judgement::default());
         assert_eq!(found.verdict, expected, "{objective} of {heals}");
     }
+}
+
+#[test]
+fn a_short_run_misses_exactly_if_good_samples_could_not_save_it() {
+    for text in [
+        "p50<5ms",
+        "p90<5ms",
+        "p95<5ms",
+        "read.p99<5ms",
+        "availability>=99%",
+        "availability>99%",
+        "availability>=70%",
+    ] {
+        let needed = text.parse::<Objective>().unwrap().samples_needed();
+        for bad in 0..13 {
+            let with = |count| {
+                let mut requests = reads(count);
+                requests.iter_mut().take(bad).for_each(|request| request.outcome = "timeout");
+                results(text, &requests, &Value::Null).objectives[0].status
+            };
+            let expected = if with(needed) == Status::Missed { Status::Missed } else { Status::Undecided };
+            assert_eq!(with(15), expected, "{text} with {bad}");
+        }
+    }
+    let needed = |text: &str| text.parse::<Objective>().unwrap().samples_needed();
+    assert_eq!([needed("availability>=100%"), needed("read.availability>=99.99%")], [30_000; 2]);
+    // One very slow request does not make certain those that growler's own delay explains.
+    let mut requests = reads(50);
+    requests[0].end += 500 * MS;
+    assert_eq!(
+        results("p99<1ms", &requests, &json!({"delays_ns": {"p99": 2 * MS}})).verdict,
+        Verdict::Vacuous
+    );
+}
+
+#[test]
+fn a_window_fails_only_by_what_it_proves_alone() {
+    let window = |objective, slow, pacing: Value, end: RunEnd| {
+        let mut requests = reads(200);
+        requests.iter_mut().take(slow).for_each(|request| request.end += 420 * MS);
+        let test = TestFile { window: Some(1), ..test_file(&pacing, &json!([])) };
+        let found = judged(objective, &requests, &test, Judgement { run: Some(end), ..Judgement::default() });
+        (found.verdict, found.objectives[0].counts.map(|counts| (counts.observed, counts.certain)))
+    };
+    let plain = |objective, slow| window(objective, slow, Value::Null, RunEnd::default());
+    assert_eq!(plain("p99<100ms", 0), (Verdict::Pass, Some((0, 0))));
+    assert_eq!(plain("p99<100ms", 5), (Verdict::Pass, Some((5, 5))));
+    assert_eq!(plain("p99<100ms", 200), (Verdict::Violation, Some((200, 200))));
+    assert_eq!(plain("max<100ms", 1), (Verdict::Violation, Some((1, 1))));
+    assert_eq!(plain("throughput>21", 0), (Verdict::Pass, Some((200, 200))));
+    assert_eq!(plain("throughput>40", 0), (Verdict::Violation, Some((200, 200))));
+    assert_eq!(plain("write.p99<1s", 0), (Verdict::Pass, None));
+    let starved = json!({"delays_ns": {"p90": 11 * MS}});
+    assert_eq!(window("p99<100ms", 200, starved.clone(), RunEnd::default()), (Verdict::Pass, Some((200, 0))));
+    assert_eq!(window("throughput>40", 0, starved, RunEnd::default()), (Verdict::Pass, Some((200, 400))));
+    let outage = RunEnd { environment: vec!["outage".to_owned()], ..RunEnd::default() };
+    assert_eq!(window("p99<100ms", 200, Value::Null, outage), (Verdict::Environment, Some((200, 0))));
+}
+
+#[test]
+fn many_failures_without_a_fault_are_reported_and_most_are_no_pass() {
+    let run = |failed, outcome, test: &TestFile, plan: Value| {
+        let mut requests = reads(200);
+        requests.iter_mut().take(failed).for_each(|request| (request.outcome, request.items) = (outcome, 2));
+        requests[0].outcome = "http-500";
+        let (events, plan) = (history(&requests), serde_json::from_value(plan).unwrap());
+        let end = RunEnd::default();
+        let assessment = Assessment::new(&[], &pair(&events).unwrap(), Some((test, &end)), Some(&plan));
+        assessment.results(
+            &Judgement { stats: OpCounts::of(&events), run: Some(end), ..Judgement::default() },
+            &admits,
+        )
+    };
+    let test = test_file(&Value::Null, &json!([]));
+    let calm = |failed, outcome| run(failed, outcome, &test, json!({}));
+    assert_eq!(calm(10, "timeout").failed_requests, None);
+    for failed in [11, 100] {
+        let found = calm(failed, "timeout");
+        assert_eq!(found.verdict, Verdict::Pass);
+        assert!(found.notes.iter().any(|note| note.starts_with(&format!("{failed} of 200 requests"))));
+    }
+    for error in ["ThrottlingException", "client-garbage", "client-exit", "client:OSError"] {
+        let found = calm(101, error);
+        let reason = format!(
+            "101 of 200 requests (50.50 %) failed while no fault was active; the commonest error is {error} (100)"
+        );
+        assert_eq!((found.verdict, found.reasons), (Verdict::Vacuous, vec![reason]));
+    }
+    for normal in [
+        "condition-failed",
+        "TransactionConflictException",
+        "ReplicatedWriteConflictException",
+        "client:conflict",
+        "client:condition-failed",
+    ] {
+        let found = calm(190, normal);
+        assert_eq!((found.verdict, found.failed_requests), (Verdict::Pass, None), "{normal}");
+    }
+    let fault =
+        json!({"faults": [{"fault": "kill", "actual": [MAIN.0, 2_900 * MS], "outcome": "installed"}]});
+    assert_eq!(run(190, "timeout", &test, fault).failed_requests, None);
+    let mut limited = test.clone();
+    limited.options.insert("set".to_owned(), json!(["capacity=50"]));
+    assert_eq!(run(190, "ThrottlingException", &limited, json!({})).failed_requests, None);
+    assert_eq!(run(190, "timeout", &limited, json!({})).verdict, Verdict::Vacuous);
 }
 
 #[test]

@@ -82,6 +82,7 @@ impl Session {
         let connector = Some(Arc::clone(&self.connector));
         let mut run = Run::begin(spec, connector, self.interrupt.clone(), Progress::silent())?;
         run.window = Some((number, Arc::clone(&self.tenancy)));
+        run.test.window = Some(number);
         run.write_test();
         self.tenancy.health.listener.window_begins(number, run.folder.path());
 

@@ -3,9 +3,11 @@
 
 use std::path::Path;
 
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::support::{code, json as read, latest, run, stderr, stdout};
+use crate::support::hostile::{Habit, Hostile};
+use crate::support::{Running, code, json as read, latest, run, stderr, stdout};
 
 fn check(path: &Path, arguments: &[&str]) -> (i32, String) {
     let output = run(&[&["check", path.to_str().unwrap()], arguments].concat());
@@ -78,7 +80,8 @@ fn a_bare_history_with_times_is_held_to_objectives() {
         ("p95<4ms --allow slo-missed", 0, "MISSED, as allowed"),
         ("p95<4ms --expect slo-missed", 0, "MISSED, as allowed"),
         ("p95<9ms --expect slo-missed", 1, "expected slo-missed, but it was not found"),
-        ("p99<4ms --expect slo-missed", 3, "a decision needs 300"),
+        ("p99<4ms", 1, "MISSED: p99 is 5.00 ms over 100 requests"),
+        ("p99<9ms --expect slo-missed", 3, "a decision needs 300"),
         ("wirte.p50<1s", 254, "did you mean `write`?"),
         ("healthy.p50<1s", 254, "needs a run directory"),
     ] {
@@ -105,4 +108,31 @@ fn a_misspelt_objective_is_refused_before_anything_starts() {
         assert!(code(output.status) == 254 && stderr(&output).contains(words), "{}", stderr(&output));
         assert!(!out.exists());
     }
+}
+
+#[test]
+fn a_watch_decides_objectives_across_windows() {
+    let (server, out) = (Hostile::start(Habit::Honest, false), tempfile::tempdir().unwrap());
+    let options = "watch --window 1s --rate 50 --keys 2 --concurrency 2 --timeout 30s --min-ok 1 --min-sensitivity 0 \
+                   --carried-keys 0 --keep-passing 999 --no-metrics --slo p99<1h --slo availability>=100%";
+    let place = ["--endpoint", server.url(), "--out", out.path().to_str().unwrap()];
+    let arguments: Vec<_> = options.split_whitespace().chain(place).collect();
+    let planned = stdout(&run(&[&arguments[..], &["--dry-run"]].concat()));
+    assert!(planned.contains("p99<1h needs 300 samples or more, which take at least 6 windows"), "{planned}");
+
+    let mut watch = Running::start(&arguments);
+    watch.wait_for_line("the objective p99<1h is met: 0 of ");
+    watch.signal(Signal::SIGTERM);
+    let (status, said) = watch.wait();
+    assert_eq!(code(status), 3, "{said:#?}");
+    assert!(said.iter().any(|line| line.starts_with("objective availability>=100%: undecided")), "{said:#?}");
+    assert!(!said.iter().any(|line| line.contains("is undecided")), "{said:#?}");
+
+    let windows =
+        std::fs::read_dir(out.path().join("endpoint-register")).unwrap().map(|entry| entry.unwrap().path());
+    let passed = |folder: &std::path::PathBuf| read(&folder.join("results.json"))["verdict"] == "pass";
+    let window = windows.filter(|folder| folder.is_dir()).find(passed).unwrap();
+    let again: Value = serde_json::from_str(&check(&window, &["--json"]).1).unwrap();
+    assert_eq!(again["objectives"], read(&window.join("results.json"))["objectives"]);
+    assert_eq!((&again["verdict"], check(&window, &["--slo", "p99<1h"]).0), (&json!("pass"), 3));
 }

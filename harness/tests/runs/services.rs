@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use crate::support::store::Store;
-use crate::support::{code, growler, latest, stderr, stdout};
+use crate::support::{code, growler, json, latest, stderr, stdout};
 
 /// A store with a proxy in front of it.
 struct Service {
@@ -55,6 +55,16 @@ impl Service {
     fn assert_ended(&self, output: &Output, expected: i32) {
         assert_eq!(code(output.status), expected, "{}{}", stdout(output), stderr(output));
         assert_eq!(self.store.tables(), Vec::<String>::new(), "{}", stderr(output));
+    }
+
+    /// Asserts a pass, unless most requests were throttled, which depends on the machine's speed.
+    #[track_caller]
+    fn assert_passed_unless_throttled(&self, output: &Output) {
+        let results = json(&latest(self.out.path()).join("results.json"));
+        let failures = &results["failed_requests"];
+        let are_most = failures["failed"].as_u64().map(|failed| 2 * failed) > failures["requests"].as_u64();
+        self.assert_ended(output, if are_most { 3 } else { 0 });
+        assert_eq!(results["reasons"].as_array().unwrap().len(), usize::from(are_most), "{results:#}");
     }
 
     /// The history of the latest run.

@@ -138,13 +138,14 @@ pub fn availability(operations: &[Operation<'_>], disturbed: &[(u64, u64)], run_
 
 /// Whether the system handled the request. Conflicts and rejected tokens are normal outcomes.
 pub(crate) fn is_available(op: &Operation<'_>) -> bool {
-    const NORMAL: [&str; 10] = [
+    const NORMAL: [&str; 11] = [
         "TransactionCanceledException",
         "None",
         "ConditionalCheckFailed",
         "TransactionConflict",
         "TransactionConflictException",
         "TransactionInProgressException",
+        "ReplicatedWriteConflictException",
         "used-token",
         "unsent",
         "not-shown",
@@ -156,8 +157,11 @@ pub(crate) fn is_available(op: &Operation<'_>) -> bool {
         Some(words) if error[0] == NORMAL[0] => words.iter().all(is_normal),
         _ => is_normal(error.get(0).unwrap_or(error)),
     });
-    // An external client's word counts only if the transaction was certainly aborted.
-    let is_abort = |end: &Event| end.kind == EventType::Fail && end.error_name() == Some("client:conflict");
+    // An external client's word counts only if the operation certainly had no effect.
+    let is_abort = |end: &Event| {
+        end.kind == EventType::Fail
+            && matches!(end.error_name(), Some("client:conflict" | "client:condition-failed"))
+    };
     op.is_served() || ended_normally || op.completion.is_some_and(is_abort)
 }
 

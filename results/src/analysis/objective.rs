@@ -1,6 +1,10 @@
 //! Objectives (`--slo 'read.p99<10ms'`): limits on figures, and what they and the check `goodput` add to a verdict.
 //!
-//! A missed objective is the anomaly [`SLO_MISSED`] of the check [`CHECK`]. One that the run cannot decide makes it vacuous.
+//! A missed objective is the anomaly [`SLO_MISSED`] of the check [`CHECK`]. One that the run cannot decide makes it vacuous,
+//! unless the run is a window of a watch.
+
+pub(crate) mod sequential;
+mod window;
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,15 +14,17 @@ use growler_checker::finding::Note;
 use growler_checker::history::Operation;
 use growler_checker::internal::facts::run::RunFacts;
 
-use crate::analysis::performance::{Interference, SurgeOutcome, measure, surge_outcomes};
-use crate::files::test_file::{Pacing, TestFile};
+use crate::analysis::performance::{
+    Interference, SurgeOutcome, failed_requests, latencies, measure, surge_outcomes,
+};
+use crate::files::test_file::TestFile;
 use crate::plan::PlanFile;
 use crate::text::words::{count, counted, duration};
-pub use crate::verdict::figures::{CHECK, Evaluation, Status};
+pub use crate::verdict::figures::{CHECK, Evaluation, Status, WindowCounts};
 use crate::verdict::figures::{
     Figure, GOODPUT, Measurement, Metric, Performance, QUIET, SAMPLES_MIN, SURVIVOR, Scope, Unit,
 };
-use crate::verdict::{Results, RunEnd, Verdict, VerdictInput, run_finding, run_report};
+use crate::verdict::{FailedRequests, Results, RunEnd, Verdict, VerdictInput, run_finding, run_report};
 pub use growler_checker::anomaly::SLO_MISSED;
 
 /// The performance of a run, and its result for each objective.
@@ -29,6 +35,9 @@ pub struct Assessment {
     surge_outcomes: Vec<SurgeOutcome>,
     notes: Vec<String>,
     interference: Interference,
+    failed_requests: Option<FailedRequests>,
+    /// Whether it is a window of a watch, which need not decide its objectives.
+    is_window: bool,
 }
 
 impl Assessment {
@@ -46,8 +55,20 @@ impl Assessment {
         let is_broken = run.is_some_and(|(_, end)| {
             end.interrupted.is_some() || !end.environment.is_empty() || !end.usage.is_empty()
         });
-        let pacing = test.and_then(|test| test.pacing.as_ref());
-        let evaluation = |objective| evaluate(objective, performance.as_ref(), pacing, is_broken);
+        let is_interrupted = run.is_some_and(|(_, end)| end.interrupted.is_some());
+        let seen = Observations {
+            operations,
+            test,
+            plan,
+            performance: performance.as_ref(),
+            is_broken,
+            is_interrupted,
+        };
+        let is_window = test.is_some_and(|test| test.window.is_some());
+        let evaluation = |objective| match is_window {
+            true => window::evaluate(objective, &seen),
+            false => evaluate(objective, &seen),
+        };
         let mut evaluations: Vec<_> = objectives.iter().map(evaluation).collect();
         let interference = Interference::of(operations, test, plan);
         for (evaluation, objective) in evaluations.iter_mut().zip(objectives) {
@@ -66,7 +87,8 @@ impl Assessment {
         let surged = test.zip(plan).filter(|_| !is_broken);
         let surge_outcomes =
             surged.map(|(test, plan)| surge_outcomes(operations, test, plan)).unwrap_or_default();
-        Self { performance, evaluations, surge_outcomes, notes, interference }
+        let failed_requests = test.and_then(|test| failed_requests(operations, test, plan));
+        Self { performance, evaluations, surge_outcomes, notes, interference, failed_requests, is_window }
     }
 
     /// The figures, unless no load ran or the history has no times.
@@ -84,13 +106,25 @@ impl Assessment {
         }
         let undecided =
             if self.surge_outcomes.is_empty() { None } else { add_goodput(&mut input, &self.surge_outcomes) };
+        // An expected anomaly may well make requests fail.
+        let is_decisive =
+            |failed: &&FailedRequests| failed.are_most() && input.expectations.expect.is_empty();
+        let most_failed = self.failed_requests.as_ref().filter(is_decisive);
+        let many_failed = self.failed_requests.as_ref().filter(|_| most_failed.is_none());
+        input.evaluation.remarks.extend(many_failed.map(|failed| Note::remark(failed.to_string())));
         let excused = self.interference.excuse_recoveries(&mut input);
         let mut results = Results::decide(&input, admits);
         excused.add_to(&mut results);
+        if let Some(failed) = most_failed {
+            results.add(Verdict::Vacuous, failed.to_string());
+        }
+        results.failed_requests.clone_from(&self.failed_requests);
         if let Some(why) = undecided {
             results.add(Verdict::Vacuous, format!("the check goodput is undecided: {why}"));
         }
-        for Evaluation { objective, explanation, .. } in self.with_status(Status::Undecided) {
+        for Evaluation { objective, explanation, .. } in
+            self.with_status(Status::Undecided).filter(|_| !self.is_window)
+        {
             results.add(Verdict::Vacuous, format!("the objective {objective} is undecided: {explanation}"));
         }
         results.performance.clone_from(&self.performance);
@@ -146,11 +180,24 @@ impl Objective {
         &self.figure
     }
 
-    /// The samples without which it cannot be met.
+    /// The limit, in the figure's unit.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn limit(&self) -> f64 {
+        self.limit
+    }
+
+    /// The samples that it takes to meet it.
     #[doc(hidden)]
     #[must_use]
     pub fn samples_needed(&self) -> u64 {
-        samples_needed(self)
+        let to_show = |share: f64| ((FAILURES_EXPECTED / (1.0 - share)).round() as u64).max(SAMPLES_MIN);
+        match self.figure.metric {
+            Metric::Availability if self.limit < 1.0 => to_show(self.limit),
+            // For surviving cells, 100 % is no estimate of a rate: it says that this fault did not spread.
+            Metric::Availability if self.figure.operation.as_deref() != Some(SURVIVOR) => to_show(NEARLY_ALL),
+            metric => metric.min_samples(),
+        }
     }
 
     fn is_met_by(&self, value: f64) -> bool {
@@ -220,28 +267,52 @@ impl FromStr for Objective {
 /// See [`Metric::min_samples`].
 const FAILURES_EXPECTED: f64 = 3.0;
 
-/// `is_broken`: the run was interrupted, or its environment failed.
-fn evaluate(
-    objective: &Objective,
-    performance: Option<&Performance>,
-    pacing: Option<&Pacing>,
+/// No number of samples shows an availability of 100 %, so it needs as many as this one.
+const NEARLY_ALL: f64 = 0.9999;
+
+/// What objectives are decided from.
+struct Observations<'r, 'h> {
+    operations: &'r [Operation<'h>],
+    test: Option<&'r TestFile>,
+    plan: Option<&'r PlanFile>,
+    performance: Option<&'r Performance>,
+    /// Whether the run was interrupted, or its environment failed.
     is_broken: bool,
-) -> Evaluation {
+    is_interrupted: bool,
+}
+
+impl Observations<'_, '_> {
+    /// Growler's own delay at the percentile of a latency.
+    fn delay_ns(&self, metric: Metric) -> u64 {
+        self.test.and_then(|test| test.pacing.as_ref()).map_or(0, |pacing| pacing.delay_ns(metric))
+    }
+
+    /// The requests beyond a limit on latency: all, and those that growler's own delay cannot explain.
+    fn beyond(&self, objective: &Objective) -> [u64; 2] {
+        let all = latencies(self.operations, self.test, self.plan, objective.figure());
+        [0, self.delay_ns(objective.figure().metric)].map(|delay_ns| {
+            all.iter().filter(|latency| !objective.is_met_by(**latency - delay_ns as f64)).count() as u64
+        })
+    }
+}
+
+fn evaluate(objective: &Objective, seen: &Observations<'_, '_>) -> Evaluation {
+    let performance = seen.performance;
     let measured = performance.and_then(|performance| performance.get(objective.figure()));
     let (status, explanation) = match (performance, measured) {
-        _ if is_broken => (Status::Undecided, "the run did not end normally".to_owned()),
-        (Some(performance), Some(measured)) => decide(objective, performance, measured, pacing),
+        _ if seen.is_broken => (Status::Undecided, "the run did not end normally".to_owned()),
+        (Some(performance), Some(measured)) => decide(objective, performance, measured, seen),
         (Some(performance), None) => (Status::Undecided, absence(objective.figure(), performance)),
         (None, _) => (Status::Undecided, "no load was measured".to_owned()),
     };
-    Evaluation { objective: objective.to_string(), status, measured, explanation }
+    Evaluation { objective: objective.to_string(), status, measured, explanation, counts: None }
 }
 
 fn decide(
     objective: &Objective,
     performance: &Performance,
     measured: Measurement,
-    pacing: Option<&Pacing>,
+    seen: &Observations<'_, '_>,
 ) -> (Status, String) {
     let figure = objective.figure();
     let found = describe(figure, performance, measured);
@@ -249,8 +320,8 @@ fn decide(
         return (Status::Undecided, format!("{found}, but {why}"));
     }
     let is_met = objective.is_met_by(measured.value);
-    let needed = samples_needed(objective);
-    if measured.samples < needed && (is_met || !is_conclusive(figure.metric, measured)) {
+    let needed = objective.samples_needed();
+    if measured.samples < needed && (is_met || !is_conclusive(objective, measured, seen)) {
         return (Status::Undecided, format!("{found}, and a decision needs {}", count(needed)));
     }
     let is_of_noise = figure.operation.as_deref() == Some(QUIET);
@@ -260,7 +331,7 @@ fn decide(
     if is_met {
         return (Status::Met, found);
     }
-    let delay_ns = pacing.map_or(0, |pacing| pacing.delay_ns(figure.metric));
+    let delay_ns = seen.delay_ns(figure.metric);
     if delay_ns > 0 && objective.is_met_by(measured.value - delay_ns as f64) {
         let why =
             format!("growler was short of CPU, and its own delay of {} can explain that", duration(delay_ns));
@@ -269,25 +340,22 @@ fn decide(
     (Status::Missed, format!("{found}, but must be {}", objective.demand()))
 }
 
-fn samples_needed(objective: &Objective) -> u64 {
-    match objective.figure().metric {
-        Metric::Availability if objective.limit < 1.0 => {
-            ((FAILURES_EXPECTED / (1.0 - objective.limit)).round() as u64).max(SAMPLES_MIN)
+/// Whether the objective would be missed even if all the missing samples were good.
+fn is_conclusive(objective: &Objective, measured: Measurement, seen: &Observations<'_, '_>) -> bool {
+    let (metric, needed) = (objective.figure().metric, objective.samples_needed());
+    match (metric, metric.permille()) {
+        (Metric::Max | Metric::Recovery, _) => true,
+        (Metric::Availability, _) => {
+            !objective.is_met_by((needed - unserved(measured)) as f64 / needed as f64)
         }
-        metric => metric.min_samples(),
+        (_, Some(rank)) => seen.beyond(objective)[1] > needed - (needed * rank).div_ceil(1000),
+        _ => false,
     }
 }
 
-/// Whether the objective would be missed even if all the missing samples were good.
-fn is_conclusive(metric: Metric, measured: Measurement) -> bool {
-    match metric {
-        Metric::Max | Metric::Recovery => true,
-        Metric::Availability => {
-            measured.samples >= SAMPLES_MIN
-                && ((1.0 - measured.value) * measured.samples as f64).round() > FAILURES_EXPECTED
-        }
-        _ => false,
-    }
+/// The failed requests behind an availability.
+fn unserved(availability: Measurement) -> u64 {
+    ((1.0 - availability.value) * availability.samples as f64).round() as u64
 }
 
 /// `read.p99 is 12.4 ms over 1 200 requests`.

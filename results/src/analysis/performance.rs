@@ -3,7 +3,9 @@
 //! `requests` says what counts as a request, and `measure` computes the figures. They depend only on the history,
 //! `test.json` and `plan.json`.
 
+mod failures;
 mod interference;
+mod latencies;
 mod measure;
 mod neighbours;
 mod requests;
@@ -13,7 +15,9 @@ use std::borrow::Cow;
 
 use growler_checker::history::Operation;
 
+pub(crate) use self::failures::failed_requests;
 pub(crate) use self::interference::{BusyTime, Interference};
+pub(crate) use self::latencies::latencies;
 use self::requests::Load;
 pub(crate) use self::surge::SurgeOutcome;
 use crate::files::contents::{Contents, ReportError, open};

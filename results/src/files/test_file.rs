@@ -45,6 +45,9 @@ pub struct TestFile {
     pub promise: String,
     /// The nodes' names, in order.
     pub nodes: Vec<String>,
+    /// Its number, if the run is a window of a watch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub window: Option<u64>,
     /// The times of the phases and recoveries.
     pub timings: Timings,
     /// Where the replicas were after healing, if a fault changed the cluster's shape.

@@ -97,6 +97,32 @@ pub struct Evaluation {
     pub measured: Option<Measurement>,
     /// What was measured, or why the objective is undecided.
     pub explanation: String,
+    /// What a window of a watch adds to the decision across windows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub counts: Option<WindowCounts>,
+}
+
+/// A window's counts for one objective.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct WindowCounts {
+    /// The requests, or for recovery the heals.
+    pub samples: u64,
+    /// The samples beyond the limit. For throughput, the served requests.
+    pub observed: u64,
+    /// The same, corrected in the system's favour for what an outage or a shortage of CPU can explain.
+    pub certain: u64,
+    /// The count of a system that is exactly at the limit.
+    pub expected: f64,
+}
+
+impl WindowCounts {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(samples: u64, observed: u64, certain: u64, expected: f64) -> Self {
+        Self { samples, observed, certain, expected }
+    }
 }
 
 /// Whether an objective was met.

@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 use super::expectations::Admits;
 use super::reasons::reasons;
 use super::{
-    Exposure, FailureReason, OpCounts, Reason, Verdict, VerdictInput, by_kind, findings, violation_notes,
+    Exposure, FailedRequests, FailureReason, OpCounts, Reason, Verdict, VerdictInput, by_kind, findings,
+    violation_notes,
 };
 use crate::text::words::grouped;
 use crate::verdict::figures::{Evaluation, Performance};
@@ -72,6 +73,9 @@ pub struct Results {
     /// Why operations failed, by function and reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<FailureReason>,
+    /// The requests that failed while no fault was active, if they were many.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_requests: Option<FailedRequests>,
     /// The contention between writes, for runs only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exposure: Option<Exposure>,
@@ -181,6 +185,7 @@ impl Results {
             findings: found.into_iter().cloned().collect(),
             stats: input.stats,
             failures: input.failures.clone(),
+            failed_requests: None,
             exposure: input.run.as_ref().and_then(|run| run.coverage.exposure.clone()),
             sensitivity: (!details.is_empty()).then_some(shares),
             sensitivity_allowed,

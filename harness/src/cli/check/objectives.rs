@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use anyhow::{anyhow, bail};
 use growler_checker::history::{History, Operation};
-use growler_results::RecordedRun;
 use growler_results::objective::{Assessment, Objective};
 use growler_results::performance::{Metric, NEIGHBOUR_GROUPS, Scope};
 use growler_results::plan::PlanFile;
+use growler_results::{RecordedRun, TestFile};
 
 use crate::spec::check_operations;
 
@@ -44,7 +44,9 @@ pub(super) fn assess(
         }
         plan => plan?,
     };
-    Ok(Assessment::new(&objectives, operations, Some((&run.test, &run.end)), plan.as_ref()))
+    // A window may leave its watch's objectives undecided, but not those that it is asked about.
+    let test = TestFile { window: run.test.window.filter(|_| given.is_empty()), ..run.test.clone() };
+    Ok(Assessment::new(&objectives, operations, Some((&test, &run.end)), plan.as_ref()))
 }
 
 fn assess_bare(objectives: &[Objective], operations: &[Operation<'_>]) -> anyhow::Result<Assessment> {

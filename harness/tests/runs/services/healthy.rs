@@ -6,7 +6,12 @@ use crate::support::stdout;
 /// Runs a workload that has to pass, although it gets all of these errors.
 fn passes(modes: &str, options: &str, errors: &[&str]) {
     let service = Service::start(&format!("--mode {modes}"));
-    service.assert_ended(&service.test(&format!("--time 2s --concurrency 8 {options}")), 0);
+    let output = service.test(&format!("--time 2s --concurrency 8 {options}"));
+    if modes.contains("throttle") {
+        service.assert_passed_unless_throttled(&output);
+    } else {
+        service.assert_ended(&output, 0);
+    }
     let history = service.history();
     for error in errors {
         assert!(history.contains(error), "{modes} never caused {error}");
@@ -50,7 +55,7 @@ fn throttled_transactions_are_reported_as_throttling() {
     // One transaction per key and second, which even a busy machine exceeds many times over.
     let service = Service::start("--mode throttle=2");
     let output = service.test("--workload ring --keys 2 --time 5s --rate 200");
-    service.assert_ended(&output, 0);
+    service.assert_passed_unless_throttled(&output);
     let report = stdout(&output);
     let note = report.lines().find(|line| line.contains("the endpoint throttles growler"));
     assert!(note.is_some_and(|note| note.contains("ThrottlingError")), "{report}");
@@ -60,6 +65,8 @@ fn throttled_transactions_are_reported_as_throttling() {
 fn a_throttled_transaction_of_the_set_up_is_repeated() {
     let service = Service::start("--mode throttle=2");
     // The proxy admits one transfer a second, and the set-up's is the first.
-    service.assert_ended(&service.test("--workload bank --keys 8 --rate 100 --time 5s --concurrency 8"), 0);
+    service.assert_passed_unless_throttled(
+        &service.test("--workload bank --keys 8 --rate 100 --time 5s --concurrency 8"),
+    );
     assert!(service.history().contains("ThrottlingError"));
 }

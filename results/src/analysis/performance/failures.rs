@@ -1,0 +1,62 @@
+//! The requests that failed although no fault was active.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use growler_checker::history::{Event, Operation};
+
+use super::requests::{Load, Origin, Request, is_request};
+use crate::analysis::availability::is_available;
+use crate::files::test_file::TestFile;
+use crate::plan::PlanFile;
+use crate::text::words::clipped;
+use crate::verdict::FailedRequests;
+
+/// Failures are many if more than one request in this number failed.
+const ONE_IN: u64 = 20;
+
+/// Fewer failures are never many.
+const FAILED_MIN: u64 = 5;
+
+/// The same for a run with faults. Their recoveries end when probes succeed, which may be just before all clients do.
+const FAILED_MIN_AMID_FAULTS: u64 = 20;
+
+/// The failures of the main phase that no fault explains, if they are many.
+pub(crate) fn failed_requests(
+    operations: &[Operation<'_>],
+    test: &TestFile,
+    plan: Option<&PlanFile>,
+) -> Option<FailedRequests> {
+    let load = Load::of(operations, Some(test), plan)?;
+    // A fault explains everything after a recovery that failed.
+    let unrecovered = load.recoveries.iter().filter(|heal| heal.missed()).map(|heal| heal.healed_ns).min();
+    let period = load.period.start..unrecovered.unwrap_or(u64::MAX).min(load.period.end);
+    // Throttling that the user asked the bundled store for is like a fault.
+    let is_limited = test.values_of("set").iter().any(|setting| setting.starts_with("capacity="));
+    let counts = |request: &&Request| {
+        let is_ordinary = request.origin == Origin::Client && !request.is_noisy;
+        let is_explained = load.overlaps_fault(request) || (is_limited && request.is_throttled);
+        is_ordinary && period.contains(&request.sent_ns) && !is_explained
+    };
+    let counted = load.requests.iter().filter(counts);
+    let requests = counted.clone().count() as u64;
+    let mut unserved: BTreeMap<_, u64> = BTreeMap::new();
+    for request in counted.filter(|request| !request.is_served) {
+        *unserved.entry((request.sent_ns, load.kinds[request.kind])).or_default() += 1;
+    }
+    let failed: u64 = unserved.values().sum();
+    let least = if load.fault_windows.is_empty() { FAILED_MIN } else { FAILED_MIN_AMID_FAULTS };
+    if failed < least || failed * ONE_IN <= requests {
+        return None;
+    }
+    // A request has the time and the kind of its first operation.
+    let mut errors: BTreeMap<&str, u64> = BTreeMap::new();
+    for op in operations.iter().filter(|op| is_request(op) && !is_available(op)) {
+        if let Some(left) = unserved.get_mut(&(op.start_ns(), op.f())).filter(|left| **left > 0) {
+            *left -= 1;
+            *errors.entry(op.completion.and_then(Event::error_name).unwrap_or("unknown")).or_default() += 1;
+        }
+    }
+    let (error, with_error) = errors.into_iter().min_by_key(|&(_, count)| Reverse(count))?;
+    Some(FailedRequests { requests, failed, error: clipped(error), with_error })
+}

@@ -1,0 +1,43 @@
+//! The latencies behind a percentile, for objectives that count the requests beyond their limit.
+
+use growler_checker::history::Operation;
+
+use super::requests::{Load, Origin, Request};
+use crate::files::test_file::TestFile;
+use crate::plan::PlanFile;
+use crate::verdict::figures::{BASELINE, Figure, NOISY, QUIET, Scope};
+
+/// The latencies of a figure's requests, ns. That of an unserved request is infinite.
+pub(crate) fn latencies(
+    operations: &[Operation<'_>],
+    test: Option<&TestFile>,
+    plan: Option<&PlanFile>,
+    figure: &Figure,
+) -> Vec<f64> {
+    let Some(load) = Load::of(operations, test, plan) else { return Vec::new() };
+    let is_named = |kind: &&str| {
+        figure.operation.is_none() || Figure::new(Some(kind), figure.scope, figure.metric) == *figure
+    };
+    let named: Vec<bool> = load.kinds.iter().map(is_named).collect();
+    let (start, end) = (load.period.start, load.period.end);
+    let noise = test.and_then(|test| Some(test.neighbours.as_ref()?.noise_ns.map(|at| at.clamp(start, end))));
+    let is_member = |request: &&Request| {
+        let (is_ordinary, in_fault) = (request.origin != Origin::Extra, load.overlaps_fault(request));
+        let is_due = |from, to| (from..to).contains(&request.due_ns) && !in_fault;
+        match (noise, figure.operation.as_deref()) {
+            (Some([from, _]), Some(BASELINE)) => is_ordinary && is_due(start, from),
+            (Some([from, to]), Some(QUIET)) => is_ordinary && is_due(from, to),
+            (Some([from, to]), Some(NOISY)) => request.is_noisy && is_due(from, to),
+            _ => {
+                let in_scope = figure.scope == Scope::Overall || in_fault == (figure.scope == Scope::Faults);
+                let is_counted = is_ordinary && !request.is_noisy && load.period.contains(&request.sent_ns);
+                is_counted && in_scope && named[request.kind]
+            }
+        }
+    };
+    let latency = |request: &Request| match request.is_served || request.origin == Origin::Backlog {
+        true => (request.end_ns - request.due_ns) as f64,
+        false => f64::INFINITY,
+    };
+    load.requests.iter().filter(is_member).map(latency).collect()
+}
