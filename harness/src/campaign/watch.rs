@@ -10,6 +10,7 @@
 pub(crate) mod alarm;
 mod budget;
 mod metrics;
+mod objectives;
 mod pace;
 mod reporter;
 mod retention;
@@ -82,6 +83,7 @@ fn outlook(settings: &Settings) -> Vec<String> {
     let Settings { options, spec, .. } = settings;
     let mut lines = vec![settings.describe()];
     lines.extend(hourly_outlook(spec, options.budget.caps()));
+    lines.extend(objectives::outlook(spec));
     lines.extend(
         Budget::new(&options.budget, pacer(settings), &Metrics::new()).pace().map(|pace| pace.to_string()),
     );

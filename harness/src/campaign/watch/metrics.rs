@@ -13,6 +13,7 @@ use std::time::{Duration, SystemTime};
 
 use clap::Args;
 use growler_checker::history::EventType;
+use growler_results::objective::Status;
 use growler_results::verdict::Verdict;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
@@ -100,6 +101,7 @@ pub(crate) struct Metrics {
     last_tested: Gauge<f64, AtomicU64>,
     last_window: Gauge<f64, AtomicU64>,
     requests: Counter,
+    objectives: Family<Labels<2>, Gauge>,
     units: Family<Labels<1>, Counter>,
 }
 
@@ -129,6 +131,7 @@ impl Metrics {
             last_window: register(r, "last_window_timestamp_seconds", "When the last window was checked"),
             requests: register(r, "requests", "Requests of finished windows"),
             units: register(r, "capacity_units", "Request units spent, counted only under an hourly cap"),
+            objectives: register(r, "objective_status", "Whether an objective has this status"),
             registry,
         };
         // `increase()` misses the first step of a series that does not start at zero.
@@ -190,6 +193,13 @@ impl Metrics {
         let is_listed = growler_checker::anomaly::find(kind).is_some();
         let kind = if is_listed { kind.into() } else { self.alarm_types.admit(kind) };
         self.alarms.get_or_create(&[("type", kind)]).inc();
+    }
+
+    pub(super) fn objective(&self, objective: &str, status: Status) {
+        for one in [Status::Met, Status::Missed, Status::Undecided] {
+            let labels = [("objective", objective.into()), ("status", one.name().into())];
+            self.objectives.get_or_create(&labels).set((one == status).into());
+        }
     }
 
     /// The OpenMetrics text.

@@ -46,22 +46,26 @@ impl Objectives {
     /// Adds a window. True if it completes the proof of a miss that is not allowed.
     pub(super) fn add(&mut self, number: u64, folder: &Path, results: &Results, reporter: &Reporter) -> bool {
         let fire = |kind, key: String, why| {
-            reporter.alarms.fire(Alarm::new(kind, why, number, Some(folder.to_owned())).keyed(key));
+            reporter.alarms.fire(Alarm::new(kind, why, number, Some(folder.to_owned())).keyed(&key));
         };
         let mut is_violation = false;
         for Watched { objective, test, unmeasured, was_missed } in &mut self.all {
             let Some(evaluation) = results.objectives.iter().find(|one| one.objective == *objective) else {
                 continue;
             };
-            let (missed_key, unmeasured_key) = (format!("objective:{objective}"), format!("unmeasured:{objective}"));
+            let (missed_key, unmeasured_key) =
+                (format!("objective:{objective}"), format!("unmeasured:{objective}"));
             if evaluation.measured.is_some_and(|measured| measured.samples > 0) {
                 *unmeasured = 0;
-                reporter.alarms.resolve(&unmeasured_key, format!("the objective {objective} has samples again"));
+                reporter
+                    .alarms
+                    .resolve(&unmeasured_key, format!("the objective {objective} has samples again"));
             } else if results.verdict == Verdict::Pass {
                 *unmeasured = unmeasured.saturating_add(1);
                 if *unmeasured >= UNMEASURED_MAX {
                     let why = &evaluation.explanation;
-                    let why = format!("the objective {objective} had no sample in {unmeasured} windows: {why}");
+                    let why =
+                        format!("the objective {objective} had no sample in {unmeasured} windows: {why}");
                     fire("objective-unmeasured", unmeasured_key, why);
                 }
             }
@@ -94,7 +98,8 @@ impl Objectives {
         let mut verdict = Verdict::Pass;
         for Watched { objective, test, was_missed, .. } in &self.all {
             let status = test.status();
-            let earlier = if *was_missed && status != Status::Missed { ", but was missed earlier" } else { "" };
+            let earlier =
+                if *was_missed && status != Status::Missed { ", but was missed earlier" } else { "" };
             let advice = if status == Status::Undecided { "; it needs more windows" } else { "" };
             say(&format!("objective {objective}: {}{earlier}{advice}", status.name()));
             if *was_missed && !self.is_allowed {

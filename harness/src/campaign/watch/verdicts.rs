@@ -9,6 +9,7 @@ use growler_results::verdict::{Results, Verdict};
 use tokio::sync::mpsc::Receiver;
 
 use super::alarm::{Alarm, Evidence};
+use super::objectives::Objectives;
 use super::reporter::{Reporter, VIOLATION, WINDOW};
 use super::retention::Retention;
 use super::settings::Settings;
@@ -36,6 +37,7 @@ pub(super) struct Verdicts {
     reporter: Arc<Reporter>,
     interrupt: Interrupt,
     retention: Retention,
+    objectives: Objectives,
     fail_fast: bool,
     json: bool,
     counts: [(Verdict, u64); 8],
@@ -46,6 +48,7 @@ pub(super) struct Verdicts {
 impl Verdicts {
     pub(super) fn new(settings: &Settings, reporter: Arc<Reporter>, interrupt: Interrupt) -> Self {
         Self {
+            objectives: Objectives::new(&settings.spec, &reporter),
             reporter,
             interrupt,
             retention: Retention::new(&settings.options.retention),
@@ -80,7 +83,7 @@ impl Verdicts {
         self.retention.summary().iter().for_each(|line| warn(line));
         let worst =
             MOST_SEVERE_FIRST.into_iter().find(|severe| seen.clone().any(|(verdict, _)| verdict == severe));
-        worst.unwrap_or(Verdict::Pass)
+        worst.unwrap_or(Verdict::Pass).combine(self.objectives.finish())
     }
 
     async fn check(&mut self, number: u64, window: Unchecked) -> Verdict {
@@ -95,6 +98,9 @@ impl Verdicts {
             Ok(results) => {
                 self.print(number, &folder, &results);
                 self.alarm(number, &folder, &results, had_outage);
+                if self.objectives.add(number, &folder, &results, &self.reporter) && self.fail_fast {
+                    self.interrupt.halt(format!("an objective was missed in window {number} (--fail-fast)"));
+                }
                 // The signal that ends a watch must not hide an outage.
                 let is_hidden = had_outage && results.verdict == Verdict::Interrupted;
                 if is_hidden { Verdict::Environment } else { results.verdict }
@@ -120,6 +126,7 @@ impl Verdicts {
         let (stats, verdict) = (&results.stats, results.verdict.name());
         let counts = format!("{} ok, {} fail, {} info", stats.ok, stats.fail, stats.info);
         let reason = results.reasons.first().filter(|_| results.verdict != Verdict::Pass);
+        let reason = reason.cloned().or_else(|| results.failed_requests.as_ref().map(ToString::to_string));
         let reason = reason.map(|reason| format!("  {reason}")).unwrap_or_default();
         print(&format!("window {number}: {verdict}  {counts}  {}{reason}", folder.display()));
     }
