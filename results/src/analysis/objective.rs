@@ -282,6 +282,11 @@ struct Observations<'r, 'h> {
 }
 
 impl Observations<'_, '_> {
+    /// Whether processes outside the run took much of the CPU at some time.
+    fn was_busy(&self) -> bool {
+        self.test.and_then(|test| test.outside_cpu.as_ref()).is_some_and(|cpu| !cpu.busy.is_empty())
+    }
+
     /// Growler's own delay at the percentile of a latency.
     fn delay_ns(&self, metric: Metric) -> u64 {
         self.test.and_then(|test| test.pacing.as_ref()).map_or(0, |pacing| pacing.delay_ns(metric))
@@ -348,7 +353,9 @@ fn is_conclusive(objective: &Objective, measured: Measurement, seen: &Observatio
         (Metric::Availability, _) => {
             !objective.is_met_by((needed - unserved(measured)) as f64 / needed as f64)
         }
-        (_, Some(rank)) => seen.beyond(objective)[1] > needed - (needed * rank).div_ceil(1000),
+        (_, Some(rank)) => {
+            !seen.was_busy() && seen.beyond(objective)[1] > needed - (needed * rank).div_ceil(1000)
+        }
         _ => false,
     }
 }

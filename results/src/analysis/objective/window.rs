@@ -33,7 +33,7 @@ fn counts(
     performance: &Performance,
     measured: Measurement,
 ) -> WindowCounts {
-    let is_doubtful = seen.is_broken || performance.starved.is_some();
+    let is_doubtful = seen.is_broken || seen.was_busy() || performance.starved.is_some();
     let (figure, samples) = (objective.figure(), measured.samples);
     let failures = |samples: u64, [observed, certain]: [u64; 2], allowed_share: f64| {
         let certain = if is_doubtful { 0 } else { certain };
