@@ -96,7 +96,7 @@ pub(crate) async fn survey(
             survey.offers.push(Offer { workload, answer, left });
         } else {
             left.iter().for_each(|left| {
-                warning(&format!("{} may have left tables or items: {left}", workload.name))
+                warning(&format!("{} may have left tables or items: {left}", workload.name));
             });
             survey.untried.push(workload.name);
         }
