@@ -242,7 +242,7 @@ def main() -> None:
         disk, log = root / "disk", root / "store.log"
         disk.mkdir()
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "tmpfs", disk], check=True)
-        stack.callback(subprocess.run, ["umount", "--lazy", disk], check=True)
+        stack.callback(lambda: subprocess.run(["umount", "--lazy", disk], check=True))
         stack.enter_context(started([options.growler, "store", "--nodes", "1", "--port", str(port)], log, root))
         if not wait_for(lambda: f"http://127.0.0.1:{port}" in log.read_text(), PATIENCE):
             sys.exit(f"the store did not start:\n{log.read_text()}")
