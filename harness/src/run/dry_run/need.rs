@@ -119,6 +119,7 @@ fn sampled_share(spec: &TestSpec, plan: Option<&Plan>, objective: &Objective) ->
         let to = (*to).min(time);
         (sum + to.saturating_sub(end.max(*from)), end.max(to))
     });
+    let faulty = (faulty as f64 * faults::scale(spec)) as u64;
     let measured = time - nanoseconds(spec.load.warm_up);
     let in_scope = match figure.scope {
         Scope::Faults => faulty,
