@@ -5,6 +5,8 @@ Each `growler` command runs as written, with only its addresses replaced, agains
 DynamoDB the proxies allow only the actions that the command's `--dry-run` prints; `clean` gets those of a default test. The
 profile `staging` has made-up keys, and no AWS CLI is in PATH. The two commands that start the model are run too, with the
 given binaries. Exits with 1 if a command fails, warns that its plan is too small, or leaves a table behind.
+
+Everything runs in a network namespace that has only a loopback interface, so no request can leave. That needs `unshare` and `ip`.
 """
 
 from __future__ import annotations
@@ -12,7 +14,7 @@ from __future__ import annotations
 import argparse
 import itertools
 import json
-import random
+import os
 import re
 import shlex
 import socket
@@ -33,7 +35,11 @@ URL = re.compile(r"https?://[^\s\"]+")
 # The regions of `growler store --regions 3`, in the order of their ports.
 REGIONS = ("us-east-1", "us-west-2", "eu-west-1")
 # Below the ports of outgoing connections.
-PORTS = itertools.count(random.randrange(10_000, 28_000), 20)
+PORTS = itertools.count(10_000, 20)
+# Growler takes this address for a remote one, and Linux connects it to loopback.
+REMOTE = "0.0.0.0"
+# In seconds, for one command.
+DEADLINE = 3600
 START_PROXY = "cargo run --release -p growler-zoo --"
 COMPLAINTS = ("warning: this run may not", "warning: this audit may", "LEFT BEHIND", "AccessDenied")
 
@@ -52,17 +58,12 @@ def guide_commands() -> list[str]:
     return commands
 
 
-def free_port() -> int:
-    """The first of 20 ports that are free now, and that no other caller gets."""
-    while True:
-        first = next(PORTS)
-        try:
-            for port in range(first, first + 20):
-                with socket.socket() as listener:
-                    listener.bind(("127.0.0.1", port))
-        except OSError:
-            continue
-        return first
+def isolate() -> None:
+    """Starts this script again in a network namespace of its own, unless it is there."""
+    if os.environ.get("GROWLER_GUIDE_PID") != str(os.getpid()):
+        command = ["unshare", "--user", "--map-root-user", "--net", sys.executable, *sys.argv]
+        os.execvpe(command[0], command, {**os.environ, "GROWLER_GUIDE_PID": str(os.getpid())})
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
 
 
 def tables(url: str) -> list[str]:
@@ -96,7 +97,7 @@ class Bench:
 
     def start_store(self, options: list[str], count: int) -> list[str]:
         """The URLs of the store's nodes."""
-        log, port = self.home / "store.log", free_port()
+        log, port = self.home / "store.log", next(PORTS)
         process = self.start([self.growler, *options, "--port", str(port)], log)
         urls = [f"http://127.0.0.1:{port + node}" for node in range(count)]
         deadline = time.monotonic() + 120
@@ -109,28 +110,28 @@ class Bench:
             time.sleep(0.2)
         raise RuntimeError(f"the store did not start: {log.read_text()}")
 
-    def start_proxy(self, upstream: str, modes: str) -> str:
-        port = free_port()
+    def start_proxy(self, upstream: str, modes: str, host: str) -> str:
+        port = next(PORTS)
         log = self.home / f"proxy-{port}.log"
         process = self.start([self.proxy, "--upstream", upstream, "--port", str(port), "--mode", modes], log)
         while process.poll() is None:
             with socket.socket() as probe:
                 if probe.connect_ex(("127.0.0.1", port)) == 0:
-                    return f"http://127.0.0.1:{port}"
+                    return f"http://{host}:{port}"
             time.sleep(0.05)
         raise RuntimeError(f"the proxy did not start: {log.read_text()}")
 
     def run(self, command: str) -> subprocess.CompletedProcess[str]:
-        if not all(url.startswith("http://127.0.0.1:") for url in URL.findall(command)):
+        if not all(url.startswith(("http://127.0.0.1:", f"http://{REMOTE}:")) for url in URL.findall(command)):
             raise RuntimeError(f"an address was not replaced: {command}")
         environment = {"HOME": str(self.home), "PATH": "", "AWS_EC2_METADATA_DISABLED": "true"}
         words = [self.growler, *shlex.split(command)[1:]]
-        return subprocess.run(words, env=environment, cwd=self.home, capture_output=True, text=True, check=False)
+        return subprocess.run(words, env=environment, cwd=self.home, capture_output=True, text=True, check=False, timeout=DEADLINE)
 
     def policy(self, command: str) -> str:
         """The actions that the command's dry run prints, as the proxy takes them."""
         command = "growler test --endpoint http://127.0.0.1:1" if " clean " in command else command
-        said = self.run(AWS_URL.sub("http://127.0.0.1:1", command.replace(" --dry-run", "")) + " --dry-run").stdout
+        said = self.run(AWS_URL.sub(f"http://{REMOTE}:1", command.replace(" --dry-run", "")) + " --dry-run").stdout
         return "+".join(sorted(set(re.findall(r'"dynamodb:(\w+)"', said))))
 
     def as_aws(self, command: str) -> tuple[str, list[str]]:
@@ -142,7 +143,7 @@ class Bench:
         else:
             nodes = {regions[0]: self.start_store(options, 1)[0]}
         modes = f"{AWS_MODES},iam={self.policy(command)}"
-        proxies = {region: self.start_proxy(nodes[region], modes) for region in regions}
+        proxies = {region: self.start_proxy(nodes[region], modes, REMOTE) for region in regions}
         return AWS_URL.sub(lambda url: proxies[url[1]], command), list(nodes.values())
 
     def as_alternator(self, command: str, commands: list[str]) -> tuple[str, list[str]]:
@@ -150,7 +151,8 @@ class Bench:
         store = next(one for one in commands if one.startswith("growler store"))
         modes = next(one for one in commands if one.startswith(START_PROXY)).split("--mode ")[1]
         nodes = self.start_store(shlex.split(store.replace("--port 8000", ""))[1:], 1)
-        return URL.sub(self.start_proxy(nodes[0], modes), command), nodes
+        host = REMOTE if "--allow-remote" in command else "127.0.0.1"
+        return URL.sub(self.start_proxy(nodes[0], modes, host), command), nodes
 
 
 def check(options: argparse.Namespace, commands: list[str], command: str) -> bool:
@@ -180,6 +182,7 @@ def main() -> int:
     parser.add_argument("--parallel", type=int, default=3, metavar="N", help="commands at a time (default: 3)")
     parser.add_argument("--verbose", action="store_true", help="also print the output of commands that pass")
     options = parser.parse_args()
+    isolate()
     commands = guide_commands()
     chosen = [one for one in commands if not one.startswith(("growler store", START_PROXY)) and re.search(options.only, one)]
     if not chosen or not all(one.startswith("growler ") for one in chosen):

@@ -52,6 +52,7 @@ pub(crate) fn watch(options: WatchOptions, test: TestOptions) -> Result<Verdict,
     if options.dry_run {
         crate::run::check(spec)?;
         print_lines(outlook(&settings));
+        print_lines(crate::run::watch_permissions(spec));
         return Ok(Verdict::Pass);
     }
     let metrics = Metrics::new();

@@ -98,15 +98,15 @@ impl AuditCommand {
         let left_out = plan.leave_out(&mut self.selection, &self.options, self.seed, earlier.as_ref());
         self.selection.check().usage()?;
         let plan = Plan::new(self.selection.guarantees(), self.time, overlap);
-        let (suite, mut limits) = plan.suite(&self.options, self.seed).usage()?;
+        let (suite, mut limits, shortfall) = plan.suite(&self.options, self.seed).usage()?;
         limits.extend(left_out.iter().map(|(name, why)| format!("{name} is left out: {why}")));
         let mut preview = limits.clone();
         if self.dry_run || self.allow_remote {
             preview.splice(..0, outlook_of_all(&suite.specs().internal()?, plan.parallel));
         }
-        let shortfall = plan.shortfall(&suite, &self.options).internal()?;
         let warn = || shortfall.iter().for_each(|line| terminal::warn(line));
         if self.dry_run {
+            super::print("dry run: nothing was started or sent");
             super::print_lines(preview);
             warn();
             return Ok(Verdict::Pass);

@@ -3,6 +3,7 @@
 //! The options are checked as for a run, and the plan of faults is that of the run with the same seed. Without `--rate`,
 //! the number of requests depends on the server's latency, so the [`mod@estimate`] says what it assumes.
 
+mod advice;
 mod estimate;
 mod history_size;
 mod need;
@@ -16,11 +17,12 @@ use growler_workloads::permissions::{Policy, actions};
 use crate::clock::nanoseconds;
 use crate::error::{Blame, CommandError};
 use crate::spec::{Endpoints, Target, TestSpec, redacted};
-use crate::terminal::is_verbose;
+use crate::terminal::{counted, is_verbose};
+pub(crate) use advice::{Allowance, shortfall};
 pub(crate) use estimate::CAP_FLAGS;
 use estimate::{estimate, per_hour};
 pub(crate) use history_size::memory_warning;
-pub(crate) use need::{Need, cap_advice, shortfall};
+pub(crate) use need::Need;
 
 /// DynamoDB's price for a million write request units on demand, in dollars (us-east-1, as of November 2024).
 const WRITES: f64 = 0.625;
@@ -74,8 +76,8 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
 pub(crate) fn outlook_of_all(specs: &[TestSpec], at_a_time: u32) -> Vec<String> {
     let load: Duration = specs.iter().map(|spec| spec.load.time).sum();
     let minutes = (load / at_a_time).as_secs_f64() / 60.0;
-    let mut lines =
-        vec![format!("{} workloads, {at_a_time} at a time: {minutes:.0} minutes of load", specs.len())];
+    let workloads = counted(specs.len(), "workload");
+    let mut lines = vec![format!("{workloads}, {at_a_time} at a time: {minutes:.1} minutes of load")];
     let Some(Target::Endpoints(endpoints)) = specs.first().map(|spec| &spec.target) else { return lines };
     let place = match &endpoints.table {
         None => "growler-<run>-… are created, and removed at the end".to_owned(),
@@ -146,19 +148,38 @@ pub(crate) fn on_aws(specs: &[TestSpec], endpoints: &Endpoints) -> Vec<String> {
         limits.insert(limit);
     }
     let Spending { requests, writes, failed, reads } = total;
-    let limits = Vec::from_iter(limits).join(", ");
-    let price = price(total);
-    let (url, table) = (endpoints.urls.first().map_or("", String::as_str), endpoints.table.as_deref());
-    let workloads: Vec<_> = specs.iter().map(|spec| spec.workload).collect();
-    let allowed: BTreeSet<_> = workloads.iter().flat_map(|one| actions(one, table.is_some())).collect();
+    // Several runs may each have a part of what the user gave.
+    let flags =
+        limits.iter().filter_map(|limit| limit.split(' ').next()).filter(|word| word.starts_with("--"));
+    let flags = Vec::from_iter(BTreeSet::from_iter(flags));
+    let limits = if specs.len() > 1 && !flags.is_empty() {
+        let assumed = limits.iter().filter(|limit| !limit.starts_with("--")).cloned();
+        Vec::from_iter(assumed.chain([format!("limited by {}", flags.join(", "))])).join("; ")
+    } else {
+        Vec::from_iter(limits).join(", ")
+    };
     let mut lines = vec![
-        format!("requests: about {requests:.0} ({limits}); cost on AWS on demand: {price}"),
+        format!("requests: about {requests:.0} ({limits}); cost on AWS on demand: {}", price(total)),
         format!(
             "capacity: about {reads:.0} read units, {writes:.0} write units, and {failed:.0} more for failed conditions"
         ),
-        format!("permissions on AWS: {}", Vec::from_iter(allowed).join(", ")),
-        "IAM policy:".to_owned(),
     ];
+    lines.extend(permissions(specs, endpoints));
+    lines
+}
+
+/// The permissions that a watch with such windows needs on AWS.
+pub(crate) fn watch_permissions(window: &TestSpec) -> Vec<String> {
+    let endpoints = window.target.endpoints().filter(|_| window.client.is_none());
+    endpoints.map(|endpoints| permissions(std::slice::from_ref(window), endpoints)).unwrap_or_default()
+}
+
+fn permissions(specs: &[TestSpec], endpoints: &Endpoints) -> Vec<String> {
+    let (url, table) = (endpoints.urls.first().map_or("", String::as_str), endpoints.table.as_deref());
+    let workloads: Vec<_> = specs.iter().map(|spec| spec.workload).collect();
+    let allowed: BTreeSet<_> = workloads.iter().flat_map(|one| actions(one, table.is_some())).collect();
+    let mut lines =
+        vec![format!("permissions on AWS: {}", Vec::from_iter(allowed).join(", ")), "IAM policy:".to_owned()];
     lines.extend(Policy::new(&workloads, url, table).lines());
     lines
 }

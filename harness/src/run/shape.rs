@@ -10,7 +10,7 @@ use growler_workloads::workload::{Mode, Options, Shape};
 
 use crate::clock::RunClock;
 use crate::judge::terms;
-use crate::spec::TestSpec;
+use crate::spec::{Endpoints, TestSpec};
 
 /// The shape of the load, which writes to these tables.
 pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
@@ -43,9 +43,9 @@ pub(crate) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options 
     options
 }
 
-/// Whether the endpoint may be on another machine. A tunnel has a loopback address, so `--allow-remote` counts too.
+/// Whether an endpoint is on another machine.
 pub(super) fn is_remote(spec: &TestSpec) -> bool {
-    spec.target.endpoints().is_some_and(|endpoints| spec.options.allow_remote || endpoints.is_remote())
+    spec.target.endpoints().is_some_and(Endpoints::is_remote)
 }
 
 /// A server stamps writes with its own clock, so a restore may be off by as much as that is.

@@ -249,6 +249,31 @@ fn a_missing_or_failing_cli_is_a_usage_error_before_anything_is_sent() {
     assert!(server.accept().is_err() && !home.path("runs").exists());
 }
 
+#[test]
+fn a_credential_process_outranks_old_keys_with_any_cli_or_none() {
+    let (store, home) = (store(), Home::new());
+    let keys = json!({"Version": 1, "AccessKeyId": "ProcessKey", "SecretAccessKey": "p", "SessionToken": "HushSessionToken7"});
+    let config = format!(
+        "[profile work]\ncredential_process = /bin/echo '{keys}'\naws_access_key_id = StaleKey\naws_secret_access_key = s\n"
+    );
+    fs::write(home.path(".aws/config"), config).unwrap();
+    fs::write(home.path("script"), "#!/bin/sh\necho 'argument subcommand: Invalid choice' >&2; exit 2\n")
+        .unwrap();
+    let installed =
+        Command::new("install").arg("-D").args([home.path("script"), home.path("old/aws")]).status();
+    assert!(installed.unwrap().success());
+    for (path, expected) in
+        [(None, "HushAccessKeyId1"), (Some("old"), "ProcessKey"), (Some("none"), "ProcessKey")]
+    {
+        let gateway = Gateway::start(&store, |_, _, _| false);
+        let mut clean = home.growler(&["clean", "--endpoint", &gateway.url, "--profile", "work"]);
+        let output = clean.envs(path.map(|path| ("PATH", home.path(path)))).output().unwrap();
+        assert_eq!(code(output.status), 0, "{}", said(&output));
+        let signatures = gateway.log.lock().signatures.clone();
+        assert!(signatures.values().any(|header| header.contains(expected)), "{path:?}: {signatures:?}");
+    }
+}
+
 /// A server that refuses every request: its URL, and their first lines.
 fn refusing_server() -> (String, Arc<Mutex<Vec<String>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();

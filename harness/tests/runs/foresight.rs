@@ -35,49 +35,83 @@ fn a_dry_run_checks_the_options_and_sends_nothing() {
     assert_eq!(code(wrong.status), 254, "{}", stdout(&wrong));
 }
 
-/// The warning of a dry run, and the value that it advises for an option.
-fn advice(command: &str, option: &str) -> (String, Option<String>) {
+/// The warning of a dry run, and each set of options that it advises.
+fn advice(command: &str) -> (String, Vec<String>) {
     let words = format!("{command} --endpoint {NOBODY} --dry-run");
     let finished = run(&Vec::from_iter(words.split_whitespace()));
     let said = stderr(&finished);
     assert_eq!(code(finished.status), 0, "{said}");
-    let advised = ["use", "or"].iter().find_map(|word| said.split_once(&format!("{word} {option} ")));
-    let value = advised.and_then(|(_, rest)| rest.split([',', '\n']).next()).map(str::to_owned);
-    (said, value)
+    let choices = said.lines().filter_map(|line| line.strip_prefix("  use ").or(line.strip_prefix("  or ")));
+    let choices = choices.map(str::to_owned).collect();
+    (said, choices)
+}
+
+/// The command with other values for these options.
+fn with(command: &str, options: &str) -> String {
+    let mut words = Vec::from_iter(command.split(' '));
+    for pair in Vec::from_iter(options.split(' ')).chunks(2) {
+        match words.iter().position(|word| *word == pair[0]) {
+            Some(at) => words[at + 1] = pair[1],
+            None => words.extend(pair),
+        }
+    }
+    words.join(" ")
 }
 
 #[test]
 fn a_plan_that_is_too_small_is_told_the_least_that_would_do() {
-    for (command, option, given) in [
-        ("test --workload cas-register", "--rate", "10"),
-        ("test --workload cas-register --rate 10", "--time", "30s"),
-        ("test --seed 1 --slo read.p99.9<1s", "--rate", "100"),
-        ("test --workload batch --rate 500", "--max-read-units", "1000"),
-        ("test --workload restore --time 10m --rate 50", "--max-write-units", "20000"),
-        ("audit", "--rate", "50"),
-        ("audit --rate 50", "--time", "5m"),
-        ("audit --rate 1000", "--max-write-units", "20000"),
+    for (command, expected) in [
+        ("test --workload cas-register --rate 10", "--rate --time"),
+        ("test --workload item --allow-remote --rate 50 --max-requests 900", "--rate --time"),
+        ("test --seed 1 --slo read.p99.9<1s --rate 100", "--rate --time"),
+        ("test --slo availability>=99.999%", "--time"),
+        ("test --workload batch --rate 50 --max-read-units 500", "--max-read-units"),
+        ("test --workload restore --time 10m --rate 50 --max-write-units 20000", "--max-write-units --rate"),
+        ("test --workload restore --time 3m --max-write-units 20000", "--rate"),
+        ("audit --allow-remote --rate 50 --max-write-units 20000 --max-read-units 20000", "--rate --time"),
+        ("audit --rate 1000 --max-write-units 20000", "--max-write-units"),
     ] {
-        let with = |value: &str| advice(&format!("{command} {option} {value}"), option);
-        let (said, advised) = with(given);
-        let advised = advised.unwrap_or_else(|| panic!("{command} {option}: {said}"));
-        assert_eq!(with(&advised).0, "", "{command} {option} {advised}");
-        let number = advised.trim_end_matches('s');
-        let less = advised.replace(number, &(number.parse::<u64>().unwrap() * 97 / 100).to_string());
-        assert!(with(&less).0.starts_with("warning: "), "{command} {option} {less}");
+        let (said, choices) = advice(command);
+        let firsts = Vec::from_iter(choices.iter().map(|choice| choice.split(' ').next().unwrap()));
+        assert_eq!(firsts.join(" "), expected, "{command}: {said}");
+        for choice in &choices {
+            let advised = with(command, choice);
+            assert_eq!(advice(&advised).0, "", "{advised}");
+            for pair in Vec::from_iter(choice.split(' ')).chunks(2) {
+                let number = pair[1].trim_end_matches('s');
+                let less = pair[1].replace(number, &(number.parse::<u64>().unwrap() * 9 / 10).to_string());
+                let smaller = with(&advised, &format!("{} {less}", pair[0]));
+                assert!(advice(&smaller).0.starts_with("warning: "), "{smaller}");
+            }
+        }
+    }
+}
+
+#[test]
+fn an_audit_and_a_watch_print_their_policy_and_no_value_that_was_not_given() {
+    let audit = stdout(&run(&["audit", "--endpoint", NOBODY, "--rate", "300", "--dry-run"]));
+    assert!(audit.contains("(limited by --rate)") && audit.contains("table/growler-*"), "{audit}");
+    let watch = stdout(&run(&["watch", "--endpoint", NOBODY, "--dry-run"]));
+    assert!(watch.contains("table/growler-*"), "{watch}");
+}
+
+#[test]
+fn a_rate_too_low_for_contention_needs_none() {
+    for command in ["test --workload item --rate 50", "test --rate 20 --allow-remote", "audit"] {
+        assert_eq!(advice(command).0, "", "{command}");
     }
 }
 
 #[test]
 fn a_run_that_is_too_small_says_so_first_and_passes_with_the_advised_cap() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
-    let test = "test --seed 1 --workload cas-register --time 2m --timeout 30s --slo p99<1m --max-requests";
-    let with = |cap: &str| {
-        let words = format!("{test} {cap} --endpoint {} --out {}", store.url(), out.path().display());
+    let test = "test --seed 1 --time 5m --timeout 30s --max-requests 300";
+    let run_it = |command: &str| {
+        let words = format!("{command} --endpoint {} --out {}", store.url(), out.path().display());
         run(&Vec::from_iter(words.split_whitespace()))
     };
-    let small = with("300");
+    let small = run_it(test);
     assert!(code(small.status) == 3 && stderr(&small).starts_with("warning: this run may not"), "{small:?}");
-    let enough = with(&advice(&format!("{test} 300"), "--max-requests").1.unwrap());
+    let enough = run_it(&with(test, &advice(test).1[0]));
     assert!(code(enough.status) == 0 && !stderr(&enough).contains("may not reach"), "{enough:?}");
 }

@@ -40,7 +40,7 @@ pub(crate) static BANK: Descriptor = Descriptor {
     tables: TableKind::Plain { carries_keys: false },
     actions: &["UpdateItem"],
     cost,
-    contribution: Contribution { ok: 0.7, contended: 0.05 },
+    contribution: Contribution { ok: 0.4, contended: 0.04 },
     audit: Some(Audited {
         position: 10,
         statement: "a transaction is applied and read atomically",

@@ -113,7 +113,9 @@ impl<'a> Retrier<'a> {
                 _ => SetUpError::Unreachable { endpoint, reason },
             }));
         }
-        tokio::time::sleep(PAUSE).await;
+        // A system that keeps failing is not flooded.
+        let pause = (self.renewed.lock().elapsed() / 10).clamp(PAUSE, Duration::from_secs(1));
+        tokio::time::sleep(pause).await;
         Ok(())
     }
 }

@@ -16,7 +16,7 @@ use super::outcome;
 use super::run_options::{RunOptions, Sharing};
 use super::selection::{Selection, is_opt_in};
 use crate::campaign::suite::{self, Ready, Seeds};
-use crate::run::CAP_FLAGS;
+use crate::run::{Allowance, CAP_FLAGS};
 use crate::spec::{Endpoints, Restores, duration};
 
 /// Concurrent runs: each has its own system, or mostly waits for a shared one.
@@ -132,30 +132,44 @@ impl Plan {
         if needed > self.load { unless(&format!("it needs {needed:?} of load")) } else { None }
     }
 
-    /// The suite of these runs, checked, and sentences that report their limits.
-    pub(crate) fn suite(&self, options: &RunOptions, seed: u64) -> anyhow::Result<(Ready, Vec<String>)> {
+    /// The suite of these runs, checked; sentences that report their limits; and a warning with advice, if those may leave
+    /// guarantees undecided.
+    pub(crate) fn suite(
+        &self,
+        options: &RunOptions,
+        seed: u64,
+    ) -> anyhow::Result<(Ready, Vec<String>, Vec<String>)> {
         let (mut times, mut origin) = ((self.load, self.check), "--time gives each run");
         let mut equal = self.suite_with(times, origin, options, seed, None);
         if equal.is_err() && self.load < FALLBACK.0 {
             (times, origin) = (FALLBACK, "--time is too short and is exceeded: each run gets");
             equal = self.suite_with(times, origin, options, seed, None);
         }
-        let budget = Budget::new(&equal?.0.specs()?);
+        let specs = equal?.0.specs()?;
+        let budget = Budget::new(&specs, self.rounds());
         let divided =
             |loads: &[Duration]| self.suite_with(times, origin, options, seed, Some((&budget, loads)));
         // A shorter load may be too short for the faults.
-        divided(&budget.loads(times.0)).or_else(|_| divided(&vec![times.0; self.guarantees.len()]))
+        let (ready, limits) =
+            divided(&budget.loads(times.0)).or_else(|_| divided(&vec![times.0; specs.len()]))?;
+        Ok((ready, limits, self.shortfall(&budget, times.0, options)))
     }
 
-    /// A warning with advice, if the runs of this `suite` may leave guarantees undecided.
-    pub(crate) fn shortfall(&self, suite: &Ready, options: &RunOptions) -> anyhow::Result<Vec<String>> {
+    fn shortfall(&self, budget: &Budget<'_>, load: Duration, options: &RunOptions) -> Vec<String> {
         let caps = CAP_FLAGS.map(|flag| options.get(&flag[2..])?.as_str()?.parse().ok());
-        let rounds =
-            (self.guarantees.len() - usize::from(self.beside.is_some())).div_ceil(self.parallel as usize);
         // The inverse of `new`, which rounds the load down to tenths.
-        let time_for = |load: f64| ((load * 10.0).ceil() * rounds as f64 * 0.15).floor() + 1.0;
-        let load = self.load.max(Duration::from_secs(1));
-        Ok(Budget::new(&suite.specs()?).shortfall(caps, load, self.peak(), time_for))
+        let time_for = |load: f64| ((load * 10.0).ceil() * self.rounds() as f64 * 0.15).floor() + 1.0;
+        let allowance = Allowance { caps, load: load.as_secs_f64(), peak: self.peak() };
+        let mut lines = allowance.advice(&budget.needs, |rate| budget.least_load(rate), time_for);
+        if !lines.is_empty() {
+            lines.insert(0, "warning: this audit may leave guarantees undecided".to_owned());
+        }
+        lines
+    }
+
+    /// How many runs follow each other in one slot.
+    fn rounds(&self) -> usize {
+        (self.guarantees.len() - usize::from(self.beside.is_some())).div_ceil(self.parallel as usize)
     }
 
     /// Without a `division` of the budget and the load, the runs get equal parts.
@@ -165,7 +179,7 @@ impl Plan {
         origin: &str,
         options: &RunOptions,
         seed: u64,
-        division: Option<(&Budget, &[Duration])>,
+        division: Option<(&Budget<'_>, &[Duration])>,
     ) -> anyhow::Result<(Ready, Vec<String>)> {
         let Self { guarantees, parallel, beside, .. } = self;
         let runs = guarantees.len();
@@ -191,10 +205,13 @@ impl Plan {
                     }
                     let [least, most] =
                         [parts.iter().min(), parts.iter().max()].map(|part| part.unwrap_or(&0));
-                    limits.push(format!("--{name} gives each run {least} to {most} {unit}, by its need"));
+                    let part = if least == most { least.to_string() } else { format!("{least} to {most}") };
+                    let cap = value.as_str().unwrap_or_default();
+                    limits.push(format!("--{name} {cap} gives each run {part} {unit}"));
                 }
             }
         }
+        let mut longer = Vec::new();
         for (at, guarantee) in guarantees.iter().enumerate() {
             let name = guarantee.workload;
             let ahead = at - usize::from(beside.is_some_and(|beside| beside < at));
@@ -211,11 +228,14 @@ impl Plan {
             if needed > part {
                 limits.push(format!("{name} gets {needed:?} of load, which --restore-tolerance needs"));
             } else if part > load {
-                limits.push(format!("{name} needs {part:.1?} of load, so others get less"));
+                longer.push(format!("{name} ({part:.0?})"));
             }
             if let Some(endpoints) = in_first_region(guarantee, options)? {
                 writeln!(text, "endpoint = {}", json!(endpoints))?;
             }
+        }
+        if !longer.is_empty() {
+            limits.push(format!("these need more load, and take it from the others: {}", longer.join(", ")));
         }
         // The line in a file that the user never saw would only confuse.
         let ready = suite::parse("audit", &text, Some(Seeds(vec![seed])), None).map_err(|e| {
@@ -231,7 +251,7 @@ fn cap_parts(
     name: &str,
     value: &serde_json::Value,
     runs: usize,
-    budget: Option<&Budget>,
+    budget: Option<&Budget<'_>>,
 ) -> anyhow::Result<Vec<u64>> {
     let cap: u64 = value.as_str().unwrap_or_default().parse().with_context(|| format!("--{name}"))?;
     ensure!(cap >= runs as u64, "--{name} {cap} is too little for {runs} runs: raise it, or use --only");
@@ -295,7 +315,7 @@ mod tests {
             assert!(specs.len() == runs && total <= time && total > time * 9 / 10, "{total:?} of {time:?}");
         }
         assert_eq!(plan(1, None, false).load, plan(19, Some(300), false).load);
-        let (suite, limits) = plan(18, Some(5), false).suite(&RunOptions::default(), 1).unwrap();
+        let (suite, limits, _) = plan(18, Some(5), false).suite(&RunOptions::default(), 1).unwrap();
         assert_eq!(suite.specs().unwrap()[0].load.time, FALLBACK.0);
         assert!(limits[0].contains("--time is too short"), "{limits:?}");
     }
@@ -343,6 +363,19 @@ mod tests {
     }
 
     #[test]
+    fn a_run_takes_load_from_others_but_does_not_outlast_the_audit() {
+        let options = RunOptions(vec![
+            ("endpoint", Sharing::Same, "http://127.0.0.1:1".into()),
+            ("rate", Sharing::Same, "40".into()),
+        ]);
+        let loads = |is_serial, seconds| {
+            let specs = specs(&plan(2, Some(seconds), is_serial), &options);
+            Vec::from_iter(specs.iter().map(|spec| spec.load.time.as_secs()))
+        };
+        assert_eq!((loads(true, 90), loads(false, 45)), (vec![17, 42], vec![30, 30]));
+    }
+
+    #[test]
     fn runs_share_the_caps_and_wait_once() {
         let options = |cap: &str| {
             RunOptions(vec![
@@ -351,14 +384,14 @@ mod tests {
                 ("max-requests", Sharing::Cap("requests"), cap.into()),
             ])
         };
-        let runs: Vec<_> = specs(&plan(3, None, false), &options("1000"))
+        let runs: Vec<_> = specs(&plan(3, None, false), &options("6000"))
             .iter()
             .map(|spec| (spec.load.caps[0], spec.target.endpoints().unwrap().wait.as_secs()))
             .collect();
         let (caps, waits): (Vec<_>, Vec<_>) =
             runs.into_iter().map(|(cap, wait)| (cap.unwrap(), wait)).unzip();
         // Most operations of cas-register fail, so it needs more than register.
-        assert!(caps[1] > caps[0] && (997..=1000).contains(&caps.iter().sum::<u64>()), "{caps:?}");
+        assert!(caps[1] > caps[0] && (5997..=6000).contains(&caps.iter().sum::<u64>()), "{caps:?}");
         assert_eq!(waits, [7, 7, 0]);
         assert!(plan(3, None, false).suite(&options("2"), 1).is_err());
     }

@@ -2,19 +2,21 @@
 //!
 //! The latency is unknown before a run, so the figures hold for the least favourable one, and include a margin.
 
+use std::fmt;
 use std::time::Duration;
 
 use growler_checker::history::{Event, EventType, Number, Process};
 use growler_nemesis::Plan;
 use growler_results::objective::Objective;
 use growler_results::performance::{Figure, Metric, Scope};
+use growler_results::verdict::OPEN_MIN;
 use growler_workloads::internal::{
     Contribution, REMOTE_SESSIONS, Spending, TableKind, descriptor, table_kind,
 };
 use growler_workloads::tables::Tables;
 use growler_workloads::workload::{Context, Invocation, Next};
 
-use super::estimate::{CAP_FLAGS, LATENCY, uncapped};
+use super::estimate::{LATENCY, uncapped};
 use crate::clock::nanoseconds;
 use crate::run::faults;
 use crate::run::shape::{is_remote, shape};
@@ -29,6 +31,9 @@ const CAP_SLACK: [f64; 3] = [400.0, 150.0, 400.0];
 /// The seconds that an operation on a remote endpoint is assumed to take at most.
 const REMOTE_LATENCY: f64 = 0.09;
 
+/// The least share of the operations that count towards `--min-exposure` without a rate, when all clients are always busy.
+const BUSY_CONTENDED: f64 = 0.05;
+
 /// The operations that are drawn to find the share of one function.
 const DRAWS: u32 = 4000;
 
@@ -36,60 +41,96 @@ const DRAWS: u32 = 4000;
 const SHARE_ASSUMED: f64 = 0.25;
 
 /// What a run needs for a verdict.
-#[derive(Debug)]
-pub(crate) struct Need {
-    /// The operations of its load.
-    pub(crate) operations: f64,
-    /// The seconds that its clients need for `--min-ok` on a remote endpoint, whatever the rate.
-    pub(crate) seconds: f64,
-    /// The option that needs most of them.
-    reason: String,
-    /// How long its load must last.
-    time: Duration,
+pub(crate) struct Need<'s> {
+    pub(super) spec: &'s TestSpec,
+    each: Contribution,
+    /// The operations for `--min-ok` or for the most demanding objective, and that option.
+    samples: (f64, String),
+    /// The seconds that an operation is assumed to take at most.
+    latency: f64,
+    /// The seconds that its clients take for the `samples`, whatever the rate.
+    busy: f64,
+    /// How long its load must last, for a restore or for each kind of fault.
+    pub(super) time: Duration,
 }
 
-impl Need {
-    pub(crate) fn of(spec: &TestSpec) -> Self {
-        let options = &spec.options;
+impl<'s> Need<'s> {
+    pub(crate) fn of(spec: &'s TestSpec) -> Self {
+        let (options, load) = (&spec.options, &spec.load);
         let builtin = descriptor(spec.workload.name).map(|workload| workload.contribution);
-        let each = match builtin {
+        let mut each = match builtin {
             Some(each) if spec.client.is_none() => each,
             _ => Contribution { ok: builtin.map_or(1.0, |each| each.ok.min(1.0)), contended: 0.0 },
         };
-        let plan = faults::plan(spec, nanoseconds(spec.load.warm_up)).ok();
-        let mut floors = vec![(trials(options.min_ok, each.ok), format!("--min-ok {}", options.min_ok))];
-        let clients = match table_kind(spec.workload) {
-            Some(TableKind::Generated { has_indexes: true }) => spec.load.concurrency.min(REMOTE_SESSIONS),
-            _ => spec.load.concurrency,
-        };
-        let seconds = if is_remote(spec) { floors[0].0 * REMOTE_LATENCY / clients as f64 } else { 0.0 };
-        // Without a rate, all clients are always busy, and contend.
-        if each.contended > 0.0 && spec.load.rate.is_some() && spec.load.concurrency > 1 {
-            let floor = options.min_exposure;
-            floors.push((trials(floor, each.contended), format!("--min-exposure {floor}")));
-        }
+        let mut samples = (trials(options.min_ok, each.ok), format!("--min-ok {}", options.min_ok));
         for objective in &options.slo {
-            let share = sampled_share(spec, plan.as_ref(), objective);
-            floors
-                .extend(share.map(|share| {
-                    (trials(objective.samples_needed(), share), format!("--slo '{objective}'"))
-                }));
+            let needed =
+                sampled_share(spec, objective).map(|share| trials(objective.samples_needed(), share));
+            if let Some(needed) = needed.filter(|needed| *needed > samples.0) {
+                samples = (needed, format!("--slo '{objective}'"));
+            }
         }
-        let (operations, reason) =
-            floors.into_iter().max_by(|one, other| one.0.total_cmp(&other.0)).unwrap_or_default();
-        let restores = spec.workload.min_duration(spec.restores.tolerance);
-        let time = plan.as_ref().map_or(Duration::ZERO, last_debut).max(restores).min(spec.load.time);
-        Self { operations: operations.max(1.0), seconds, reason, time }
+        // A tunnel has a loopback address.
+        let is_distant = options.allow_remote;
+        // Faults hold requests up, which makes many of them contend.
+        if load.concurrency == 1 || !(is_distant || spec.faults.kinds.is_empty()) {
+            each.contended = 0.0;
+        }
+        let latency = if is_distant { REMOTE_LATENCY } else { LATENCY.as_secs_f64() };
+        let clients = match table_kind(spec.workload) {
+            Some(TableKind::Generated { has_indexes: true }) if is_remote(spec) => {
+                load.concurrency.min(REMOTE_SESSIONS)
+            }
+            _ => load.concurrency,
+        };
+        let busy =
+            if is_distant || !options.slo.is_empty() { samples.0 * latency / clients as f64 } else { 0.0 };
+        let faults =
+            faults::plan(spec, nanoseconds(load.warm_up)).map_or(Duration::ZERO, |plan| last_debut(&plan));
+        let time = faults.max(spec.workload.min_duration(spec.restores.tolerance)).min(load.time);
+        Self { spec, each, samples, latency, busy, time }
+    }
+
+    /// The operations that `--min-exposure` needs at this rate.
+    fn contention(&self, rate: Option<f64>) -> f64 {
+        let Contribution { ok, contended } = self.each;
+        // An operation on several items is open once for each.
+        let is_enforced = rate.is_none_or(|rate| rate * self.latency * ok.max(1.0) >= OPEN_MIN);
+        let share = if rate.is_some() { contended } else { contended.max(BUSY_CONTENDED) };
+        if is_enforced && contended > 0.0 { trials(self.spec.options.min_exposure, share) } else { 0.0 }
+    }
+
+    fn operations(&self, rate: Option<f64>) -> f64 {
+        self.contention(rate).max(self.samples.0)
+    }
+
+    /// The seconds of load that it needs at this rate.
+    pub(crate) fn seconds(&self, rate: Option<f64>) -> f64 {
+        rate.map_or(0.0, |given| self.operations(rate) / given).max(self.busy)
     }
 
     /// The least requests, write units and read units that the caps must allow at this rate.
-    pub(crate) fn caps(&self, spec: &TestSpec, rate: Option<f64>) -> [f64; 3] {
-        let operations = self.operations.max(rate.unwrap_or(0.0) * self.time.as_secs_f64());
+    pub(crate) fn caps(&self, rate: Option<f64>) -> [f64; 3] {
+        // Caps do not reach an external client.
+        if self.spec.client.is_some() {
+            return [0.0; 3];
+        }
+        let operations = self.operations(rate).max(rate.unwrap_or(0.0) * self.time.as_secs_f64()).max(1.0);
         let time = rate.and_then(|rate| Duration::try_from_secs_f64(operations / rate).ok());
         let Spending { requests, writes, failed, reads } =
-            uncapped(spec, operations, time.unwrap_or(spec.load.time));
+            uncapped(self.spec, operations, time.unwrap_or(self.spec.load.time));
         let spent = [requests, writes + failed, reads];
         std::array::from_fn(|at| (spent[at] * CAP_MARGIN + CAP_SLACK[at]).ceil())
+    }
+}
+
+impl fmt::Display for Need<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (operations, (samples, option)) = (self.operations(self.spec.load.rate), &self.samples);
+        let contention = format!("--min-exposure {}", self.spec.options.min_exposure);
+        let reason = if operations > *samples { &contention } else { option };
+        write!(f, "about {operations:.0} operations for {reason}")?;
+        if self.time.is_zero() { Ok(()) } else { write!(f, ", and a load that lasts {:.0?}", self.time) }
     }
 }
 
@@ -107,12 +148,12 @@ fn last_debut(plan: &Plan) -> Duration {
 }
 
 /// The share of the operations that are samples of an objective. None if more operations would not help.
-fn sampled_share(spec: &TestSpec, plan: Option<&Plan>, objective: &Objective) -> Option<f64> {
+pub(crate) fn sampled_share(spec: &TestSpec, objective: &Objective) -> Option<f64> {
     let figure = objective.figure();
     if matches!(figure.metric, Metric::Recovery | Metric::Goodput | Metric::Slowdown) {
         return None;
     }
-    let time = nanoseconds(spec.load.time);
+    let (time, plan) = (nanoseconds(spec.load.time), faults::plan(spec, nanoseconds(spec.load.warm_up)));
     let mut windows: Vec<_> = plan.iter().flat_map(|plan| &plan.faults).map(|fault| fault.planned).collect();
     windows.sort_unstable();
     let (faulty, _) = windows.iter().fold((0, 0), |(sum, end): (u64, u64), [from, to]| {
@@ -120,7 +161,7 @@ fn sampled_share(spec: &TestSpec, plan: Option<&Plan>, objective: &Objective) ->
         (sum + to.saturating_sub(end.max(*from)), end.max(to))
     });
     let faulty = (faulty as f64 * faults::scale(spec)) as u64;
-    let measured = time - nanoseconds(spec.load.warm_up);
+    let measured = time.saturating_sub(nanoseconds(spec.load.warm_up));
     let in_scope = match figure.scope {
         Scope::Faults => faulty,
         Scope::Healthy => measured.saturating_sub(faulty),
@@ -162,51 +203,4 @@ fn drawn_share(spec: &TestSpec, figure: &Figure, wanted: u64) -> Option<f64> {
         }
     }
     (samples > 0).then(|| samples as f64 / drawn as f64)
-}
-
-/// A line for each of the `given` caps that is below what is `needed`.
-pub(crate) fn cap_advice(given: [Option<u64>; 3], needed: [f64; 3]) -> Vec<String> {
-    let caps = CAP_FLAGS.into_iter().zip(given).zip(needed);
-    caps.filter_map(|((flag, given), needed)| {
-        let given = given.filter(|given| (*given as f64) < needed)?;
-        Some(format!("  {given} is too low a cap: use {flag} {needed:.0}"))
-    })
-    .collect()
-}
-
-/// A warning with advice, if this run may not reach a verdict.
-pub(crate) fn shortfall(spec: &TestSpec) -> Vec<String> {
-    let load = &spec.load;
-    if load.rate.is_none() && load.caps == [None; 3] {
-        return Vec::new();
-    }
-    let (need, seconds) = (Need::of(spec), load.time.as_secs_f64());
-    let least_rate = (need.operations / seconds).ceil();
-    let too_low = load.rate.filter(|rate| rate * seconds < need.operations);
-    let mut lines = Vec::from_iter(too_low.map(|rate| {
-        let (sent, time) = (rate * seconds, (need.operations / rate).ceil());
-        format!("  the load has about {sent:.0} operations: use --rate {least_rate}, or --time {time}s")
-    }));
-    if seconds < need.seconds {
-        lines.push(format!(
-            "  its clients may be too few for a distant server: use --time {}s",
-            need.seconds.ceil()
-        ));
-    }
-    let is_metered = spec.client.is_none();
-    let needed = need.caps(spec, too_low.map(|_| least_rate).or(load.rate));
-    lines.extend(cap_advice(load.caps.map(|cap| cap.filter(|_| is_metered)), needed));
-    let is_paced = need.time.is_zero() || load.rate.is_some();
-    if !is_paced && is_metered && super::estimate::is_cut_before(spec, need.time) {
-        lines.push(format!("  without a rate, a cap may end the load sooner: use --rate {least_rate}"));
-    }
-    if !lines.is_empty() {
-        let Need { operations, reason, time, .. } = need;
-        let lasting = if time.is_zero() { String::new() } else { format!(", and {time:.0?} of load") };
-        lines.insert(
-            0,
-            format!("warning: this run may not reach a verdict: it needs about {operations:.0} operations for {reason}{lasting}"),
-        );
-    }
-    lines
 }

@@ -3,7 +3,9 @@
 use serde_json::Value;
 
 use super::{Proxy, Service, proxy_options};
-use crate::support::{code, run, stdout};
+use crate::support::{code, growler, run, stdout};
+
+const INDEX: &str = "--workload index --allow-remote --time 8s --rate 50";
 
 #[test]
 fn enabling_recovery_obeys_the_table_wait() {
@@ -16,9 +18,23 @@ fn enabling_recovery_obeys_the_table_wait() {
 #[test]
 fn a_short_remote_run_adds_no_index_and_says_so() {
     let service = Service::start("--mode slow-index=600");
-    let output = service.test("--workload index --allow-remote --time 5s --rate 50 --table-wait 5s");
+    // Growler takes this address for a remote one, and Linux connects it to loopback.
+    let remote = service.proxy.url().replace("127.0.0.1", "0.0.0.0");
+    let local = service.command(INDEX);
+    let arguments = local.get_args().map(|word| word.to_str().unwrap().replace(service.proxy.url(), &remote));
+    let mut command = growler(&[]);
+    command.args(arguments).envs([("AWS_ACCESS_KEY_ID", "made-up"), ("AWS_SECRET_ACCESS_KEY", "made-up")]);
+    let output = command.output().unwrap();
     service.assert_ended(&output, 0);
     assert!(stdout(&output).contains("index that is added under load (AWS needs"), "{output:?}");
+    assert!(!service.history().contains("gsi-added-live"));
+}
+
+#[test]
+fn a_local_run_adds_an_index_also_with_allow_remote() {
+    let service = Service::start("");
+    service.assert_ended(&service.test(INDEX), 0);
+    assert!(service.history().contains("gsi-added-live"));
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! Gets credentials from `aws configure export-credentials`, which knows single sign-on, roles, web identity,
-//! `credential_process`, containers and instance profiles.
+//! `credential_process`, containers and instance profiles. Without that command, a `credential_process` is run directly.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 use std::time::{Duration, SystemTime};
 
 use aws_credential_types::Credentials;
@@ -20,10 +20,31 @@ const OUTPUT_BYTES_MAX: usize = 1 << 16;
 /// How much of the CLI's error message is shown.
 const MESSAGE_CHARS_MAX: usize = 400;
 
+const EXPORT: &str = "`aws configure export-credentials`";
+
+/// Why a program gave no credentials.
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error("cannot be run: {0}")]
+    Io(std::io::Error),
+    #[error("did not finish within {0:?}")]
+    Late(Duration),
+    #[error("printed more than {OUTPUT_BYTES_MAX} bytes")]
+    Flood,
+    #[error("printed something other than credentials")]
+    Malformed,
+    /// With its error output.
+    #[error("failed ({status}): {message}", status = .0, message = message(.1))]
+    Exit(ExitStatus, String),
+}
+
 /// One way to call the AWS CLI.
 #[derive(Debug, Clone)]
 pub(crate) struct AwsCli {
-    program: PathBuf,
+    /// None if it is not installed.
+    program: Option<PathBuf>,
+    /// The `credential_process` that the CLI would run.
+    process: Option<String>,
     /// The value of `--profile`.
     profile: Option<String>,
     /// The region for STS. A role needs one, and may have none configured.
@@ -44,9 +65,10 @@ struct Exported {
 }
 
 impl AwsCli {
-    /// Finds `aws` in `path`, which is the value of `PATH`.
+    /// Finds `aws` in `path`, which is the value of `PATH`. None if it is not there, and there is no `process` either.
     pub(crate) fn find(
         path: &str,
+        process: Option<String>,
         profile: Option<&str>,
         region: &str,
         allows_metadata: bool,
@@ -55,41 +77,56 @@ impl AwsCli {
             file.metadata().is_ok_and(|m| m.is_file() && m.permissions().mode() & 0o111 != 0)
         };
         let directories = std::env::split_paths(path).filter(|directory| !directory.as_os_str().is_empty());
-        let program = directories.map(|directory| directory.join("aws")).find(is_program)?;
+        let program = directories.map(|directory| directory.join("aws")).find(is_program);
         let (profile, region) = (profile.map(str::to_owned), region.to_owned());
-        Some(Self { program, profile, region, allows_metadata, deadline: DEADLINE })
+        let can_export = program.is_some() || process.is_some();
+        can_export.then_some(Self { program, process, profile, region, allows_metadata, deadline: DEADLINE })
     }
 
-    /// Runs the CLI once. An error never quotes its standard output.
+    /// What issues the credentials, for messages.
+    pub(crate) fn issuer(&self) -> &'static str {
+        if self.process.is_some() { "`credential_process`" } else { "the AWS CLI" }
+    }
+
+    /// Gets credentials once. An error never quotes a program's standard output.
     pub(crate) async fn export(&self) -> Result<Credentials, String> {
-        let exported = tokio::time::timeout(self.deadline, self.run()).await;
-        let exported = exported.unwrap_or_else(|_| Err(format!("did not finish within {:?}", self.deadline)));
-        exported.map_err(|why| format!("`aws configure export-credentials` {why}"))
+        let mut why = "needs the AWS CLI version 2".to_owned();
+        if let Some(program) = &self.program {
+            let mut command = Command::new(program);
+            command.args(["configure", "export-credentials", "--format=process"]);
+            command.args(self.profile.iter().map(|profile| format!("--profile={profile}")));
+            command.arg(format!("--region={}", self.region));
+            why = match self.run(command).await {
+                Ok(credentials) => return Ok(credentials),
+                Err(Failure::Exit(_, errors)) if errors.to_lowercase().contains("invalid choice") => {
+                    format!("is unknown to {}: install a current AWS CLI version 2", program.display())
+                }
+                Err(failure) => return Err(format!("{EXPORT} {failure}")),
+            };
+        }
+        let Some(process) = &self.process else { return Err(format!("{EXPORT} {why}")) };
+        let mut command = Command::new("/bin/sh");
+        // With `exec`, the deadline kills the program and not only the shell.
+        command.args(["-c", &format!("exec {process}")]);
+        self.run(command).await.map_err(|failure| format!("the profile's `credential_process` {failure}"))
     }
 
-    async fn run(&self) -> Result<Credentials, String> {
-        let mut child = self.command().spawn().map_err(|e| format!("cannot be started: {e}"))?;
-        let (output, errors) = tokio::try_join!(read(child.stdout.take()), read(child.stderr.take()))?;
-        let status = child.wait().await.map_err(|e| format!("cannot be waited for: {e}"))?;
-        if status.success() {
-            return parse(&output).ok_or_else(|| "printed something other than credentials".to_owned());
-        }
-        let errors = String::from_utf8_lossy(&errors);
-        if errors.to_lowercase().contains("invalid choice") {
-            return Err(format!(
-                "is unknown to {}: install a current AWS CLI version 2",
-                self.program.display()
-            ));
-        }
-        Err(format!("failed ({status}): {}", message(&errors)))
+    async fn run(&self, command: Command) -> Result<Credentials, Failure> {
+        let run = async {
+            let mut child = self.confined(command).spawn().map_err(Failure::Io)?;
+            let (output, errors) = tokio::try_join!(read(child.stdout.take()), read(child.stderr.take()))?;
+            let status = child.wait().await.map_err(Failure::Io)?;
+            if !status.success() {
+                return Err(Failure::Exit(status, String::from_utf8_lossy(&errors).into_owned()));
+            }
+            parse(&output).ok_or(Failure::Malformed)
+        };
+        tokio::time::timeout(self.deadline, run).await.unwrap_or(Err(Failure::Late(self.deadline)))
     }
 
     /// The process stays in growler's group, so that it can prompt on the terminal.
-    fn command(&self) -> Command {
-        let mut command = Command::new(&self.program);
-        command.args(["configure", "export-credentials", "--format=process"]);
-        command.args(self.profile.iter().map(|profile| format!("--profile={profile}")));
-        command.arg(format!("--region={}", self.region)).env("AWS_CLI_AUTO_PROMPT", "off");
+    fn confined(&self, mut command: Command) -> Command {
+        command.env("AWS_CLI_AUTO_PROMPT", "off");
         if !self.allows_metadata {
             command.env("AWS_EC2_METADATA_DISABLED", "true");
             command.env_remove("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
@@ -100,14 +137,14 @@ impl AwsCli {
     }
 }
 
-async fn read(pipe: Option<impl AsyncRead + Unpin>) -> Result<Vec<u8>, String> {
+async fn read(pipe: Option<impl AsyncRead + Unpin>) -> Result<Vec<u8>, Failure> {
     let mut bytes = Vec::new();
     if let Some(pipe) = pipe {
         let mut pipe = pipe.take(OUTPUT_BYTES_MAX as u64 + 1);
-        pipe.read_to_end(&mut bytes).await.map_err(|e| format!("cannot be read: {e}"))?;
+        pipe.read_to_end(&mut bytes).await.map_err(Failure::Io)?;
     }
     if bytes.len() > OUTPUT_BYTES_MAX {
-        return Err(format!("printed more than {OUTPUT_BYTES_MAX} bytes"));
+        return Err(Failure::Flood);
     }
     Ok(bytes)
 }
@@ -157,7 +194,7 @@ mod tests {
                 .unwrap()
                 .success()
         );
-        let cli = AwsCli::find(folder.path().to_str().unwrap(), None, "us-east-1", false).unwrap();
+        let cli = AwsCli::find(folder.path().to_str().unwrap(), None, None, "us-east-1", false).unwrap();
         AwsCli { deadline, ..cli }.export().await
     }
 

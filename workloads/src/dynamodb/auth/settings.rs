@@ -20,9 +20,6 @@ use crate::dynamodb::transport::tls::read_roots;
 /// Settings of a profile that the CLI prefers to its static keys.
 const BEFORE_KEYS: [&str; 3] = ["role_arn", "sso_session", "sso_start_url"];
 
-/// Settings that the CLI prefers to static keys in the configuration file, but not to those in the credentials file.
-const BEFORE_CONFIG_KEYS: [&str; 2] = ["credential_process", "login_session"];
-
 /// The AWS settings for a set of endpoints. Resolving them starts no process and sends nothing.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
@@ -99,7 +96,7 @@ impl Settings {
             Origin::Keys(identity, source) => CredentialCache::new(identity.clone(), source.clone()),
             Origin::Cli(cli) => {
                 let credentials = cli.export().await.map_err(SettingsError::Cli)?;
-                let source = format!("the AWS CLI (profile {})", self.profile);
+                let source = format!("{} (profile {})", cli.issuer(), self.profile);
                 let identity = Identity { credentials, region: self.region.clone(), source };
                 CredentialCache::new(identity, Some(Source::Cli(cli.clone())))
             }
@@ -123,16 +120,18 @@ fn origin(
     }
     let remote = endpoints.iter().find(|endpoint| !endpoint.is_loopback());
     let may_call_cli = option.is_some() || remote.is_some();
-    let path = get("PATH").filter(|_| may_call_cli);
-    let cli = path.and_then(|path| AwsCli::find(&path, option, region, remote.is_some()));
-    let prefers_cli = BEFORE_KEYS.iter().any(|key| profile.get(key).is_some())
+    let has = |key: &str| profile.get(key).is_some();
+    let before_keys = BEFORE_KEYS.into_iter().any(has)
         || (option.is_none() && get("AWS_WEB_IDENTITY_TOKEN_FILE").is_some());
+    // Next come the credentials file, `aws login`, the process, and the configuration file's keys.
+    let prefers_cli = before_keys || (!profile.has_key_in_credentials_file && has("login_session"));
+    let process =
+        profile.get("credential_process").filter(|_| !prefers_cli && !profile.has_key_in_credentials_file);
     // Keys beside `role_arn` are those that assume the role, and may belong to another account.
-    let is_role = profile.get("role_arn").is_some();
-    let are_keys_outranked = !profile.has_key_in_credentials_file
-        && BEFORE_CONFIG_KEYS.iter().any(|key| profile.get(key).is_some());
-    let keys = if may_call_cli && (is_role || are_keys_outranked) { None } else { profile_keys(profile)? };
-    match (keys, cli) {
+    let are_keys_outranked = may_call_cli && (has("role_arn") || process.is_some());
+    let keys = if are_keys_outranked { None } else { profile_keys(profile)? };
+    let cli = AwsCli::find(&get("PATH").unwrap_or_default(), process, option, region, remote.is_some());
+    match (keys, cli.filter(|_| may_call_cli)) {
         (Some(_), Some(cli)) if prefers_cli => Ok(Origin::Cli(cli)),
         (Some(keys), _) => Ok(Origin::Keys(
             identity(keys, format!("profile {}", profile.name)),
@@ -142,7 +141,7 @@ fn origin(
         (None, None) if !may_call_cli => Ok(Origin::Keys(Identity::dummy(region.to_owned()), None)),
         (None, None) => Err(SettingsError::Invalid(format!(
             "no AWS credentials{}: install the AWS CLI version 2 (`aws` is not in PATH), which growler needs for \
-             single sign-on, roles, credential_process and other temporary credentials; or {}put static keys under [{}] in {}",
+             single sign-on, roles and other temporary credentials; or {}put static keys under [{}] in {}",
             remote.map(|endpoint| format!(" for {}", endpoint.url)).unwrap_or_default(),
             if option.is_none() { "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or " } else { "" },
             profile.name,
@@ -237,10 +236,13 @@ mod tests {
             (&[], AWS, None, "CLI"),
             (&[], AWS, Some("role"), "CLI"),
             (&[], AWS, Some("synced"), "CLI"),
-            (&[], AWS, Some("process"), "CLI"),
-            (&[], LOCAL, Some("process"), "CLI"),
-            (&[("AWS_PROFILE", "process")], AWS, None, "CLI"),
-            (&[NO_CLI], AWS, Some("process"), "`aws` is not in PATH"),
+            (&[], AWS, Some("process"), "credential_process"),
+            (&[], LOCAL, Some("process"), "credential_process"),
+            (&[("AWS_PROFILE", "process")], AWS, None, "credential_process"),
+            (&[("AWS_PROFILE", "process")], LOCAL, None, "profile process"),
+            (&[("AWS_PROFILE", "process"), web_identity], AWS, None, "CLI"),
+            (&[NO_CLI], AWS, Some("process"), "credential_process"),
+            (&[NO_CLI], AWS, Some("login"), "profile login"),
             (&[], AWS, Some("login"), "CLI"),
             (&[], AWS, Some("split"), "profile split"),
             (&[NO_CLI], AWS, Some("synced"), "profile synced"),
@@ -253,7 +255,7 @@ mod tests {
         ] {
             let found = match resolve(variables, url, profile, None).map(|settings| settings.origin) {
                 Ok(Origin::Keys(identity, _)) => identity.source,
-                Ok(Origin::Cli(_)) => "CLI".to_owned(),
+                Ok(Origin::Cli(cli)) => cli.issuer().to_owned(),
                 Err(message) => message.replace("CLI", ""),
             };
             assert!(found.contains(expected), "{variables:?} {url} {profile:?}: {found}");

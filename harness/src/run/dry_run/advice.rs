@@ -1,0 +1,76 @@
+//! Warns of runs that may not reach a verdict, and names the lowest rate, time and caps that should do.
+
+use super::estimate::{CAP_FLAGS, is_cut_before};
+use super::need::Need;
+use crate::spec::TestSpec;
+
+/// The highest rate that is advised.
+const RATE_MAX: u32 = 100_000;
+
+/// What a command allows its runs.
+pub(crate) struct Allowance {
+    /// The caps of all runs together.
+    pub(crate) caps: [Option<u64>; 3],
+    /// The seconds of load for each.
+    pub(crate) load: f64,
+    /// How many runs share the command's `--rate`.
+    pub(crate) peak: u32,
+}
+
+impl Allowance {
+    /// A line for each set of options with which these runs should reach a verdict, unless they do already. `load_at` gives the
+    /// load that they need at a rate, and `time_for` the `--time` that gives such a load.
+    pub(crate) fn advice(
+        &self,
+        needs: &[Need<'_>],
+        load_at: impl Fn(Option<f64>) -> f64,
+        time_for: impl Fn(f64) -> f64,
+    ) -> Vec<String> {
+        let rate = needs.first().and_then(|need| need.spec.load.rate);
+        let of_run = |total: u32| Some(f64::from(total) / f64::from(self.peak));
+        let least_rate = |above: f64| {
+            let mut totals = (1..=RATE_MAX).skip_while(|total| of_run(*total) <= Some(above));
+            let total = totals.find(|total| load_at(of_run(*total)) <= self.load)?;
+            Some(format!(" --rate {total}{}", self.higher_caps(needs, of_run(total))))
+        };
+        let caps = self.higher_caps(needs, rate);
+        let mut lasting = needs.iter().filter(|need| !need.time.is_zero());
+        let choices = if load_at(rate) > self.load {
+            [rate.and_then(least_rate), Some(format!(" --time {}s{caps}", time_for(load_at(rate))))]
+        } else if rate.is_none() && lasting.clone().any(|need| is_cut_before(need.spec, need.time)) {
+            // Without a rate, nobody knows how long a cap lasts.
+            [least_rate(0.0), None]
+        } else if caps.is_empty() {
+            [None, None]
+        } else {
+            let lasts = |need: &Need<'_>| rate.is_some() && need.time.as_secs_f64() > need.seconds(rate);
+            [Some(caps), lasting.any(lasts).then(|| least_rate(0.0)).flatten()]
+        };
+        ["use", "or"]
+            .iter()
+            .zip(choices.iter().flatten())
+            .map(|(word, options)| format!("  {word}{options}"))
+            .collect()
+    }
+
+    /// The options that raise the caps to what these runs need at this rate.
+    fn higher_caps(&self, needs: &[Need<'_>], rate: Option<f64>) -> String {
+        let needed: Vec<_> = needs.iter().map(|need| need.caps(rate)).collect();
+        let options = CAP_FLAGS.iter().zip(self.caps).enumerate().filter_map(|(at, (flag, given))| {
+            let needed: f64 = needed.iter().map(|caps| caps[at]).sum();
+            ((given? as f64) < needed).then(|| format!(" {flag} {needed:.0}"))
+        });
+        options.collect()
+    }
+}
+
+/// A warning with advice, if this run may not reach a verdict.
+pub(crate) fn shortfall(spec: &TestSpec) -> Vec<String> {
+    let (need, load) = (Need::of(spec), &spec.load);
+    let allowance = Allowance { caps: load.caps, load: load.time.as_secs_f64(), peak: 1 };
+    let mut lines = allowance.advice(std::slice::from_ref(&need), |rate| need.seconds(rate), f64::ceil);
+    if !lines.is_empty() {
+        lines.insert(0, format!("warning: this run may not reach a verdict: it needs {need}"));
+    }
+    lines
+}
