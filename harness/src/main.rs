@@ -7,6 +7,26 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: growler::Allocator = growler::Allocator;
 
+/// Runs before mimalloc reads its options, which is before `main`.
+#[cfg(target_os = "linux")]
+#[allow(unsafe_code)]
+#[used]
+#[unsafe(link_section = ".init_array.00100")]
+static BEFORE_ALLOCATOR: extern "C" fn() = reserve_nothing_under_an_rlimit;
+
+/// Mimalloc reserves address space in arenas of 128 MiB or 1 GiB. One that only just fits under an rlimit would leave no
+/// room for any stack.
+#[cfg(target_os = "linux")]
+#[allow(unsafe_code)]
+extern "C" fn reserve_nothing_under_an_rlimit() {
+    use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit};
+    let is_limited = |resource| getrlimit(resource).is_ok_and(|(soft, _)| soft != RLIM_INFINITY);
+    if is_limited(Resource::RLIMIT_AS) || is_limited(Resource::RLIMIT_DATA) {
+        // SAFETY: both are C strings, and no other thread exists yet.
+        unsafe { nix::libc::setenv(c"MIMALLOC_ARENA_RESERVE".as_ptr(), c"0".as_ptr(), 0) };
+    }
+}
+
 fn main() -> ExitCode {
     growler::main()
 }

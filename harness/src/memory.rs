@@ -124,7 +124,7 @@ impl MemoryLimit {
     }
 }
 
-/// Why a thread did not start. Under an rlimit, the allocator's reserved address space can leave no room for a stack.
+/// Why a thread did not start. Under an rlimit, there may be no room for its stack.
 pub(crate) fn no_thread(error: &std::io::Error) -> String {
     match available::rlimit() {
         Some(_) => format!(

@@ -64,6 +64,19 @@ fn an_rlimit_does_not_abort_the_process() {
     }
 }
 
+/// The allocator's large reservation would fit at some of these limits, and leave no room for a stack.
+#[test]
+fn a_short_history_is_checked_under_any_ample_rlimit() {
+    let program = std::fs::metadata(env!("CARGO_BIN_EXE_growler")).unwrap().len() / 1024;
+    for kilobytes in (program + 30_000..program + 150_000).step_by(2_000) {
+        let read = |to: &mut dyn Write| {
+            ["invoke", "ok"].iter().try_for_each(|kind| event(to, 0, kind, "read", 0, "null"))
+        };
+        let (_, results) = check(&format!("ulimit -v {kilobytes};"), "", read);
+        assert_eq!(results["valid"], true, "{kilobytes}: {results}");
+    }
+}
+
 /// A transaction that reads a failed append, and valid ones whose lists are small until the verifier unpacks them.
 fn costly_to_verify(to: &mut dyn Write) -> std::io::Result<()> {
     let mut transaction =
