@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
-const CRATES: [&str; 6] = ["checker", "workloads", "nemesis", "results", "store", "harness"];
+const CRATES: [&str; 5] = ["checker", "workloads", "nemesis", "results", "store"];
 
 /// FNV-1a. The standard library's hash may differ between releases of Rust.
 struct Digest(u64);
@@ -19,8 +19,10 @@ impl Digest {
     }
 
     fn add_tree(&mut self, path: &Path) -> io::Result<()> {
-        self.add(path.as_os_str().as_encoded_bytes());
         if !path.is_dir() {
+            // Watching a directory would rebuild for every swap file. A new source comes with a change to an old one.
+            println!("cargo::rerun-if-changed={}", path.display());
+            self.add(path.as_os_str().as_encoded_bytes());
             self.add(&fs::read(path)?);
             return Ok(());
         }
@@ -31,28 +33,33 @@ impl Digest {
     }
 }
 
-/// False for what editors leave beside a source.
+/// False for what editors and other tools leave beside a source.
 fn is_source(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    !name.starts_with(['.', '#']) && !name.ends_with('~') && path.exists()
+    let is_leftover =
+        ["~", ".orig", ".rej", ".bak", "__pycache__", "node_modules"].map(|end| name.ends_with(end));
+    !name.starts_with(['.', '#']) && !is_leftover.contains(&true) && path.exists()
+}
+
+/// The directories of this crate, and of the others if they are in its workspace or were vendored beside it.
+fn roots() -> Vec<PathBuf> {
+    let has_manifest = |root: &PathBuf| root.join("Cargo.toml").is_file();
+    let members = CRATES.map(|name| PathBuf::from(format!("../{name}")));
+    if members.iter().all(has_manifest) {
+        return [".", ".."].map(PathBuf::from).into_iter().chain(members).collect();
+    }
+    let version = format!("-{}", env!("CARGO_PKG_VERSION"));
+    let vendored =
+        CRATES.iter().flat_map(|name| ["", &version].map(|end| format!("../growler-{name}{end}").into()));
+    [".".into()].into_iter().chain(vendored).filter(has_manifest).collect()
 }
 
 fn main() -> io::Result<()> {
-    let members = CRATES.map(|name| Path::new("..").join(name));
-    // A packaged crate has no workspace. Its lock file names the other crates.
-    let roots: Vec<PathBuf> = if members.iter().all(|member| member.join("Cargo.toml").is_file()) {
-        members.into_iter().chain(["..".into()]).collect()
-    } else {
-        vec![".".into()]
-    };
     let mut digest = Digest(0xcbf2_9ce4_8422_2325);
     digest.add(env::var("PROFILE").unwrap_or_default().as_bytes());
-    let inputs =
-        roots.iter().flat_map(|root| ["Cargo.toml", "Cargo.lock", "src"].map(|name| root.join(name)));
-    // Cargo would treat a missing path as changed in every build.
-    for input in inputs.filter(|input| input.exists()) {
-        println!("cargo::rerun-if-changed={}", input.display());
-        digest.add_tree(&input)?;
+    for root in roots() {
+        let inputs = ["Cargo.toml", "Cargo.lock", "src"].map(|name| root.join(name));
+        inputs.iter().filter(|input| input.exists()).try_for_each(|input| digest.add_tree(input))?;
     }
     println!("cargo::rustc-env=GROWLER_BUILD={:016x}", digest.0);
     Ok(())

@@ -129,7 +129,7 @@ struct Notes {
 }
 
 /// Checks what a spec alone does not tell: that its violations can be seen early if they are to, and its faults planned. Gives
-/// that plan, as if the main phase began at once.
+/// [`faults::plan`], as if the main phase began at once.
 pub(crate) fn check(spec: &TestSpec) -> Result<Plan, CommandError> {
     fail_fast::check(spec).usage()?;
     // A plan that cannot be made for this length is the user's mistake: say so before anything starts.
@@ -153,6 +153,7 @@ pub(crate) fn prepare_process() {
 pub(crate) fn prepare(spec: &TestSpec) -> Result<(), CommandError> {
     let plan = check(spec)?;
     descriptors::check(spec, &plan).environment()?;
+    faults::check_memory(spec, &plan).environment()?;
     if let Some(file) = spec.target.cluster() {
         enter_namespaces(&file.mechanisms_for(&spec.faults.kinds)).environment()?;
     }

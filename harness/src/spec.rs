@@ -48,12 +48,12 @@ pub(crate) use names::{What, proposal, workloads};
 pub(crate) use objectives::check_operations;
 pub(crate) use options::TestOptions;
 pub(crate) use regions::is_region;
-pub(crate) use resolve::{FAULT_END_MIN_NS, check_anomalies};
+pub(crate) use resolve::{WRONG_UNIT_NS, check_anomalies};
 pub(crate) use restores::Restores;
 pub(crate) use secrets::Secrets;
 pub(crate) use seeds::{Seeds, any_seed};
 pub(crate) use target::{Endpoints, NodeState, Store, StoreNode, Target, Topology};
-pub(crate) use values::{KeyPopularity, Trimmed, duration, key_value, listed_name, number, objective};
+pub(crate) use values::{KeyPopularity, Trimmed, duration, key_value, listed_name, number, objective, rate};
 pub(crate) use waits::{CATCH_UP_DEFAULT, Deadlines, TABLE_WAIT_DEFAULT, TTL_WAIT_DEFAULT};
 
 /// One test run.

@@ -39,7 +39,7 @@ pub(crate) struct AuditCommand {
     allow_remote: bool,
 
     /// Maximum operations per second, over all workloads
-    #[arg(long, value_name = "OPS", value_parser = crate::spec::number)]
+    #[arg(long, value_name = "OPS", value_parser = crate::spec::rate)]
     rate: Option<f64>,
 
     /// Run the bundled store with this planted bug: see `growler list bugs`

@@ -12,7 +12,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::access::Access;
 use crate::clean::{Leftover, Scope, SecondLook, Status, WATCHED_FOR, run_prefix, survey, survey_run};
 use crate::error::{Blame, CommandError};
-use crate::spec::ClusterFile;
+use crate::spec::{ClusterFile, key_value};
 use crate::target::{OwnCluster, remove_abandoned_scratch};
 use crate::terminal::{counted, say};
 
@@ -37,6 +37,11 @@ pub(crate) struct CleanCommand {
     /// with the same file also does this
     #[arg(long, value_name = "FILE", group = "theirs")]
     cluster: Option<PathBuf>,
+
+    /// Set a variable that the cluster file declares under `[vars]`, as in the killed run (repeatable)
+    #[arg(long, value_name = "NAME=VALUE", value_parser = key_value)]
+    #[arg(requires = "cluster", conflicts_with = "endpoint")]
+    var: Vec<(String, String)>,
 
     /// Look for items left in this table by `growler test --table`. Scans the whole table
     #[arg(long, value_name = "NAME", requires = "endpoint")]
@@ -67,7 +72,7 @@ pub(crate) struct CleanCommand {
 impl CleanCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
         if let Some(path) = &self.cluster {
-            let file = Arc::new(ClusterFile::read(path, &[]).usage()?);
+            let file = Arc::new(ClusterFile::read(path, &self.var).usage()?);
             let runtime = tokio::runtime::Runtime::new().environment()?;
             let mended = runtime.block_on(OwnCluster::mend(&file)).environment()?;
             mended.iter().for_each(|line| super::print(line));
@@ -100,7 +105,7 @@ impl CleanCommand {
         }
         self.watch(regions.iter().flat_map(|(_, found)| found)).await;
         let (mut all, mut gone, mut failed) = (0, 0, 0);
-        let mut has_backups = false;
+        let (mut has_backups, mut is_unsure) = (false, false);
         for (scope, found) in regions {
             let mut watch = SecondLook::default();
             for leftover in &found {
@@ -109,6 +114,7 @@ impl CleanCommand {
                 gone += usize::from(matches!(status, Status::Abandoned { .. }));
                 let settled = self.settle(scope, leftover, &status).await;
                 failed += usize::from(settled.is_err());
+                is_unsure |= matches!(status, Status::Unsure(_));
                 has_backups |= leftover.backup.is_some();
                 super::print(&format!("{}  {}", label(scope, leftover), settled.unwrap_or_else(|why| why)));
             }
@@ -120,7 +126,8 @@ impl CleanCommand {
             None => "table",
         };
         super::print(&self.summary(noun, gone, failed, all - gone));
-        Ok(if failed == 0 { Verdict::Pass } else { Verdict::Environment })
+        let is_failure = failed > 0 || (is_unsure && self.run.is_some());
+        Ok(if is_failure { Verdict::Environment } else { Verdict::Pass })
     }
 
     /// Gives runs that seem to have ended the time to write a heartbeat.

@@ -70,6 +70,10 @@ impl ReplayCommand {
         }
         let session = Session::begin(original, &self.source.out, "replay")?;
         let command = session.command(&session.original.candidate)?;
+        // Otherwise the command needs the plan file.
+        if self.dry_run && session.original.candidate.faults.is_empty() {
+            session.discard();
+        }
         if self.dry_run && !self.source.json {
             print(&command_line(&command));
             return Ok(Vec::new());

@@ -12,6 +12,7 @@ use growler_checker::history::{
 use growler_checker::internal::{CustomCall, Plan};
 use growler_checker::linearizability::modelled::{Modelled, Names, Said, Vocabulary, VocabularyError, Weak};
 use growler_checker::verdict::Check;
+use growler_results::internal::values::is_name_character;
 use growler_workloads::workload::Description;
 use serde_json::Value;
 
@@ -104,7 +105,7 @@ impl CustomModel {
     /// Rejects names that growler would misread.
     pub(crate) fn validate(&self) -> anyhow::Result<()> {
         let Description { name, needs, .. } = *self.description;
-        if name.is_empty() || !name.chars().all(|c| c.is_alphanumeric() || "-_".contains(c)) {
+        if name.is_empty() || !name.chars().all(|c| is_name_character(c) || "-_".contains(c)) {
             bail!("a model cannot be called `{name}`: use letters, digits and hyphens");
         }
         let is_workload = growler_workloads::workloads().iter().any(|workload| workload.name == name);

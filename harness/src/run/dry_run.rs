@@ -32,7 +32,8 @@ const READS: f64 = 0.125;
 
 /// What this run would do, in a few lines.
 pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
-    let plan = super::check(spec)?;
+    super::check(spec)?;
+    let plan = super::faults::described(spec, 0).usage()?;
     let mut lines = vec![
         "dry run: nothing was started or sent".to_owned(),
         format!(
@@ -191,7 +192,7 @@ fn price(Spending { writes, failed, reads, .. }: Spending) -> String {
 
 /// The planned faults: a line for each kind, or with `--verbose` for each fault.
 fn faults(spec: &TestSpec) -> Result<Vec<String>, CommandError> {
-    let plan = super::faults::plan(spec, nanoseconds(spec.load.warm_up)).usage()?;
+    let plan = super::faults::described(spec, nanoseconds(spec.load.warm_up)).usage()?;
     if let Some(lines) = super::faults::estimate(spec, &plan) {
         return Ok(lines);
     }

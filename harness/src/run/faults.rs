@@ -15,20 +15,20 @@ use crate::spec::{Target, TestSpec, needs};
 /// The fraction of the main phase in which some fault should be active.
 const COVER: f64 = 0.4;
 
-/// The length of the main phase that [`plan`] covers, in minimum fault windows: about eight hours by default.
-const PREVIEW_WINDOWS: u32 = 20_000;
+/// The length of the main phase that [`plan`] covers, in minimum fault windows: some minutes by default. Suites and audits
+/// make that plan many times.
+const PREVIEW_WINDOWS: u32 = 500;
 
-/// A plan for this many times as long takes about a gigabyte.
-const SCALE_MAX: f64 = 100.0;
+/// A dry run lists the faults of a run that is at most this many times as long: some hours by default.
+const LISTED_SCALE_MAX: f64 = 40.0;
 
-/// The plan as far as it is known before the system is up: without a sequence of membership changes. For a very long run,
+/// The least memory that a planned fault takes.
+const BYTES_PER_FAULT: f64 = 1000.0;
+
+/// The plan as far as it is known before the system is up: without a sequence of membership changes. For a long run,
 /// it is the plan of one that is shorter by the factor [`scale`].
 pub(crate) fn plan(spec: &TestSpec, main_start_ns: u64) -> anyhow::Result<Plan> {
     let Some(main) = preview(spec) else { return plan_for(spec, None, main_start_ns) };
-    anyhow::ensure!(
-        scale(spec) <= SCALE_MAX,
-        "--time: a run of this length has too many faults to plan; raise --fault-window, or use `growler watch`"
-    );
     let mut shorter = spec.clone();
     shorter.load.time = spec.load.warm_up + main;
     plan_for(&shorter, None, main_start_ns)
@@ -36,7 +36,7 @@ pub(crate) fn plan(spec: &TestSpec, main_start_ns: u64) -> anyhow::Result<Plan> 
 
 /// The main phase that [`plan`] covers, if that is shorter than the run's.
 fn preview(spec: &TestSpec) -> Option<Duration> {
-    let main = spec.faults.window.max(Duration::from_millis(100)).saturating_mul(PREVIEW_WINDOWS);
+    let main = spec.faults.window.max(Duration::from_millis(1)).saturating_mul(PREVIEW_WINDOWS);
     let is_drawn = spec.faults.plan.is_none() && !spec.faults.kinds.is_empty();
     (is_drawn && main < spec.load.time.saturating_sub(spec.load.warm_up)).then_some(main)
 }
@@ -46,12 +46,37 @@ pub(crate) fn scale(spec: &TestSpec) -> f64 {
     preview(spec).map_or(1.0, |main| spec.load.time.saturating_sub(spec.load.warm_up).div_duration_f64(main))
 }
 
-/// A dry run's lines on the faults, if `plan` is that of a shorter run.
+/// Rejects a run whose whole plan does not fit in this machine's memory. `plan` is that of [`plan`].
+pub(crate) fn check_memory(spec: &TestSpec, plan: &Plan) -> anyhow::Result<()> {
+    let Some(available) = preview(spec).and_then(|_| crate::memory::available()) else { return Ok(()) };
+    let count = plan.faults.len() as f64 * scale(spec);
+    let [needed, available] = [count * BYTES_PER_FAULT, available as f64].map(|bytes| bytes / 1e9);
+    anyhow::ensure!(
+        needed <= available,
+        "planning about {count:.0} faults takes at least {needed:.1} GB, and {available:.1} GB are available; lower --time, \
+         raise --fault-window, or use `growler watch`"
+    );
+    Ok(())
+}
+
+/// The plan that a dry run describes: the run's own, unless it is too long to list.
+pub(crate) fn described(spec: &TestSpec, main_start_ns: u64) -> anyhow::Result<Plan> {
+    if scale(spec) <= LISTED_SCALE_MAX {
+        plan_for(spec, None, main_start_ns)
+    } else {
+        plan(spec, main_start_ns)
+    }
+}
+
+/// A dry run's lines on the faults, if the [`described`] plan is that of a shorter run.
 pub(crate) fn estimate(spec: &TestSpec, plan: &Plan) -> Option<Vec<String>> {
-    preview(spec)?;
+    if scale(spec) <= LISTED_SCALE_MAX {
+        return None;
+    }
     let (count, kinds) = (plan.faults.len() as f64 * scale(spec), spec.faults.kinds.join(", "));
     let line = format!("faults: about {count:.0} ({kinds}), too many to list");
-    Some([line].into_iter().chain(spec.faults.skipped.iter().cloned()).collect())
+    let warning = check_memory(spec, plan).err().map(|e| format!("warning: this machine cannot run it: {e}"));
+    Some([line].into_iter().chain(warning).chain(spec.faults.skipped.iter().cloned()).collect())
 }
 
 /// The fault plan of a run whose main phase begins at `main_start_ns`.

@@ -23,6 +23,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use growler_nemesis::internal::FilePatterns;
 use growler_nemesis::network::switch::SwitchNetwork;
+use growler_results::internal::values::is_name_character;
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Deserializer};
 use toml::Spanned;
@@ -362,7 +363,7 @@ impl Written {
         let mut nodes = BTreeMap::new();
         for (index, (name, own)) in self.nodes.iter().enumerate() {
             let (at, name) = (text.at(name), name.get_ref());
-            let is_plain = name.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c));
+            let is_plain = name.chars().all(|c| is_name_character(c) || "-_.".contains(c));
             // A name is a directory, and an argument of commands.
             let is_misread = matches!(name.as_str(), "" | "." | "..") || name.starts_with('-');
             if !is_plain || is_misread || name == growler_nemesis::cluster::CLIENTS {

@@ -16,7 +16,7 @@ use super::aws::AwsOptions;
 use super::bounds::Bounds;
 use super::values::{
     KeyPopularity, a_share, as_optional_path, as_path, as_table, as_text, as_texts, duration, key_value,
-    listed_name, number, objective,
+    listed_name, objective, rate,
 };
 use super::waits::Waits;
 use crate::linked::{self, Linked};
@@ -167,7 +167,7 @@ pub(crate) struct TestOptions {
     ///
     /// With a rate, operations arrive regardless of earlier ones (open loop). Without it, each client waits
     /// for its previous operation (closed loop).
-    #[arg(long, value_name = "OPS", value_parser = number)]
+    #[arg(long, value_name = "OPS", value_parser = rate)]
     #[arg(help_heading = LOAD)]
     pub(crate) rate: Option<f64>,
 

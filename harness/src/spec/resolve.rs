@@ -1,5 +1,6 @@
 //! From the options that were written to a spec: checked against one another, with the defaults that follow from them.
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,11 +24,11 @@ use crate::linked::{self, Linked};
 /// The least time for which a fault of an endpoint is in force.
 const ENDPOINT_WINDOW: Duration = Duration::from_millis(1_500);
 
-/// A fault of a plan file that ends earlier was not timed in nanoseconds.
-pub(crate) const FAULT_END_MIN_NS: u64 = 1_000_000;
+/// A plan that ends at such a time was not written in nanoseconds. `[0, 1]` is a way to write "at once".
+pub(crate) const WRONG_UNIT_NS: Range<u64> = 2..1_000_000;
 
-/// Ten years. Plans count nanoseconds in 64 bits.
-const TIME_MAX: Duration = Duration::from_secs(3_653 * 86_400);
+/// A longer `--time` counts as these fifty years. The planner multiplies nanoseconds by ten, in 64 bits.
+const TIME_MAX: Duration = Duration::from_secs(50 * 365 * 86_400);
 
 /// What a fault may need, and finds at an endpoint.
 const OF_ENDPOINTS: &[Capability] = &[Capability::Network, Capability::Requests, Capability::Load];
@@ -131,18 +132,29 @@ fn read_plan(path: &Path) -> anyhow::Result<(Plan, Option<u64>)> {
         What::Recipes.check(name).context("--plan: there is no such file, and")?;
     }
     let text = std::fs::read(path).with_context(|| format!("--plan {}", path.display()))?;
-    let mut plan: Plan =
-        serde_json::from_slice(&text).with_context(|| format!("{} is not a fault plan", path.display()))?;
+    // Editors on Windows add a byte order mark.
+    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
+    let mut plan: Plan = serde_json::from_slice(text).with_context(|| {
+        format!("{} is not a fault plan, with times in whole nanoseconds", path.display())
+    })?;
     // What somebody else did, growler cannot do again.
     plan.faults.retain(|fault| fault.fault != TOLD);
     if plan.faults.is_empty() {
         bail!("{} has no faults: use --faults none", path.display());
     }
-    let origin: Origin = serde_json::from_slice(&text).context("--plan: main_start_ns")?;
+    let last = plan.faults.iter().map(|fault| fault.planned).max_by_key(|[start, end]| *start.max(end));
+    if let Some([start, end]) = last.filter(|[start, end]| WRONG_UNIT_NS.contains(start.max(end))) {
+        let [from, to] = [start, end].map(|seconds| seconds * 1_000_000_000);
+        bail!(
+            "{}: `planned` is in nanoseconds, so the plan ends after {end} ns; for {start} s to {end} s, write [{from}, {to}]",
+            path.display()
+        );
+    }
+    let origin: Origin = serde_json::from_slice(text).context("--plan: main_start_ns")?;
     Ok((plan, origin.main_start_ns))
 }
 
-/// Rejects the faults of these kinds that wait for an impossible log line, are timed in seconds, or that the cluster file does not define.
+/// Rejects the faults of these kinds that wait for an impossible log line, or that the cluster file does not define.
 fn check_details(plan: &Plan, kinds: &[String], target: &Target) -> anyhow::Result<()> {
     let (nodes, own) = (target.nodes(), target.own_faults());
     for (index, fault) in plan.faults.iter().enumerate().filter(|(_, fault)| kinds.contains(&fault.fault)) {
@@ -151,10 +163,6 @@ fn check_details(plan: &Plan, kinds: &[String], target: &Target) -> anyhow::Resu
         let name = fault.detail["name"].as_str().unwrap_or_default();
         if needs(&fault.fault).contains(&Capability::Custom) && !own.iter().any(|known| known == name) {
             bail!("{at}: `name` must be one of the cluster file's faults: {}", own.join(", "));
-        }
-        if let [start, end @ 1..FAULT_END_MIN_NS] = fault.planned {
-            let [from, to] = [start, end].map(|seconds| seconds.saturating_mul(1_000_000_000));
-            bail!("{at}: `planned` is in nanoseconds; for {start} s to {end} s, write [{from}, {to}]");
         }
     }
     Ok(())
@@ -192,9 +200,6 @@ fn check_values(options: &TestOptions) -> anyhow::Result<()> {
     }
     if options.time < Duration::from_secs(1) {
         bail!("--time {:?}: a run must last at least one second", options.time);
-    }
-    if options.time > TIME_MAX {
-        bail!("--time: a run can last at most ten years; `growler watch` tests without end");
     }
     if options.timeout.is_zero() {
         bail!("--timeout 0: the timeout must be positive");
@@ -447,7 +452,7 @@ fn fault_window(target: &Target, timeout: Duration) -> Duration {
 
 fn load(options: &TestOptions) -> Load {
     Load {
-        time: options.time,
+        time: options.time.min(TIME_MAX),
         warm_up: (options.time / 10).min(Duration::from_secs(2)),
         concurrency: options.concurrency,
         rate: options.rate,

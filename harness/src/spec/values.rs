@@ -56,6 +56,11 @@ pub(crate) fn number(s: &str) -> Result<f64, String> {
     values::number(s).ok_or_else(|| format!("`{s}` is not a number"))
 }
 
+/// Reads `10` or `10/s`.
+pub(crate) fn rate(s: &str) -> Result<f64, String> {
+    number(s.strip_suffix("/s").unwrap_or(s))
+}
+
 /// Reads a number from 0 to 1, or a percentage.
 pub(crate) fn a_share(s: &str) -> Result<f64, String> {
     check_commas(s)?;

@@ -231,8 +231,11 @@ fn resuming_repeats_only_runs_that_were_cut_short_without_a_finding() {
     fs::remove_file(before[2].join("results.json")).unwrap();
     edit(&before[2].join("test.json"), |test| test["end"] = Value::Null);
 
-    let said =
-        ["1 of 3 runs are kept", "kept  2/3  unrecorded, seed 1: vacuous", "cut: seed 1 was cut short"];
+    let said = [
+        "1 of 3 runs have a recorded result",
+        "kept  2/3  unrecorded, seed 1: vacuous",
+        "cut: seed 1 was cut short",
+    ];
     assert_eq!(place.expect("suite s.toml --out moved --parallel 3 --resume", 1, &said), suite);
     assert_eq!([0, 1, 2].map(|row| directory_of(&suite, row) == before[row]), [true, true, false]);
     assert_eq!(latest(&place.path("moved")), suite.canonicalize().unwrap());
@@ -265,9 +268,11 @@ fn an_environment_error_is_repeated_and_yields_only_to_a_later_result() {
     });
     fs::rename(place.path("a/части-1"), place.path("a/------1")).unwrap();
     fs::write(place.path("up"), "").unwrap();
-    let second = place.expect(resume, 0, &["seed 1 was run again after an environment error"]);
+    let said = ["seed 1 was run again after an environment error", "an earlier release of growler began"];
+    let second = place.expect(resume, 0, &said);
     assert_eq!(first.file_name(), second.file_name());
     assert!(directory_of(&second, 0).join("nodes/узел/node.log").is_file());
-    place.expect("merge failed a --out m", 0, &["a later result replaces an environment error"]);
+    let said = ["a later result replaces an environment error", "is from an earlier release"];
+    place.expect("merge failed a --out m", 0, &said);
     place.expect("merge a failed-later --out m", 4, &["the most severe result counts"]);
 }

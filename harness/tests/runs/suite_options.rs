@@ -46,7 +46,8 @@ fn the_command_line_sets_the_endpoint_of_every_row_or_says_why_it_cannot() {
         expect(home.path(), &command, 254, &[why]);
     }
     fs::write(home.path().join("s.toml"), SUITE).unwrap();
-    expect(home.path(), &command, 0, &["runs/ночной/"]);
+    expect(home.path(), &format!("{command} --seeds 2 --shard 1/2"), 0, &["runs/ночной/"]);
+    expect(home.path(), "merge runs --out merged", 4, &["shard 2/2 is missing", " unfinished "]);
     let suite = json(&latest(&home.path().join("runs")).join("suite.json"));
     assert_eq!(suite["rows"][0]["options"]["endpoint"][0], store.url());
 }

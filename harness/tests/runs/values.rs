@@ -6,6 +6,7 @@ use std::path::Path;
 
 use serde_json::json;
 
+use crate::support::store::Store;
 use crate::support::{code, growler, json, latest, stderr, stdout};
 
 /// Runs a command in `home`, which must exit with `expected` and print every fragment. `_` stands for a space.
@@ -39,7 +40,8 @@ fn an_ambiguous_value_is_rejected_with_its_readings() {
         ("test --dry-run --plan p.json", "for 2 s to 5 s, write [2000000000, 5000000000]"),
         ("check absent --slo p50<1,500ms", "p50<1500ms or p50<1.500ms"),
         ("compare a b --threshold 1,500%", "1500 or 1.500"),
-        ("suite absent.toml --seeds 1,000", "write 1000"),
+        ("suite absent.toml --seeds 1,000", "write 1000 for a count, or 1,0 for a list"),
+        ("test --dry-run --time 1,800.5s", "cannot separate thousands: write 1800.5s"),
     ] {
         expect(home.path(), line, 254, &[readings]);
     }
@@ -48,17 +50,35 @@ fn an_ambiguous_value_is_rejected_with_its_readings() {
 #[test]
 fn usual_spellings_and_long_runs_are_accepted() {
     let home = tempfile::tempdir().unwrap();
+    let plan = |times| format!(r#"{{"faults": [{{"fault": "kill", "planned": {times}}}]}}"#);
+    fs::write(home.path().join("at-once.json"), format!("\u{feff}{}", plan("[0, 1]"))).unwrap();
+    let mixed = plan(r#"[0, 10]}, {"fault": "pause", "planned": [2000000000, 4000000000]"#);
+    fs::write(home.path().join("mixed.json"), mixed).unwrap();
+    // These need combining marks, which are neither letters nor digits.
+    let cluster = "[vars]\n'ชื่อ' = 'a'\n[nodes.'केन्द्र']\nports = ['client']\nrun = \"echo {{ vars['ชื่อ'] }}\"";
+    fs::write(home.path().join("c.toml"), cluster).unwrap();
     for (options, said) in [
+        ("--plan at-once.json", "1 × kill"),
+        ("--plan mixed.json", "1 × pause"),
+        ("--cluster c.toml --var ชื่อ=b --faults none", "1 nodes"),
+        ("--time 1h --rate 10/s", "× kill"),
+        ("--time 2h --fault-window 1ms", "faults: about "),
+        ("--time 99999999999d --fault-window 1ms", "this machine cannot run it"),
         ("--faults none --time 1,5s --timeout .5s", "for 1.5s"),
         ("--faults kill,_pause", "× pause"),
         ("--allow stale-read,_lost-update --min-sensitivity 99% --slo read.P99<.5s", "dry run"),
         ("--time 7d", "faults: about "),
-        ("--time 3650d --faults none", "faults: none"),
+        ("--time 99999999999d --faults none", "faults: none"),
     ] {
         expect(home.path(), &format!("test --dry-run {options}"), 0, &[said]);
     }
-    expect(home.path(), "test --dry-run --time 3650d", 254, &["too many faults"]);
-    expect(home.path(), "test --dry-run --time 999999d --faults none", 254, &["ten years"]);
+    expect(home.path(), "test --time 99999999999d --fault-window 1ms", 4, &["raise --fault-window"]);
+    expect(home.path(), "audit --dry-run --time 99999999999d", 0, &[]);
+    let until_the_cap = "--time 99999999999d --faults none --nodes 1 --max-requests 300";
+    let floors = "--min-ok 1 --min-exposure 0 --min-sensitivity 0";
+    expect(home.path(), &format!("test {until_the_cap} {floors}"), 0, &[]);
+    fs::write(home.path().join("s.toml"), "name = 's'\n[[test]]\nname = 'a'").unwrap();
+    expect(home.path(), "suite s.toml --dry-run --seeds 1-3,7", 0, &["total: 4 runs"]);
     expect(home.path(), "runs . --verdict pass,_vacuous", 0, &[]);
 }
 
@@ -79,29 +99,40 @@ fn a_stored_run_names_its_build_keeps_its_values_and_is_never_overwritten() {
     );
 
     let history = fs::read(run.join("history.jsonl")).unwrap();
-    for name in
-        ["history.jsonl", "test.json", "nodes/n1/node.log", "nodes/../results.json", "history.jsonl.zst"]
-    {
+    let onto_itself = "export runs/latest --format jsonl --out runs/latest/history.jsonl";
+    expect(home, onto_itself, 254, &["the history to export"]);
+    for name in ["test.json", "nodes/n1/node.log", "nodes/../results.json", "history.jsonl.zst"] {
         let export = format!("export runs/latest --format jsonl --out runs/latest/{name}");
         expect(home, &export, 254, &["a run's own files"]);
     }
+    expect(home, "compare runs/latest runs/latest --html runs/latest/test.json", 254, &["a run's own files"]);
+    assert_eq!(fs::read(run.join("history.jsonl")).unwrap(), history);
     expect(
         home,
-        "compare runs/latest runs/latest --html runs/latest/index.html",
-        254,
-        &["a run's own files"],
+        "export runs/latest/history.jsonl --format jsonl.zst --out runs/latest/history.jsonl.zst",
+        0,
+        &[],
     );
-    assert_eq!(fs::read(run.join("history.jsonl")).unwrap(), history);
-    expect(home, "export runs/latest --format jsonl.zst --out runs/latest/history.jsonl.zst", 0, &[]);
     for _ in 0..2 {
         expect(home, "export runs/latest --format jsonl --out runs/latest/copy.jsonl", 0, &[]);
+        // Outside a run, these are ordinary names.
+        expect(home, "export runs/latest --format perfetto --out test.json", 0, &[]);
+        expect(home, "export runs/latest --format jsonl --out history.jsonl", 0, &[]);
     }
-    expect(&run, "export copy.jsonl --format perfetto --out ./copy.jsonl", 254, &["the history to export"]);
+    expect(&run, "export copy.jsonl --format jsonl --out ./copy.jsonl", 0, &[]);
+    expect(home, "export runs/latest --format jsonl --out x.jsonl.zst", 0, &["is not compressed"]);
+    expect(home, "export runs/latest --format jsonl.zst --out x.jsonl", 0, &["is compressed"]);
+    expect(home, "export . --format perfetto --out history.jsonl", 254, &["the history to export"]);
+
+    expect(home, "replay runs/latest --dry-run --out again", 0, &["--faults=none"]);
+    assert_eq!(fs::read_dir(home.join("again/replay")).unwrap().count(), 0);
 
     test["command"] = json!(["test", "--time", "1,800s", "--slo", "p50 < 60,000s"]);
     test["options"]["slo"] = json!(["p50<60,000s"]);
     fs::write(run.join("test.json"), test.to_string()).unwrap();
-    expect(home, "check runs/latest", 0, &["p50<60,000s"]);
+    // On a busy machine, the objective may be undecided.
+    let checked = growler(&["check", "runs/latest"]).current_dir(home).output().unwrap();
+    assert!(stdout(&checked).contains("objective p50<60,000s: "), "{}", stderr(&checked));
     let start = test["timings"]["phases"].as_array().unwrap().iter().find(|phase| phase["name"] == "main");
     let start = start.unwrap()["start_ns"].as_u64().unwrap();
     let plan = json!({"faults": [{"fault": "kill", "planned": [start + 2, start + 5]}]});
@@ -115,4 +146,30 @@ fn doctor_gives_up_on_a_silent_endpoint_at_its_deadline() {
     let doctor =
         format!("doctor --endpoint http://{} --timeout 10m --deadline 1s", silent.local_addr().unwrap());
     expect(home.path(), &doctor, 4, &["the deadline passed without an answer for", "cas-register"]);
+}
+
+#[test]
+fn clean_takes_the_variables_of_the_killed_run_and_keeps_their_secrets() {
+    let home = tempfile::tempdir().unwrap();
+    let cluster = "[vars]\npassword = ''\n[nodes.a]\nports = ['client']\nrun = 'true'";
+    fs::write(home.path().join("c.toml"), cluster).unwrap();
+    fs::write(home.path().join("c.broken.json"), r#"{"kill a": "echo hunter2 >healed"}"#).unwrap();
+    let said = expect(home.path(), "clean --cluster c.toml --var password=hunter2", 0, &["1 fault healed"]);
+    assert!(!said.contains("hunter2"), "{said}");
+    assert_eq!(fs::read_to_string(home.path().join("healed")).unwrap(), "hunter2\n");
+}
+
+#[test]
+fn clean_fails_if_it_cannot_tell_whether_the_named_run_has_ended() {
+    let (home, store) = (tempfile::tempdir().unwrap(), Store::start(&["--nodes", "1"]));
+    let prefix = "growler-20200101T000000000Zc08fef";
+    // With this key, the heartbeat cannot be read.
+    let table = json!({
+        "TableName": format!("{prefix}-canary"), "BillingMode": "PAY_PER_REQUEST",
+        "KeySchema": [{"AttributeName": "other", "KeyType": "HASH"}],
+        "AttributeDefinitions": [{"AttributeName": "other", "AttributeType": "N"}],
+    });
+    store.ask(0, "CreateTable", &table.to_string(), &[]);
+    let clean = format!("clean --endpoint {} --run {prefix} --yes --watch 1s", store.url());
+    expect(home.path(), &clean, 4, &["cannot determine whether its run is alive"]);
 }

@@ -22,6 +22,7 @@ use serde::de::DeserializeOwned;
 
 use crate::files::schema::{SCHEMA, Versioned, too_new};
 use crate::text::advice;
+use crate::text::values::is_name_character;
 use crate::verdict::Verdict;
 
 const LATEST: &str = "latest";
@@ -359,7 +360,7 @@ pub fn check_name(name: &str) -> Result<(), RunError> {
 /// A directory name, in which unsafe characters become `-`.
 pub(crate) fn folder_name(name: &str) -> Result<String, RunError> {
     let clean: String =
-        name.chars().map(|c| if c.is_alphanumeric() || "-_.".contains(c) { c } else { '-' }).collect();
+        name.chars().map(|c| if is_name_character(c) || "-_.".contains(c) { c } else { '-' }).collect();
     let usable = clean.chars().any(char::is_alphanumeric) && !clean.starts_with('.');
     if usable && clean != LATEST { Ok(clean) } else { Err(RunError::TestName { name: name.to_owned() }) }
 }

@@ -58,6 +58,7 @@ pub(super) fn promises(suite: &SuiteFile) -> Vec<String> {
 pub(super) fn counts_as(row: &Row) -> String {
     match row.verdict {
         None => "not started".to_owned(),
+        Some(Verdict::Pass) if row.runs.iter().any(|run| run.verdict.is_none()) => "unfinished".to_owned(),
         Some(Verdict::Pass) if !row.judge => "measured".to_owned(),
         Some(Verdict::Pass) if row.runs.iter().any(Run::is_skipped) => "skipped".to_owned(),
         Some(verdict) => verdict.to_string(),

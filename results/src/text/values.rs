@@ -1,4 +1,4 @@
-//! Reads durations, numbers and shares as people type them.
+//! Reads durations, numbers, shares and names as people type them.
 //!
 //! A comma is a decimal sign. Before exactly three digits it may also separate thousands, so [`check_commas`] rejects it
 //! in new input. Stored values keep the reading that their run had.
@@ -34,9 +34,11 @@ pub fn with_decimal_points(text: &str) -> String {
 /// The readings of such a comma.
 pub fn check_commas(text: &str) -> Result<(), String> {
     let whole = replace_ambiguous_commas(text, "");
-    match ambiguous_commas(text).len() {
-        0 => Ok(()),
-        1 => Err(format!("the comma is ambiguous: write {whole} or {}", with_decimal_points(text))),
+    match ambiguous_commas(text)[..] {
+        [] => Ok(()),
+        [at] if !text[at + 4..].starts_with('.') => {
+            Err(format!("the comma is ambiguous: write {whole} or {}", with_decimal_points(text)))
+        }
         _ => Err(format!("commas cannot separate thousands: write {whole}")),
     }
 }
@@ -76,6 +78,14 @@ pub fn share(text: &str) -> Option<f64> {
         Some(percent) => number(&format!("{}e-2", percent.trim_end())),
         None => number(text),
     }
+}
+
+/// Whether this is a letter or a digit of any script, or one of the marks without which many scripts cannot be written.
+#[must_use]
+pub fn is_name_character(c: char) -> bool {
+    // The standard library knows combining marks only here: it escapes them at the start of a string, and not after a letter.
+    let is_plain = |text: String| text.escape_debug().eq(text.chars());
+    c.is_alphanumeric() || (!is_plain(c.to_string()) && is_plain(format!("a{c}")))
 }
 
 /// `text` without `suffix`, in upper or lower case.

@@ -19,7 +19,7 @@ use serde_json::Value;
 use super::candidate::{Candidate, select};
 use crate::compat;
 use crate::error::{Blame, CommandError};
-use crate::spec::{Arguments, FAULT_END_MIN_NS, TestSpec, What};
+use crate::spec::{Arguments, TestSpec, WRONG_UNIT_NS, What};
 use crate::terminal::{say, warn};
 
 /// The options that `growler replay` and `growler shrink` share.
@@ -269,8 +269,8 @@ fn faults(plan: &Plan, main_start_ns: u64) -> Vec<PlannedFault> {
     let planned = |fault: PlannedFault| PlannedFault {
         planned: {
             let [start, end] = fault.planned.map(|at| at.saturating_sub(main_start_ns));
-            // Earlier releases accepted times that `--plan` now takes for seconds.
-            [start, if end == 0 { 0 } else { end.max(FAULT_END_MIN_NS) }]
+            // `--plan` would take a plan of only such faults for one in seconds.
+            [start, if WRONG_UNIT_NS.contains(&end) { WRONG_UNIT_NS.end } else { end }]
         },
         actual: None,
         outcome: None,

@@ -148,7 +148,7 @@ impl Default for Seeds {
     }
 }
 
-/// `--seeds`: `5` (1 to 5), `3,7` (these), `3,` (this one), `21-40` (a range, both ends included).
+/// `--seeds`: `5` (1 to 5), `3,7` (these), `3,` (this one), `21-40` (a range, both ends included), `1-3,7`.
 impl std::str::FromStr for Seeds {
     type Err = String;
 
@@ -157,20 +157,24 @@ impl std::str::FromStr for Seeds {
             let how = "expected a count (5), a list (3,7) or a range (21-40)";
             text.trim().parse::<u64>().map_err(|_| format!("`{text}` is not a seed: {how}"))
         };
-        if let Some((from, to)) = text.split_once('-') {
+        if text.split(',').skip(1).any(|group| group.len() == 3 && group.starts_with('0')) {
+            let list = text.split(',').map(|seed| Ok(number(seed)?.to_string()));
+            let (count, list) = (text.replace(',', ""), list.collect::<Result<Vec<_>, String>>()?.join(","));
+            return Err(format!("the comma is ambiguous: write {count} for a count, or {list} for a list"));
+        }
+        if !text.contains([',', '-']) {
+            return Self::first(number(text)?);
+        }
+        let mut seeds = Vec::new();
+        for part in text.trim_end_matches(',').split(',') {
+            let (from, to) = part.split_once('-').unwrap_or((part, part));
             let (from, to) = (number(from)?, number(to)?);
-            if to < from || to - from >= SEEDS_MAX {
+            if to < from || (to > from && (to - from).saturating_add(seeds.len() as u64) >= SEEDS_MAX) {
                 return Err(format!("{text}: write the smaller seed first, and at most {SEEDS_MAX} of them"));
             }
-            return Self::these((from..=to).collect());
+            seeds.extend(from..=to);
         }
-        if text.split(',').skip(1).any(|group| group.len() == 3 && group.starts_with('0')) {
-            return Err(format!("the comma is ambiguous: for a count, write {}", text.replace(',', "")));
-        }
-        if text.contains(',') {
-            return Self::these(text.trim_end_matches(',').split(',').map(number).collect::<Result<_, _>>()?);
-        }
-        Self::first(number(text)?)
+        Self::these(seeds)
     }
 }
 

@@ -10,6 +10,8 @@ use growler_results::suite::{SuiteFile, SuiteFolder};
 
 use super::{record, salvage};
 use crate::error::{Blame, CommandError};
+use crate::run::BUILD;
+use crate::terminal::warn;
 
 /// How long the runs of a killed suite may take to die.
 const EXIT_WAIT: Duration = Duration::from_secs(10);
@@ -51,8 +53,11 @@ fn open(folder: SuiteFolder, planned: &SuiteFile) -> Result<Earlier, CommandErro
     let suite = folder.read().usage()?.with_context(|| format!("{refusal}: suite.json is gone")).usage()?;
     record::check(&suite).with_context(|| format!("{refusal}: suite.json was edited")).usage()?;
     if let Some(difference) = difference(&suite, planned) {
-        let remedy = "restore the file and options, or start again without --resume";
+        let remedy = "restore that, or start again without --resume";
         return Err(anyhow!("{refusal}: {difference}; {remedy}")).usage();
+    }
+    if !suite.versions.contains_key(BUILD) {
+        warn("growler: warning: an earlier release of growler began this suite, and this build continues it");
     }
     wait_for_runs(&folder, &suite).context(refusal.clone()).environment()?;
     folder.reopen().context(refusal).environment()?;

@@ -99,7 +99,7 @@ struct Job {
     stem: String,
 }
 
-/// The runs that have no result, whose environment failed, or whose result or measurement was interrupted.
+/// The runs that have no result, or whose result or measurement was interrupted or met an environment error.
 fn jobs(suite: &SuiteFile) -> VecDeque<Job> {
     let rows = suite.rows.iter().enumerate();
     let all: Vec<_> =
@@ -107,8 +107,7 @@ fn jobs(suite: &SuiteFile) -> VecDeque<Job> {
     let job = |(place, &(row, at)): (usize, &(usize, usize))| {
         let planned = &suite.rows[row];
         let Run { seed, counts_as, .. } = planned.runs[at];
-        let is_repeatable = record::is_repeatable(planned, &planned.runs[at]);
-        (is_repeatable || matches!(counts_as, None | Some(Verdict::Interrupted))).then(|| Job {
+        matches!(counts_as, None | Some(Verdict::Interrupted | Verdict::Environment)).then(|| Job {
             row,
             at,
             seed,
@@ -134,7 +133,7 @@ fn announce(suite: &SuiteFile, folder: &SuiteFolder, left: Option<usize>) {
             "growler: warning: nothing is left to run: this is the result of the suite started at {}",
             suite.started
         )),
-        Some(left) => say(&format!("resumed: {} of {runs} runs are kept", runs - left)),
+        Some(left) => say(&format!("resumed: {} of {runs} runs have a recorded result to keep", runs - left)),
     }
 }
 

@@ -66,7 +66,7 @@ fn percent(text: &str) -> Result<f64, String> {
 
 impl CompareCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
-        self.html.iter().try_for_each(|page| super::destination::check("--html", page)).usage()?;
+        self.html.iter().try_for_each(|page| super::destination::check_page("--html", page)).usage()?;
         let mut options = Options::default();
         options.threshold = self.threshold.unwrap_or(options.threshold);
         options.availability_threshold =

@@ -86,6 +86,15 @@ impl ExportCommand {
             Some(path) => to_file(path, &export)?,
             None => to_standard_output(&export)?,
         };
+        let is_compressed = self.format.info().name == "jsonl.zst";
+        let misleading = if is_compressed { "jsonl" } else { "zst" };
+        if let Some(out) = self.out.filter(|out| out.extension().is_some_and(|end| end == misleading)) {
+            let state = if is_compressed { "compressed" } else { "not compressed" };
+            warn(&format!(
+                "growler: warning: despite its name, {} is {state}: --format decides",
+                out.display()
+            ));
+        }
         if exported.left_out > 0 {
             warn(&format!(
                 "growler: {} operations were left out: Knossos cannot express their weaker consistency",
@@ -95,28 +104,33 @@ impl ExportCommand {
         Ok(Verdict::Pass)
     }
 
-    /// Rejects the input and a run's own files. A run may gain a whole copy of its history in the other compression.
+    /// Rejects a run's own files. A run may gain a whole copy of its history in the other compression.
     fn check_destination(&self, out: &Path) -> anyhow::Result<()> {
-        let real = |path: &Path| path.canonicalize().ok();
-        if out.is_file() && real(out) == real(&self.run) {
-            bail!("--out {}: that is the history to export; choose another name", out.display());
+        let real = |path: &Path| Path::new(".").join(path).canonicalize().ok();
+        if let Some(run) = self.source_run() {
+            if out.is_file() && run.find_history().and_then(|own| real(&own)) == real(out) {
+                bail!("--out {}: that is the history to export; choose another name", out.display());
+            }
+            let is_whole =
+                self.key.is_none() && out.ends_with(format!("history.{}", self.format.info().name));
+            if is_whole && !out.exists() && out.parent().and_then(real) == real(run.path()) {
+                return Ok(());
+            }
         }
-        let is_copy = self.key.is_none()
-            && !out.exists()
-            && out.ends_with(format!("history.{}", self.format.info().name))
-            && real(&self.run) == out.parent().and_then(|parent| real(&Path::new(".").join(parent)));
-        if is_copy { Ok(()) } else { super::destination::check("--out", out) }
+        super::destination::check("--out", out)
     }
 
-    /// What a trace shows beside the history. Another history that lies in a run's directory is not the run's.
-    fn annotations(&self, events: &[Event]) -> Result<Annotations, CommandError> {
-        let is_its_history = |run: &RunFolder| {
+    /// The run whose history is exported. Another history that lies in a run's directory is not the run's.
+    fn source_run(&self) -> Option<RunFolder> {
+        RunFolder::open(&self.run).ok().filter(|run| {
             self.run.is_dir() || run.find_history().is_some_and(|own| own.file_name() == self.run.file_name())
-        };
-        match RunFolder::open(&self.run) {
-            Ok(run)
-                if self.format == Format::Perfetto && run.test_json().is_file() && is_its_history(&run) =>
-            {
+        })
+    }
+
+    /// What a trace shows beside the history.
+    fn annotations(&self, events: &[Event]) -> Result<Annotations, CommandError> {
+        match self.source_run() {
+            Some(run) if self.format == Format::Perfetto && run.test_json().is_file() => {
                 Annotations::of_run(&run, events).usage()
             }
             _ => Ok(Annotations::default()),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{anyhow, bail};
+use growler_results::internal::values::is_name_character;
 use minijinja::context;
 use minijinja::value::Serde;
 use serde::{Deserialize, Serialize};
@@ -49,8 +50,7 @@ impl Vars {
     /// These defaults, overridden by the values of `--var`.
     pub(super) fn with(mut self, given: &[(String, String)]) -> anyhow::Result<Self> {
         let is_identifier = |name: &str| {
-            name.starts_with(|c: char| c.is_ascii_alphabetic())
-                && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+            name.starts_with(char::is_alphabetic) && name.chars().all(|c| is_name_character(c) || c == '_')
         };
         // A template would read `vars.a-b` as a subtraction.
         if let Some(name) = self.0.keys().find(|name| !is_identifier(name)) {

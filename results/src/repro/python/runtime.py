@@ -191,6 +191,8 @@ def run(tables: list[Json], connect: Callable[[argparse.Namespace], C], test: Ca
     if not all(re.match("https?://.", url) for url in options.endpoint):
         parser.error("an endpoint is a URL, such as http://127.0.0.1:8000")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
+    if hasattr(signal, "SIGHUP") and signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, signal.default_int_handler)
     try:
         session = connect(options)
         with contextlib.ExitStack() as cleanup:

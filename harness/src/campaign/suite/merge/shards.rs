@@ -47,6 +47,12 @@ pub(super) fn find(roots: &[PathBuf]) -> anyhow::Result<Vec<StoredShard>> {
             let (one, other) = (first.folder.path().display(), other.folder.path().display());
             bail!("{one} and {other} are shards of different suites: {difference}");
         }
+        if other.suite.versions.get(BUILD) != first.suite.versions.get(BUILD) {
+            let path = other.folder.path().display();
+            warn(&format!(
+                "growler: warning: {path} is from an earlier release of growler than other shards"
+            ));
+        }
     }
     Ok(all)
 }
