@@ -1,6 +1,5 @@
 //! What a run records beside its operations: its description, exchanges, leaders, log times and annotations.
 
-mod cpu_times;
 pub(crate) mod description;
 pub(crate) mod exchanges;
 pub(crate) mod leaders;

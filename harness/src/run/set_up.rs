@@ -46,8 +46,7 @@ impl Run {
         self.test.system = system.describe();
         self.test.nodes = system.nodes();
         let leaders = LeaderSampler::start(system.leader_probes(), self.folder.path(), self.clock);
-        // A node that growler did not start would count as outside, and its own load would excuse it.
-        let cpu = (!system.is_foreign()).then(|| CpuSampler::start(self.clock)).flatten();
+        let cpu = CpuSampler::start(system, self.clock);
         if let Err(e) = self.with_driver(system, began).await {
             self.notes.environment.push(format!("{e:#}"));
         }

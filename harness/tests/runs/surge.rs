@@ -5,10 +5,11 @@ use growler_checker::anomaly::admits;
 use growler_checker::history::{Event, EventType, Number, Process, pair};
 use growler_results::objective::{Assessment, Objective, Status};
 use growler_results::plan::PlanFile;
-use growler_results::verdict::OpCounts;
+use growler_results::verdict::{Expectations, OpCounts};
 use growler_results::{Judgement, Results, TestFile, Verdict};
 use serde_json::{Value, json};
 
+use crate::support::store::Store;
 use crate::support::{json as read, latest, run, stderr, stdout};
 
 const MS: u64 = 1_000_000;
@@ -72,7 +73,11 @@ impl Simulation {
         self
     }
 
-    fn results(mut self, objectives: &[&str]) -> Results {
+    fn results(self, objectives: &[&str]) -> Results {
+        self.results_with(objectives, Expectations::default())
+    }
+
+    fn results_with(mut self, objectives: &[&str], expectations: Expectations) -> Results {
         self.events.sort_by_key(|event| event.time);
         let events: Vec<_> = (0..).zip(self.events).map(|(index, event)| Event { index, ..event }).collect();
         let test: TestFile = serde_json::from_value(self.test).unwrap();
@@ -82,7 +87,12 @@ impl Simulation {
         let assessment =
             Assessment::new(&objectives, &pair(&events).unwrap(), Some((&test, &end)), Some(&plan));
         assessment.results(
-            &Judgement { stats: OpCounts::of(&events), run: test.end.clone(), ..Judgement::default() },
+            &Judgement {
+                stats: OpCounts::of(&events),
+                run: test.end.clone(),
+                expectations,
+                ..Judgement::default()
+            },
             &admits,
         )
     }
@@ -103,6 +113,10 @@ impl Simulation {
 fn surged(until: u64, tenths: u64, error: &'static str) -> Simulation {
     Simulation::new(|nth, at| ((3000..until).contains(&at) && nth % 10 < tenths).then_some(error))
         .fault("surge", 3000, 5000)
+}
+
+fn missed_recovery() -> Value {
+    json!({"healed_ns": 5000 * MS, "allowed_ns": 5000 * MS, "node": "n1", "partition": "p1", "asked": "write"})
 }
 
 #[test]
@@ -194,8 +208,7 @@ fn a_busy_machine_explains_a_missed_recovery_if_it_took_half_of_the_time() {
     let judged = |periods: &[[u64; 2]], objectives: &[&str]| {
         let mut run = Simulation::new(|_, _| None).fault("kill", 3000, 5000).busy(periods);
         run.test["timings"]["recoveries"][0]["recovered_ns"] = Value::Null;
-        let miss = json!({"healed_ns": 5000 * MS, "allowed_ns": 5000 * MS, "node": "n1", "partition": "p1", "asked": "write"});
-        run.test["end"] = json!({"not_recovered": [miss]});
+        run.test["end"] = json!({"not_recovered": [missed_recovery()]});
         run.results(objectives)
     };
     let excused = judged(&[[5000, 8000]], &["recovery<3s"]);
@@ -211,14 +224,24 @@ fn a_busy_machine_explains_a_missed_recovery_if_it_took_half_of_the_time() {
 }
 
 #[test]
-fn busy_periods_need_competition_and_stay_few() {
-    let mut cpu = growler_results::test_file::OutsideCpu::default();
-    for (at, (outside, idle)) in (0..).zip([(0.2, 0.0), (0.5, 0.25), (0.5, 0.0), (0.25, 0.75)]) {
-        cpu.record([at * 100, at * 100 + 100], outside, idle);
-    }
-    assert_eq!(json!(cpu.busy), json!([{"start_ns": 100, "end_ns": 300, "taken_ns": 100}]));
-    (4..1_000_000).for_each(|at| cpu.record([at * 100, at * 100 + 100], f64::from(at % 7 == 0), 0.0));
-    assert!(cpu.busy.len() <= 2000, "{}", cpu.busy.len());
+fn outside_cpu_is_measured_for_a_server_that_growler_did_not_start() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    let place = ["--endpoint", store.url(), "--out", out.path().to_str().unwrap()];
+    let output = run(&[&["test", "--faults", "none", "--time", "2s", "--rate", "20"][..], &place].concat());
+    let measured = &read(&latest(out.path()).join("test.json"))["outside_cpu"]["measured_ns"];
+    assert!(measured.as_u64() > Some(0), "{}{}", stdout(&output), stderr(&output));
+}
+
+#[test]
+fn a_busy_machine_explains_a_quiet_tables_miss_only_by_the_affected_requests() {
+    let status = |error, periods: &[[u64; 2]]| {
+        let run =
+            Simulation::new(|nth, at| (at >= 8000 && nth % 10 < 3).then_some(error)).noisy(10).busy(periods);
+        run.results(&["quiet.goodput>=90%"]).objectives[0].status
+    };
+    assert_eq!(status("timeout", &[[8000, 12_000]]), Status::Undecided);
+    assert_eq!(status("timeout", &[[0, 3000], [9000, 9500]]), Status::Missed);
+    assert_eq!(status(THROTTLED, &[[0, 20_000]]), Status::Missed);
 }
 
 #[test]

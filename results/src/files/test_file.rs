@@ -62,7 +62,7 @@ pub struct TestFile {
     /// Growler's own delays and unsent arrivals in the main phase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pacing: Option<Pacing>,
-    /// The CPU that other processes took. Measured on Linux, if growler started all nodes.
+    /// The CPU that other processes took. Measured on Linux, if all nodes are on this machine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outside_cpu: Option<OutsideCpu>,
     /// The tables and the noise of the workload `noisy-neighbour`.

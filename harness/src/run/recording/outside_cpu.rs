@@ -1,54 +1,110 @@
-//! Samples the CPU that processes outside the run take, to tell a busy machine from a slow system.
+//! Samples the CPU that processes outside the run take, to tell a busy machine from a slow system
+//! (`docs/checks/performance.md#busy-machines`).
 
+mod cpu_times;
+mod processes;
+mod quota;
+mod servers;
+
+use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use growler_results::test_file::OutsideCpu;
+use growler_results::test_file::{BusyPeriod, OutsideCpu};
 
-use super::cpu_times::CpuTimes;
+use self::cpu_times::CpuTimes;
+use self::servers::Ports;
 use crate::clock::{RunClock, nanoseconds};
+use crate::target::System;
 
 /// The kernel counts in hundredths of a second, so much shorter intervals are mostly rounding.
 const INTERVAL: Duration = Duration::from_millis(500);
+
+/// After each this many periods, longer gaps between them are bridged, which bounds the size of the file.
+const PERIODS_PER_DOUBLING: usize = 500;
 
 /// Samples until it is stopped or dropped.
 pub(crate) struct CpuSampler {
     stop: Sender<()>,
     /// A thread, since a busy runtime would make the samples late.
-    thread: JoinHandle<Option<OutsideCpu>>,
+    thread: JoinHandle<OutsideCpu>,
 }
 
 impl CpuSampler {
-    /// `None` if no thread can start.
-    pub(crate) fn start(clock: RunClock) -> Option<Self> {
+    /// `None` if a node is on another machine, or no thread can start.
+    pub(crate) fn start(system: &System, clock: RunClock) -> Option<Self> {
+        let ports = Ports::of(system)?;
         let (stop, stopped) = channel();
-        let sample = move || {
-            let read = || Some((CpuTimes::read(Path::new("/proc"))?, clock.now_ns()));
-            let (mut before, mut from_ns) = read()?;
-            let mut measured = OutsideCpu::default();
-            loop {
-                let is_last = stopped.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Timeout);
-                if let Some((now, to_ns)) = read().filter(|(_, at)| at - from_ns >= nanoseconds(INTERVAL) / 2)
-                {
-                    if let Some((outside, idle)) = now.shares_since(&before) {
-                        measured.record([from_ns, to_ns], outside, idle);
-                    }
-                    (before, from_ns) = (now, to_ns);
-                }
-                if is_last {
-                    return (measured.measured_ns > 0).then_some(measured);
-                }
-            }
-        };
-        Some(Self { stop, thread: thread::Builder::new().name("cpu-sampler".to_owned()).spawn(sample).ok()? })
+        let sampler = thread::Builder::new().name("cpu-sampler".to_owned());
+        Some(Self { stop, thread: sampler.spawn(move || sample(&ports, clock, &stopped)).ok()? })
     }
 
-    /// `None` if this machine does not report CPU times.
+    /// `None` if nothing could be measured.
     pub(crate) fn stop(self) -> Option<OutsideCpu> {
         drop(self.stop);
         // The panic hook reports a panic.
-        self.thread.join().ok()?
+        self.thread.join().ok().filter(|measured| measured.measured_ns > 0)
+    }
+}
+
+fn sample(ports: &Ports, clock: RunClock, stopped: &Receiver<()>) -> OutsideCpu {
+    let root = Path::new("/");
+    let read = || Some((CpuTimes::read(root)?, clock.now_ns()));
+    let (mut measured, mut servers) = (OutsideCpu::default(), BTreeSet::new());
+    let Some((mut before, mut from_ns)) = read() else { return measured };
+    let mut is_last = false;
+    while !is_last {
+        is_last = stopped.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Timeout);
+        let Some((now, to_ns)) = read().filter(|(_, at)| at - from_ns >= nanoseconds(INTERVAL) / 2) else {
+            continue;
+        };
+        // The search costs CPU, and matters only if the servers that are known leave much of the load unexplained.
+        if now.competition_since(&before, &servers).is_none() {
+            record(&mut measured, [from_ns, to_ns], None);
+        } else if let Some(found) = ports.servers(root, &now.processes) {
+            servers = found;
+            record(&mut measured, [from_ns, to_ns], now.competition_since(&before, &servers));
+        }
+        (before, from_ns) = (now, to_ns);
+    }
+    measured
+}
+
+/// Adds the next interval. If the machine was busy, `taken` is the fraction of the CPU that other processes took.
+fn record(measured: &mut OutsideCpu, [start_ns, end_ns]: [u64; 2], taken: Option<f64>) {
+    let length_ns = end_ns - start_ns;
+    measured.measured_ns += length_ns;
+    let Some(taken_ns) = taken.map(|taken| (taken * length_ns as f64) as u64) else { return };
+    let doublings = (measured.busy.len() / PERIODS_PER_DOUBLING).min(32);
+    let bridged_ns = length_ns.saturating_mul((1 << doublings) - 1);
+    match measured.busy.last_mut().filter(|last| start_ns - last.end_ns <= bridged_ns) {
+        Some(last) => (last.end_ns, last.taken_ns) = (end_ns, last.taken_ns + taken_ns),
+        None => {
+            let mut period = BusyPeriod::default();
+            (period.start_ns, period.end_ns, period.taken_ns) = (start_ns, end_ns, taken_ns);
+            measured.busy.push(period);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn adjacent_busy_intervals_are_one_period_and_periods_stay_few() {
+        let mut cpu = OutsideCpu::default();
+        for (at, taken) in (0..).zip([None, Some(0.25), Some(0.75), None]) {
+            record(&mut cpu, [at * 100, at * 100 + 100], taken);
+        }
+        let period = json!({"start_ns": 100, "end_ns": 300, "taken_ns": 100});
+        assert_eq!(json!(cpu), json!({"measured_ns": 400, "busy": [period]}));
+        (4..1_000_000)
+            .for_each(|at| record(&mut cpu, [at * 100, at * 100 + 100], (at % 7 == 0).then_some(1.0)));
+        assert!(cpu.busy.len() <= 2000, "{}", cpu.busy.len());
     }
 }

@@ -8,14 +8,16 @@ use growler_checker::anomaly::NOT_RECOVERED;
 use growler_checker::history::Operation;
 use growler_checker::internal::Report;
 
-use super::measure;
-use super::requests::{Load, Origin};
+use super::requests::{Load, Origin, Request};
+use super::{measure, neighbours};
 use crate::analysis::availability::overlaps;
 use crate::files::outside_cpu::BusyPeriod;
-use crate::files::test_file::{Recovery, TestFile};
+use crate::files::test_file::{Neighbours, Recovery, TestFile};
 use crate::plan::PlanFile;
 use crate::text::words::duration;
-use crate::verdict::figures::{Evaluation, Figure, Metric, NEIGHBOUR_GROUPS, Performance, Scope, Status};
+use crate::verdict::figures::{
+    BASELINE, Evaluation, Figure, Metric, NOISY, Performance, QUIET, SURVIVOR, Scope, Status,
+};
 use crate::verdict::{RecoveryMiss, Results, Verdict, VerdictInput};
 
 /// The time that other processes affected: each busy period, and as long again for the queues that it left to drain.
@@ -45,6 +47,12 @@ impl BusyTime {
     /// How much of `period` was affected, ns.
     fn within(&self, period: &Range<u64>) -> u64 {
         self.windows.iter().map(|&(from, to)| to.min(period.end).saturating_sub(from.max(period.start))).sum()
+    }
+
+    /// Whether any of the main phase was affected.
+    pub(crate) fn affects_main_phase(&self, test: &TestFile) -> bool {
+        let mut main = test.timings.phases.iter().filter(|phase| phase.name == "main");
+        main.any(|phase| self.within(&(phase.start_ns..phase.end_ns)) > 0)
     }
 
     /// Whether at least half of `period` was affected.
@@ -85,16 +93,32 @@ impl BusyTime {
             && self.served_at_best(&allowed, miss.recovered_ns).is_some_and(|at| at <= allowed.end)
     }
 
-    /// The figures if each affected request had been served at once. A lack of CPU does not cause throttling.
+    /// Whether a request was affected. A lack of CPU does not cause throttling.
+    pub(super) fn affects(&self, request: &Request) -> bool {
+        !request.is_throttled && overlaps(&self.windows, request.due_ns, request.end_ns)
+    }
+
+    /// The figures if each affected request had been served at once.
     fn figures_at_best(&self, mut load: Load<'_>) -> Performance {
-        for request in load.requests.iter_mut().filter(|request| !request.is_throttled) {
-            if overlaps(&self.windows, request.due_ns, request.end_ns) {
-                (request.end_ns, request.is_served) = (request.due_ns, request.origin != Origin::Backlog);
-            }
+        for request in load.requests.iter_mut().filter(|request| self.affects(request)) {
+            (request.end_ns, request.is_served) = (request.due_ns, request.origin != Origin::Backlog);
         }
         let recoveries: Vec<_> = load.recoveries.iter().map(|heal| self.recovery_at_best(heal)).collect();
         let load = Load { recoveries: &recoveries, ..load };
         measure::period(&load, load.period.clone())
+    }
+
+    /// The same for the tables of `noisy-neighbour`. The baseline stays, since a better one would make the ratios worse.
+    fn noise_at_best(&self, mut load: Load<'_>, tables: &Neighbours) -> Performance {
+        for request in load.requests.iter_mut().filter(|r| r.due_ns >= tables.noise_ns[0] && self.affects(r))
+        {
+            let (at, origin) = (request.due_ns, request.origin);
+            let origin = if origin == Origin::Backlog { Origin::Client } else { origin };
+            *request = Request { sent_ns: at, end_ns: at, is_served: true, origin, ..*request };
+        }
+        let mut performance = Performance::default();
+        neighbours::add_noise(&mut performance, &load, tables);
+        performance
     }
 }
 
@@ -110,6 +134,7 @@ pub(crate) struct Interference {
 #[derive(Debug, Clone)]
 struct AffectedLoad {
     at_best: Performance,
+    noise_at_best: Option<Performance>,
     /// The affected time in the main phase, and the part of it in fault windows.
     affected_ns: u64,
     affected_faults_ns: u64,
@@ -124,6 +149,8 @@ impl Interference {
         let Some(test) = test else { return Self::default() };
         let busy = BusyTime::of(test);
         let load = (!busy.windows.is_empty()).then(|| Load::of(operations, Some(test), plan)).flatten();
+        let noise_at_best =
+            |tables| Some(busy.noise_at_best(Load::of(operations, Some(test), plan)?, tables));
         let load = load.map(|load| {
             let in_main = |&(from, to): &(u64, u64)| from.max(load.period.start)..to.min(load.period.end);
             AffectedLoad {
@@ -133,6 +160,7 @@ impl Interference {
                     .iter()
                     .map(|window| busy.within(&in_main(window)))
                     .sum(),
+                noise_at_best: test.neighbours.as_ref().and_then(noise_at_best),
                 at_best: busy.figures_at_best(load),
             }
         });
@@ -166,6 +194,7 @@ impl Interference {
         let unread = ending.filter(|ending| self.has_busy_final_reads && ending.is_not_recovered());
         let what = match unread {
             Some(ending) => {
+                // Failed final reads are an anomaly only if growler gave the system time to respond.
                 ending.ours = false;
                 "final reads failed"
             }
@@ -182,13 +211,16 @@ impl Interference {
 impl AffectedLoad {
     /// The best value that a figure might have had on a quiet machine.
     fn at_best(&self, figure: &Figure, measured: f64) -> Option<f64> {
-        // These figures depend on periods of their own and on each other, so no bound is known.
-        if figure.operation.as_deref().is_some_and(|group| NEIGHBOUR_GROUPS.contains(&group)) {
-            let best = if figure.metric.higher_is_better() { f64::INFINITY } else { 0.0 };
-            return (self.affected_ns > 0).then_some(best);
-        }
-        if figure.metric != Metric::Throughput {
-            return self.at_best.get(figure).map(|best| best.value);
+        // Without a bound, any value is possible.
+        let best = if figure.metric.higher_is_better() { f64::INFINITY } else { 0.0 };
+        let is_rate = figure.metric == Metric::Throughput
+            || (figure.metric == Metric::Goodput && !self.at_best.open_loop);
+        match figure.operation.as_deref() {
+            Some(QUIET | NOISY) if !is_rate => return Some(self.noise_at_best.as_ref()?.get(figure)?.value),
+            Some(QUIET | NOISY | BASELINE) => return (self.affected_ns > 0).then_some(best),
+            Some(SURVIVOR) => return (self.affected_faults_ns > 0).then_some(best),
+            _ if !is_rate => return self.at_best.get(figure).map(|best| best.value),
+            _ => {}
         }
         let Performance { duration_ns, faults_ns, .. } = self.at_best;
         let (length_ns, affected_ns) = match figure.scope {

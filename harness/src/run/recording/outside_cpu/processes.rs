@@ -1,0 +1,110 @@
+//! The processes in `/proc`, with their parents and CPU times.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+
+pub(super) struct Processes {
+    /// Our id in the PID namespace of that mount.
+    pub(super) own_id: u32,
+    all: BTreeMap<u32, Process>,
+}
+
+/// Times are in clock ticks.
+struct Process {
+    parent: u32,
+    own: u64,
+    /// Of the children that it has waited for.
+    reaped: u64,
+}
+
+impl Processes {
+    /// `None` if procfs is not mounted at `proc`.
+    pub(super) fn read(proc: &Path) -> Option<Self> {
+        let own_id = fs::read_link(proc.join("self")).ok()?.to_str()?.parse().ok()?;
+        let process = |entry: fs::DirEntry| {
+            let id: u32 = entry.file_name().to_str()?.parse().ok()?;
+            Some((id, Process::parse(&fs::read(entry.path().join("stat")).ok()?)?))
+        };
+        let all: BTreeMap<_, _> = fs::read_dir(proc).ok()?.flatten().filter_map(process).collect();
+        all.contains_key(&own_id).then_some(Self { own_id, all })
+    }
+
+    pub(super) fn ids(&self) -> impl Iterator<Item = u32> {
+        self.all.keys().copied()
+    }
+
+    /// These processes and their descendants.
+    pub(super) fn tree(&self, roots: impl IntoIterator<Item = u32>) -> BTreeSet<u32> {
+        let mut tree: BTreeSet<u32> = roots.into_iter().collect();
+        loop {
+            let known = tree.len();
+            for (id, process) in &self.all {
+                if tree.contains(&process.parent) {
+                    tree.insert(*id);
+                }
+            }
+            if tree.len() == known {
+                return tree;
+            }
+        }
+    }
+
+    /// The clock ticks that this process, `servers` and the descendants of both have used since `before`.
+    pub(super) fn ticks_since(&self, before: &Self, servers: &BTreeSet<u32>) -> u64 {
+        let [now, then] =
+            [self, before].map(|times| times.tree(servers.iter().copied().chain([self.own_id])));
+        // The whole tree's time includes short commands, but falls when a process ends that none of ours waits for.
+        let whole = |times: &Self, tree: &BTreeSet<u32>| -> u64 {
+            tree.iter().filter_map(|id| times.all.get(id)).map(|process| process.own + process.reaped).sum()
+        };
+        let own = |times: &Self, id: &u32| times.all.get(id).map_or(0, |process| process.own);
+        let growth = now.iter().map(|id| own(self, id).saturating_sub(own(before, id))).sum();
+        whole(self, &now).saturating_sub(whole(before, &then)).max(growth)
+    }
+}
+
+impl Process {
+    fn parse(stat: &[u8]) -> Option<Self> {
+        // The program's name is in parentheses, and may contain any byte.
+        let after_name = str::from_utf8(stat.rsplit(|byte| *byte == b')').next()?).ok()?;
+        let fields: Vec<&str> = after_name.split_ascii_whitespace().take(15).collect();
+        let sum = |at: usize| fields.get(at..at + 2)?.iter().map(|time| time.parse::<u64>().ok()).sum();
+        let (own, reaped): (Option<u64>, Option<u64>) = (sum(11), sum(13));
+        Some(Self { parent: fields.get(1)?.parse().ok()?, own: own?, reaped: reaped? })
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    /// A root directory with these files and processes, of which we are 10. Each is id, parent, own and reaped ticks.
+    pub(in super::super) fn machine(processes: &[[u32; 4]], files: &[(&str, &str)]) -> tempfile::TempDir {
+        let root = tempfile::tempdir().unwrap();
+        let write = |name: &str, text: &str| {
+            let file = root.path().join(name);
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, text).unwrap();
+        };
+        for [id, parent, own, reaped] in processes {
+            let stat = format!("{id} (a) 1 (b) S {parent} 1 1 0 -1 0 7 7 7 7 {own} 0 0 {reaped} 20 0");
+            write(&format!("proc/{id}/stat"), &stat);
+        }
+        files.iter().for_each(|(name, text)| write(name, text));
+        std::os::unix::fs::symlink("10", root.path().join("proc/self")).unwrap();
+        root
+    }
+
+    #[test]
+    fn the_time_of_descendants_and_servers_is_ours() {
+        let read = |processes: &[_]| Processes::read(&machine(processes, &[]).path().join("proc")).unwrap();
+        let before = read(&[[10, 1, 100, 0], [11, 10, 500, 0], [5, 11, 300, 0], [20, 1, 900, 0]]);
+        let ticks = |processes: &[_]| read(processes).ticks_since(&before, &BTreeSet::new());
+        let running = [[10, 1, 110, 0], [11, 10, 520, 0], [5, 11, 320, 0], [20, 1, 970, 0], [21, 20, 5, 0]];
+        assert_eq!(ticks(&running), 50);
+        assert_eq!(read(&running).ticks_since(&before, &[20].into()), 125);
+        assert_eq!(ticks(&[[10, 1, 110, 890], [12, 10, 50, 0]]), 150, "reaped and restarted");
+        assert_eq!(ticks(&[[10, 1, 150, 0], [11, 10, 550, 0]]), 100, "one was lost");
+    }
+}

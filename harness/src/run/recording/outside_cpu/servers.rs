@@ -1,0 +1,202 @@
+//! Finds the processes of nodes that are not growler's descendants, so that a node's own load cannot excuse it.
+//!
+//! They are the processes that listen on the nodes' ports, their descendants, and in turn those that these connect to, such
+//! as peers and the server behind a proxy.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::net::IpAddr;
+use std::path::Path;
+
+use super::processes::Processes;
+use crate::target::System;
+
+/// The beginnings of the names of programs that pass connections into containers, where they cannot be followed.
+const FORWARDERS: [&str; 9] =
+    ["docker", "com.docker", "rootless", "slirp4netns", "pasta", "passt", "conmon", "gvproxy", "qemu"];
+
+/// The loopback ports at which the nodes listen.
+pub(super) struct Ports {
+    numbers: BTreeSet<u16>,
+    /// Whether growler did not start all nodes. One that does not listen may then be starting, as an unknown process.
+    is_foreign: bool,
+}
+
+impl Ports {
+    /// `None` if a node is on another machine.
+    pub(super) fn of(system: &System) -> Option<Self> {
+        let (mut numbers, is_foreign) = (BTreeSet::new(), system.is_foreign());
+        // The bundled nodes are children. Other nodes that growler starts may have addresses in namespaces.
+        for endpoint in system.endpoints().iter().filter(|_| !matches!(system, System::Bundled(_))) {
+            let url = reqwest::Url::parse(&endpoint.url).ok().filter(|_| endpoint.is_loopback());
+            match url.and_then(|url| url.port_or_known_default()) {
+                None if is_foreign => return None,
+                port => numbers.extend(port),
+            }
+        }
+        Some(Self { numbers, is_foreign })
+    }
+
+    /// `None` if some of the nodes' work may be done by processes that cannot be identified.
+    pub(super) fn servers(&self, root: &Path, processes: &Processes) -> Option<BTreeSet<u32>> {
+        let mut servers = BTreeSet::new();
+        if self.numbers.is_empty() {
+            return Some(servers);
+        }
+        let proc = root.join("proc");
+        let sockets = sockets(&proc);
+        let listeners: Vec<&Socket> = sockets.iter().filter(|socket| socket.is_listening).collect();
+        let is_open = |port: &u16| listeners.iter().any(|listener| listener.local.1 == *port);
+        if self.is_foreign && !self.numbers.iter().all(is_open) {
+            return None;
+        }
+        let held: BTreeMap<u32, _> = processes.ids().map(|id| (id, socket_inodes(&proc, id))).collect();
+        let (ours, mut ports) = (processes.tree([processes.own_id]), self.numbers.clone());
+        loop {
+            for listener in listeners.iter().filter(|listener| ports.contains(&listener.local.1)) {
+                let mut owners = held.iter().filter(|(_, held)| held.contains(&listener.inode)).peekable();
+                // Another user's descriptors cannot be read.
+                owners.peek()?;
+                servers.extend(owners.map(|(id, _)| *id).filter(|id| !ours.contains(id)));
+            }
+            servers = processes.tree(servers);
+            // The descendants of growler's own ancestor may be anything.
+            if servers.contains(&processes.own_id) || servers.iter().any(|id| is_forwarder(&proc, *id)) {
+                return None;
+            }
+            let inodes: BTreeSet<&u64> = servers.iter().filter_map(|id| held.get(id)).flatten().collect();
+            let known = ports.len();
+            for socket in sockets.iter().filter(|s| inodes.contains(&s.inode) && !is_open(&s.local.1)) {
+                let (address, port) = socket.remote;
+                if !address.is_loopback() && address != socket.local.0 {
+                    return None;
+                }
+                ports.insert(port);
+            }
+            if ports.len() == known {
+                return Some(servers);
+            }
+        }
+    }
+}
+
+/// A TCP socket that listens or is connected.
+struct Socket {
+    local: (IpAddr, u16),
+    remote: (IpAddr, u16),
+    is_listening: bool,
+    inode: u64,
+}
+
+fn sockets(proc: &Path) -> Vec<Socket> {
+    let socket = |line: &str| {
+        let fields: Vec<&str> = line.split_ascii_whitespace().take(10).collect();
+        let [_, local, remote, state @ ("01" | "0A"), _, _, _, _, _, inode] = fields[..] else { return None };
+        let (local, remote, inode) = (address(local)?, address(remote)?, inode.parse().ok()?);
+        Some(Socket { local, remote, is_listening: state == "0A", inode })
+    };
+    let tables = ["net/tcp", "net/tcp6"].map(|name| fs::read_to_string(proc.join(name)).unwrap_or_default());
+    tables.iter().flat_map(|table| table.lines()).filter_map(socket).collect()
+}
+
+/// `0100007F:1F40`: the address in words of the machine's byte order, and the port.
+fn address(text: &str) -> Option<(IpAddr, u16)> {
+    let (words, port) = text.split_once(':')?;
+    let word = |at: usize| u32::from_str_radix(words.get(at..at + 8)?, 16).ok().map(u32::to_ne_bytes);
+    let bytes = (0..words.len()).step_by(8).map(word).collect::<Option<Vec<_>>>()?.concat();
+    let v4 = <[u8; 4]>::try_from(&bytes[..]).map(IpAddr::from);
+    let address = v4.or_else(|_| <[u8; 16]>::try_from(&bytes[..]).map(IpAddr::from)).ok()?;
+    Some((address.to_canonical(), u16::from_str_radix(port, 16).ok()?))
+}
+
+fn socket_inodes(proc: &Path, id: u32) -> BTreeSet<u64> {
+    let inode = |entry: fs::DirEntry| {
+        let target = fs::read_link(entry.path()).ok()?;
+        target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
+    };
+    fs::read_dir(proc.join(format!("{id}/fd"))).into_iter().flatten().flatten().filter_map(inode).collect()
+}
+
+fn is_forwarder(proc: &Path, id: u32) -> bool {
+    let name = fs::read(proc.join(format!("{id}/comm"))).unwrap_or_default();
+    FORWARDERS.iter().any(|forwarder| name.starts_with(forwarder.as_bytes()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+    use std::os::fd::OwnedFd;
+    use std::process::Command;
+
+    use super::super::processes::tests::machine;
+    use super::*;
+
+    const ANY: &str = "00000000:0000";
+
+    /// The servers of port 1, given each socket's owner, local port and remote address. Process 2 started us, 11 is our
+    /// child, 21 is that of 20, 40 is a forwarder, and the descriptors of 99 cannot be read.
+    fn servers(is_foreign: bool, sockets: &[(u32, u16, &str)]) -> Option<Vec<u32>> {
+        let line = |(inode, (_, port, remote)): (usize, &(u32, u16, &str))| {
+            let state = if *remote == ANY { "0A" } else { "01" };
+            format!("{inode}: 0100007F:{port:04X} {remote} {state} 0:0 0:0 0 0 0 {inode} 1\n")
+        };
+        let table: String = sockets.iter().enumerate().map(line).collect();
+        let parents = [(2, 1), (10, 2), (11, 10), (20, 1), (21, 20), (30, 1), (40, 1), (50, 1), (99, 1)];
+        let files = [("proc/net/tcp", &*table), ("proc/40/comm", "docker-proxy\n")];
+        let root = machine(&parents.map(|(id, parent)| [id, parent, 0, 0]), &files);
+        for (inode, (owner, ..)) in sockets.iter().enumerate().filter(|(_, socket)| socket.0 != 99) {
+            let descriptors = root.path().join(format!("proc/{owner}/fd"));
+            fs::create_dir_all(&descriptors).unwrap();
+            std::os::unix::fs::symlink(format!("socket:[{inode}]"), descriptors.join(inode.to_string()))
+                .unwrap();
+        }
+        let processes = Processes::read(&root.path().join("proc")).unwrap();
+        Some(
+            Ports { numbers: [1].into(), is_foreign }.servers(root.path(), &processes)?.into_iter().collect(),
+        )
+    }
+
+    #[test]
+    fn a_server_includes_its_children_and_what_it_connects_to_but_not_its_clients() {
+        let sockets = [
+            (20, 1, ANY),
+            (20, 1, "0A00000A:9000"),
+            (21, 700, "0000000000000000FFFF00000100007F:0002"),
+            (30, 2, ANY),
+            (50, 3, ANY),
+            (50, 701, "0100007F:0001"),
+        ];
+        assert_eq!(servers(true, &sockets), Some(vec![20, 21, 30]));
+        assert_eq!(servers(false, &[(11, 1, ANY), (11, 700, "0A00000A:0050")]), Some(vec![]));
+        assert_eq!(servers(false, &[]), Some(vec![]), "our node is down");
+    }
+
+    #[test]
+    fn nothing_is_found_if_a_part_of_the_server_is_unknown() {
+        for (why, sockets) in [
+            ("it is down", &[(20, 2, ANY)][..]),
+            ("another user's", &[(99, 1, ANY)]),
+            ("in a container", &[(40, 1, ANY)]),
+            ("our ancestor", &[(2, 1, ANY)]),
+            ("a tunnel", &[(20, 1, ANY), (20, 700, "0A00000A:0016")]),
+            ("a proxy for another user's", &[(20, 1, ANY), (20, 700, "0100007F:0002"), (99, 2, ANY)]),
+        ] {
+            assert_eq!(servers(true, sockets), None, "{why}");
+        }
+        assert_eq!(servers(false, &[(40, 1, ANY)]), None, "our node's command starts a container");
+    }
+
+    #[test]
+    fn the_owner_of_a_real_socket_is_found() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let mut child = Command::new("sleep").arg("600").stdin(OwnedFd::from(listener)).spawn().unwrap();
+        let held = socket_inodes(Path::new("/proc"), child.id());
+        let found = sockets(Path::new("/proc")).into_iter().find(|socket| held.contains(&socket.inode));
+        child.kill().and_then(|()| child.wait()).unwrap();
+        assert_eq!(
+            found.map(|socket| (socket.local, socket.is_listening)),
+            Some((([127, 0, 0, 1].into(), port), true))
+        );
+    }
+}
