@@ -16,23 +16,27 @@ use std::path::Path;
 pub use file::{Comparison, Options};
 pub use input::InputError;
 
+use crate::text::words::counted;
 use crate::verdict::Verdict;
 use file::{AnomalyStatus, GuaranteeStatus, Outcome, RowComparison, RowSide};
 use input::{Input, Row};
+
+/// A row in A and in B.
+type Pair<'r> = (Option<&'r Row>, Option<&'r Row>);
 
 /// Compares the baseline `a` with the candidate `b`.
 ///
 /// # Errors
 /// [`InputError`] when a side cannot be read, or the two are of different kinds.
 pub fn compare(a: &Path, b: &Path, options: &Options) -> Result<Comparison, InputError> {
-    let (a, b) = (Input::read(a)?, Input::read(b)?);
+    let (a, b) = (Input::read(a, true)?, Input::read(b, false)?);
     if a.kind != b.kind {
         return Err(InputError::Kinds(a.kind.with_article(), b.kind.with_article()));
     }
     let find = |input: &'_ Input, name: &str| input.rows.iter().position(|row| row.name == name);
     let kept = a.rows.iter().map(|row| (Some(row), find(&b, &row.name).map(|at| &b.rows[at])));
     let added = b.rows.iter().filter(|row| find(&a, &row.name).is_none()).map(|row| (None, Some(row)));
-    let pairs: Vec<(Option<&Row>, Option<&Row>)> = kept.chain(added).collect();
+    let pairs: Vec<Pair<'_>> = kept.chain(added).collect();
     let (figures, compared) = figures::compare(&pairs, options);
     let rows = pairs.iter().zip(figures).map(|(&(a, b), figures)| RowComparison {
         name: a.or(b).map(|row| row.name.clone()).unwrap_or_default(),
@@ -58,8 +62,7 @@ pub fn compare(a: &Path, b: &Path, options: &Options) -> Result<Comparison, Inpu
         notes: Vec::new(),
     };
     comparison.notes = comparison.method();
-    let (regressions, gaps) = (regressions(&comparison), gaps(&comparison, &pairs));
-    let doubts = doubts(&comparison);
+    let [regressions, doubts, gaps] = [regressions, doubts, gaps].map(|reasons| reasons(&comparison, &pairs));
     if !regressions.is_empty() {
         comparison.verdict = Verdict::Violation;
     } else if !doubts.is_empty() {
@@ -80,18 +83,20 @@ fn row_side(row: &Row) -> RowSide {
 }
 
 /// Why B is worse than A.
-fn regressions(comparison: &Comparison) -> Vec<String> {
+fn regressions(comparison: &Comparison, pairs: &[Pair<'_>]) -> Vec<String> {
     let broken = comparison.guarantees.iter().filter(|change| change.status == GuaranteeStatus::Regression);
     let mut reasons: Vec<String> = broken.map(|change| format!("guarantee {}", change.describe())).collect();
-    for row in comparison.rows.iter().filter(|row| row.workloads.is_none()) {
+    for (row, pair) in comparison.rows.iter().zip(pairs).filter(|(row, _)| row.workloads.is_none()) {
         let new = row.anomalies.iter().filter(|found| found.status == AnomalyStatus::New && !found.allowed);
         let mut found: Vec<String> = new.map(|anomaly| format!("new anomaly {}", anomaly.name)).collect();
+        let missed = anomalies::newly_missed(pair.0, pair.1);
+        found.extend(missed.iter().map(|objective| format!("newly missed objective {objective}")));
         let violates =
             |side: &Option<RowSide>| side.as_ref().and_then(|side| side.verdict) == Some(Verdict::Violation);
         if found.is_empty() && violates(&row.b) && !violates(&row.a) {
             found.push(format!("verdict {}", row.verdicts()));
         }
-        found.extend(summary(row, Outcome::Regression));
+        found.extend(summary(row, Outcome::Regression).map(|figures| figures + &competition(*pair)));
         reasons.extend(found.iter().map(|reason| comparison.in_row(row, reason)));
     }
     reasons
@@ -107,46 +112,76 @@ fn summary(row: &RowComparison, outcome: Outcome) -> Option<String> {
     })
 }
 
+/// A clause to append if B had a busier machine than A. It changes no outcome.
+fn competition((a, b): Pair<'_>) -> String {
+    let runs = |row: &Row| row.runs.iter().filter(|run| run.competition().is_some()).count();
+    match [a, b].map(|row| row.map_or(0, runs)) {
+        [a, b] if b > a => format!("; the machine was busy in {} of B and {a} of A", counted(b, "run")),
+        _ => String::new(),
+    }
+}
+
 /// Why B may be worse than A by more than the threshold, in the rows without a regressed figure.
-fn doubts(comparison: &Comparison) -> Vec<String> {
-    let doubt = |row: &RowComparison| {
-        let figures = summary(row, Outcome::Inconclusive)?;
+fn doubts(comparison: &Comparison, pairs: &[Pair<'_>]) -> Vec<String> {
+    let doubt = |(row, pair): (&RowComparison, &Pair<'_>)| {
+        let has_regressed = row.figures.iter().any(|figure| figure.outcome == Outcome::Regression);
+        let figures = summary(row, Outcome::Inconclusive).filter(|_| !has_regressed)?;
         let remedy = if row.figures.iter().any(|figure| figure.more_runs_could_decide == Some(true)) {
             "more runs could decide it"
         } else {
-            "more runs cannot decide it: the noise floor (--noise) alone keeps the interval too wide"
+            "more runs cannot decide it, but a lower --noise or fewer figures (--figure) might"
         };
-        Some(comparison.in_row(row, &format!("inconclusive: {figures}; {remedy}")))
+        Some(comparison.in_row(row, &format!("inconclusive: {figures}; {remedy}{}", competition(*pair))))
     };
-    let has_regressed = |row: &&RowComparison| row.figures.iter().any(|f| f.outcome == Outcome::Regression);
-    comparison.rows.iter().filter(|row| !has_regressed(row)).filter_map(doubt).collect()
+    comparison.rows.iter().zip(pairs).filter_map(doubt).collect()
 }
 
 /// Why B's lack of regressions shows too little: it lacks evidence that A has.
-fn gaps(comparison: &Comparison, pairs: &[(Option<&Row>, Option<&Row>)]) -> Vec<String> {
+fn gaps(comparison: &Comparison, pairs: &[Pair<'_>]) -> Vec<String> {
     let undecided = comparison.guarantees.iter().filter(|change| change.status == GuaranteeStatus::Undecided);
     let mut reasons: Vec<String> =
         undecided.map(|change| format!("guarantee {}", change.describe())).collect();
     for (row, pair) in comparison.rows.iter().zip(pairs) {
         let (a, Some(b)) = pair else { continue };
         let missing = b.runs.iter().filter(|run| run.is_missing).count();
+        let failing = b.runs.iter().filter(|run| run.failing.is_some()).count();
         let is_uncompared = row.figures.iter().all(|figure| figure.outcome == Outcome::NotComparable);
         let reason = if let Some([a, b]) = &row.workloads {
             format!("different workloads are not comparable: {a} in A, {b} in B")
         } else if missing > 0 {
             format!("{missing} of {} runs of B are unfinished or unreadable", b.runs.len())
+        } else if failing > 0 {
+            format!("many requests failed without a fault in {failing} of {} runs of B", b.runs.len())
         } else if a.is_some_and(Row::is_conclusive) && !b.is_conclusive() {
-            "no run of B was checked conclusively".to_owned()
+            format!("no run of B was checked conclusively{}", exclusion(&[*pair]))
         } else if is_uncompared && row.figures.iter().any(|figure| figure.a.is_some()) {
-            "none of A's figures could be compared".to_owned()
+            format!("none of A's figures could be compared{}", exclusion(&[*pair]))
         } else {
             continue;
         };
         reasons.push(comparison.in_row(row, &reason));
     }
-    let mut figures = comparison.rows.iter().flat_map(|row| &row.figures);
-    if figures.all(|figure| figure.outcome == Outcome::NotComparable) && reasons.is_empty() {
-        reasons.push("no figure could be compared".to_owned());
+    let figures = || comparison.rows.iter().flat_map(|row| &row.figures);
+    let compared = || figures().filter(|figure| figure.outcome != Outcome::NotComparable);
+    for name in comparison.options.figures.iter().map(ToString::to_string) {
+        let why = figures().filter(|figure| figure.name == name).find_map(|figure| figure.reason.as_ref());
+        if let Some(why) = why.filter(|_| compared().all(|figure| figure.name != name)) {
+            reasons.push(format!("--figure {name} could not be compared: {why}"));
+        }
+    }
+    if compared().next().is_none() && reasons.is_empty() {
+        reasons.push(format!("no figure could be compared{}", exclusion(pairs)));
     }
     reasons
+}
+
+/// A clause to append: why the first excluded run, of B if there is one, has no comparable figures.
+fn exclusion(pairs: &[Pair<'_>]) -> String {
+    let of = |letter: &str, row: Option<&Row>| {
+        row?.runs
+            .iter()
+            .find_map(|run| Some(format!("; {letter}, seed {}: {}", run.seed, run.excluded.as_ref()?)))
+    };
+    let of_b = pairs.iter().find_map(|(_, b)| of("B", *b));
+    of_b.or_else(|| pairs.iter().find_map(|(a, _)| of("A", *a))).unwrap_or_default()
 }

@@ -189,11 +189,112 @@ fn a_steady_worsening_is_never_green_and_unchanged_suites_mostly_are() {
 }
 
 #[test]
+fn the_size_of_a_suite_hides_no_steady_worsening_and_makes_none_up() {
+    let mut options = Options::default();
+    options.threshold = 0.2;
+    let names: Vec<String> = (0..20).map(|row| format!("row {row}")).collect();
+    let side = |first: [f64; 3]| {
+        let figures: Vec<String> = (0..50).map(|nth| format!("op{nth}.p50")).collect();
+        let run = |ms: f64| passed(&figures.iter().map(|name| (name.as_str(), ms * MS)).collect::<Vec<_>>());
+        let runs = |at| if at == 0 { first } else { [10.0; 3] }.map(run).to_vec();
+        suite(&names.iter().enumerate().map(|(at, name)| (name.as_str(), runs(at))).collect::<Vec<_>>())
+    };
+    let a = side([9.7, 10.0, 10.3]);
+    let found = compared_with(&a, &side([15.0, 15.5, 16.0]), &options);
+    assert_eq!((&found["compared"], &found["verdict"]), (&json!(1000), &json!("unknown")));
+    assert!(found["reasons"][0].as_str().unwrap().contains("+55 %, clearly worse in every run of B"));
+    for b in [[12.5; 3], [10.0, 15.5, 24.0]] {
+        assert_eq!(compared_with(&a, &side(b), &options)["verdict"], "pass", "{b:?}");
+    }
+    let mut machine = Machine(ChaCha8Rng::seed_from_u64(62));
+    let mut unchanged = || {
+        let drift = 0.07 * machine.normal();
+        let mut runs = || (0..3).map(|_| machine.run(drift, 1.0)).collect();
+        suite(&names.iter().map(|name| (name.as_str(), runs())).collect::<Vec<_>>())
+    };
+    let others =
+        (0..40).filter(|_| compared_with(&unchanged(), &unchanged(), &options)["verdict"] != "pass").count();
+    assert!(others <= 2, "{others} of 40");
+}
+
+#[test]
+fn two_runs_that_differ_hide_no_large_worsening() {
+    let runs = |ms: [f64; 2]| ms.map(|ms| passed(&[("p50", ms * MS)])).to_vec();
+    let found = one_row(runs([10.0, 30.0]), runs([300.0, 320.0]));
+    assert!(found["rows"][0]["figures"][0]["change"]["low"].as_f64() < Some(0.0), "{found}");
+    assert!(
+        found["verdict"] == "unknown" && found["reasons"].to_string().contains("runs could decide"),
+        "{found}"
+    );
+    assert_eq!(one_row(runs([10.0, 20.0]), runs([22.0, 25.0]))["verdict"], "pass");
+}
+
+#[test]
+fn a_named_figure_must_be_compared_and_a_gap_names_its_cause() {
+    let scarce = with(passed(&[("p50", MS), ("p99", MS)]), "performance/figures/p99/samples", json!(5));
+    let side = suite(&[("row", vec![scarce; 2])]);
+    for (name, why) in [("p99", "too few samples"), ("raed.p50", "not measured")] {
+        let mut options = Options::default();
+        options.figures = ["p50", name].map(|name| name.parse().unwrap()).to_vec();
+        let found = compared_with(&side, &side, &options);
+        let reason = format!("--figure {name} could not be compared: {why} in A and B");
+        assert_eq!((&found["verdict"], &found["reasons"]), (&json!("vacuous"), &json!([reason])));
+    }
+    let starved = vec![with(steady(), "performance/starved", json!("short of CPU"))];
+    assert_eq!(
+        one_row(starved.clone(), starved)["reasons"][0],
+        "no figure could be compared; B, seed 1: short of CPU"
+    );
+
+    let shard = suite(&[]);
+    write(&shard.path().join("suite.json"), &json!({"shard": {"index": 2, "count": 3}}));
+    let warnings = compare(side.path(), shard.path(), &Options::default()).unwrap().warnings();
+    assert!(warnings[0].starts_with("B is only shard 2/3"), "{warnings:?}");
+}
+
+#[test]
+fn failures_that_make_a_run_vacuous_count_against_the_candidate_only() {
+    let healthy = |ms: f64| passed(&[("p50", ms * MS), ("availability", 1.0)]);
+    let failed = json!({"requests": 1000, "failed": 600, "error": "http-500", "with_error": 600});
+    let failing = with(passed(&[("p50", f64::INFINITY), ("availability", 0.4)]), "failed_requests", failed);
+    let failing = with(failing, "verdict", json!("vacuous"));
+    let once = vec![healthy(10.0), failing.clone(), healthy(10.0)];
+    for (a, b, verdict, reason) in [
+        (vec![healthy(10.0); 3], vec![failing.clone(); 3], "violation", "p50 10.0 ms → ∞ in every run of B"),
+        (vec![healthy(10.0); 3], once.clone(), "vacuous", "many requests failed without a fault in 1 of 3"),
+        (vec![failing.clone(); 3], vec![failing; 3], "vacuous", "in 3 of 3 runs of B"),
+        (once, vec![healthy(30.0); 3], "violation", "p50 10.0 ms → 30.0 ms"),
+    ] {
+        let found = one_row(a, b);
+        assert!(
+            found["verdict"] == verdict && found["reasons"][0].as_str().unwrap().contains(reason),
+            "{found}"
+        );
+    }
+}
+
+#[test]
+fn a_regression_on_a_busier_machine_says_so() {
+    let (a, b) = (suite(&[("row", vec![steady()])]), suite(&[("row", vec![passed(&[("p50", 90.0 * MS)])])]));
+    for (start_ns, is_said) in [(150, true), (10, false)] {
+        let timings = json!({"phases": [{"name": "main", "start_ns": 100, "end_ns": 200}]});
+        let cpu = json!({"busy": [{"start_ns": start_ns, "end_ns": start_ns + 20, "taken_ns": 10}]});
+        write(&b.path().join("0-1/test.json"), &json!({"timings": timings, "outside_cpu": cpu}));
+        let found = compared(&a, &b);
+        let said = found["reasons"][0].as_str().unwrap().ends_with("busy in 1 run of B and 0 of A");
+        assert_eq!((&found["verdict"], said), (&json!("violation"), is_said), "{found}");
+    }
+}
+
+#[test]
 fn a_percentile_that_becomes_infinite_in_every_run_is_a_regression() {
     let never = with(steady(), "performance/figures/p50/value", Value::Null);
     let (good, bad) = (vec![steady(); 3], vec![never.clone(); 3]);
     let mixed = vec![never.clone(), steady(), never];
-    assert!(one_row(good.clone(), mixed.clone()).to_string().contains("too many unserved requests in B"));
+    assert!(
+        one_row(good.clone(), mixed[1..].to_vec()).to_string().contains("too many unserved requests in B")
+    );
+    assert!(one_row(good.clone(), mixed.clone()).to_string().contains("10.0 ms → ∞ in most runs of B"));
     let surged = |runs: &[Value]| {
         runs.iter().map(|run| with(run.clone(), "performance/faults_ns", json!(1))).collect()
     };
@@ -203,7 +304,9 @@ fn a_percentile_that_becomes_infinite_in_every_run_is_a_regression() {
         (surged(&good), surged(&bad), "violation", "regression"),
         (surged(&good[..1]), surged(&bad[..1]), "unknown", "inconclusive"),
         (bad.clone(), good.clone(), "pass", "improvement"),
-        (good.clone(), mixed.clone(), "vacuous", "not-comparable"),
+        (good.clone(), mixed.clone(), "unknown", "inconclusive"),
+        (surged(&good), surged(&mixed), "vacuous", "not-comparable"),
+        (good.clone(), mixed[1..].to_vec(), "vacuous", "not-comparable"),
         (mixed, bad.clone(), "vacuous", "not-comparable"),
     ] {
         let found = one_row(a, b);
@@ -311,6 +414,17 @@ fn one_instance_makes_an_anomaly_new() {
         (&allowed["verdict"], &allowed["rows"][0]["anomalies"][0]["status"]),
         (&json!("pass"), &json!("new"))
     );
+}
+
+#[test]
+fn a_known_miss_hides_no_newly_missed_objective() {
+    let missed = |objectives: &[&str]| {
+        let miss = |text: &&str| json!({"objective": text, "status": "missed", "explanation": ""});
+        vec![with(violated("slo-missed"), "objectives", objectives.iter().map(miss).collect())]
+    };
+    let (one, both) = (missed(&["p50<1ms"]), missed(&["p50<1ms", "max<1s"]));
+    assert_eq!(one_row(one.clone(), both.clone())["reasons"], json!(["row: newly missed objective max<1s"]));
+    assert_eq!(one_row(both, one)["verdict"], "pass");
 }
 
 #[test]

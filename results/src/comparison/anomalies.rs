@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::anomaly::SLO_MISSED;
+
 use super::file::{AnomalyChange, AnomalyStatus, GuaranteeChange, GuaranteeStatus};
 use super::input::{AnomalySummary, Row, Run};
 use crate::audit::{Answer, Asked};
@@ -38,6 +40,15 @@ pub(super) fn compare(a: Option<&Row>, b: Option<&Row>) -> Vec<AnomalyChange> {
 fn instances<'r>(row: Option<&'r Row>, name: &str) -> Vec<(&'r Run, &'r AnomalySummary)> {
     let runs = row.into_iter().flat_map(|row| &row.runs);
     runs.filter_map(|run| Some((run, run.anomalies.get(name)?))).collect()
+}
+
+/// The objectives that only B misses, if A's miss of another one keeps their anomaly from being new.
+pub(super) fn newly_missed<'r>(a: Option<&Row>, b: Option<&'r Row>) -> BTreeSet<&'r String> {
+    let known = instances(a, SLO_MISSED);
+    let failed =
+        instances(b, SLO_MISSED).into_iter().filter(|(_, found)| !known.is_empty() && !found.allowed);
+    let missed = failed.flat_map(|(run, _)| &run.missed);
+    missed.filter(|objective| known.iter().all(|(run, _)| !run.missed.contains(objective))).collect()
 }
 
 /// The guarantees whose results differ.

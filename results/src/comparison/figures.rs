@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::file::{Change, FigureChange, Options, Outcome, Rule};
 use super::input::Row;
 use super::interval::{Difference, Sample, mean};
-use crate::analysis::performance::{Figure, Measurement, Metric, Performance, Scope, Unit};
+use crate::analysis::performance::{Figure, Metric, Performance, Scope, Unit};
 
 /// Shorter recoveries count as this long, ns: they depend on when a probe happened to be sent.
 pub(super) const RECOVERY_MIN: f64 = 250e6;
@@ -13,8 +13,8 @@ pub(super) const RECOVERY_MIN: f64 = 250e6;
 /// Limits the ends of an interval to a factor of about a million, so that they stay finite.
 const LOG_MAX: f64 = 14.0;
 
-/// Under faults, the share of unserved requests varies so much that fewer runs often cross a percentile by chance.
-const RUNS_UNDER_FAULTS: usize = 3;
+/// With fewer runs on a side, all of B's are often worse than all of A's by chance.
+const RUNS_MIN: usize = 3;
 
 /// The figures of each pair of rows, and the number of those that have an interval.
 pub(super) fn compare(
@@ -107,12 +107,20 @@ fn has_other_faults(a: &Values, b: &Values) -> bool {
 struct Values {
     seeds: Vec<u64>,
     sample: Sample,
-    /// The same runs' values as they were measured.
-    measured: Vec<Measurement>,
-    /// Whether a time is infinite or a rate is zero, if all runs agree on that and some have enough samples.
-    unbounded: Option<bool>,
+    /// The number of requests behind each of the same runs' values.
+    requests: Vec<u64>,
+    /// In how many runs a time is infinite or a rate is zero, if some have enough samples.
+    unbounded: Option<Frequency>,
     /// Why they cannot be compared.
     problem: Option<&'static str>,
+}
+
+#[derive(Clone, Copy, PartialEq, PartialOrd)]
+enum Frequency {
+    Never,
+    Sometimes,
+    Mostly,
+    Always,
 }
 
 impl Values {
@@ -126,15 +134,16 @@ impl Values {
             })
         };
         let enough = figure.metric.min_samples();
-        let runs: BTreeMap<u64, f64> =
-            row.measured().filter_map(|(seed, run)| Some((seed, value(run, enough)?))).collect();
+        let of_run =
+            |(seed, run): (u64, &Performance)| Some((seed, (value(run, enough)?, run.get(figure)?.samples)));
+        let runs: BTreeMap<u64, (f64, u64)> = row.measured().filter_map(of_run).collect();
         let problem = if row.measured().next().is_none() {
             Some("no comparable run")
         } else if row.measured().all(|(_, run)| run.get(figure).is_none()) {
             Some("not measured")
         } else if runs.is_empty() {
             Some("too few samples")
-        } else if runs.values().all(|value| value.is_finite()) {
+        } else if runs.values().all(|(value, _)| value.is_finite()) {
             None
         } else if figure.metric == Metric::Recovery {
             Some("no recovery")
@@ -143,18 +152,28 @@ impl Values {
             Some("too many unserved requests")
         };
         let slices = row.slices.iter().filter_map(|slice| value(slice, 1)).filter(|value| value.is_finite());
-        let sample = Sample { runs: runs.values().copied().collect(), slices: slices.collect() };
-        let measured = row.measured().filter_map(|(_, run)| run.get(figure));
-        let measured = measured.filter(|measurement| measurement.samples >= enough).collect();
+        let (values, requests) = runs.values().copied().unzip();
+        let sample = Sample { runs: values, slices: slices.collect() };
         let all = row.measured().filter_map(|(_, run)| value(run, 0));
-        let kinds: BTreeSet<bool> = all.map(|value| worse(figure.metric) * value == f64::INFINITY).collect();
-        let unbounded = kinds.first().copied().filter(|_| kinds.len() == 1 && !runs.is_empty());
-        Self { seeds: runs.into_keys().collect(), sample, measured, unbounded, problem }
+        let (worst, rest): (Vec<_>, Vec<_>) =
+            all.partition(|value| worse(figure.metric) * value == f64::INFINITY);
+        let unbounded = (!runs.is_empty()).then_some(match (worst.len(), rest.len()) {
+            (0, _) => Frequency::Never,
+            (_, 0) => Frequency::Always,
+            (worst, rest) if worst > rest => Frequency::Mostly,
+            _ => Frequency::Sometimes,
+        });
+        Self { seeds: runs.into_keys().collect(), sample, requests, unbounded, problem }
+    }
+
+    /// Each run's value and number of requests.
+    fn runs(&self) -> impl Iterator<Item = (f64, u64)> {
+        self.sample.runs.iter().copied().zip(self.requests.iter().copied())
     }
 
     fn mean(&self, unit: Unit) -> Option<f64> {
-        let mean =
-            (self.problem.is_none() || self.unbounded == Some(true)).then(|| mean(&self.sample.runs))?;
+        let mean = (self.problem.is_none() || self.unbounded >= Some(Frequency::Mostly))
+            .then(|| mean(&self.sample.runs))?;
         Some(if unit == Unit::Share { mean } else { mean.exp() })
     }
 }
@@ -177,52 +196,74 @@ impl Estimate {
             is_headline: self.is_headline,
         };
         match (&self.difference, self.unbounded_outcome()) {
-            (_, Some(outcome)) => {
-                (figure.outcome, figure.rule) = (outcome, Some(Rule::Unbounded));
+            (_, Some((outcome, rule))) => {
+                (figure.outcome, figure.rule) = (outcome, Some(rule));
                 figure.more_runs_could_decide = (outcome == Outcome::Inconclusive).then_some(true);
             }
             (Ok(difference), None) => {
                 assess(&mut figure, difference, metric, compared, options);
-                if figure.outcome != Outcome::Regression
-                    && self.drops_in_every_run(difference, compared, options)
-                {
-                    (figure.outcome, figure.rule) = (Outcome::Regression, Some(Rule::EveryRun));
-                    figure.more_runs_could_decide = None;
+                // Outcomes are ordered from the worst.
+                let steady = self.steady_outcome(difference, compared, options);
+                if let Some(outcome) = steady.filter(|outcome| *outcome < figure.outcome) {
+                    (figure.outcome, figure.rule) = (outcome, Some(Rule::EveryRun));
                 }
+                let excess = worse(metric) * (difference.estimate - limit(metric, options));
+                figure.more_runs_could_decide = (figure.outcome == Outcome::Inconclusive)
+                    .then(|| excess > difference.least_margin(compared));
             }
             (Err(why), None) => figure.reason = Some(why.clone()),
         }
         figure
     }
 
-    /// The outcome if one side always has the worst possible value, and the other never.
-    fn unbounded_outcome(&self) -> Option<Outcome> {
+    /// The outcome if one side has the worst possible value in all or most runs, and the other in none.
+    fn unbounded_outcome(&self) -> Option<(Outcome, Rule)> {
+        use Frequency::{Always, Mostly, Never};
         let (a, b) = (&self.a, &self.b);
-        let is_chance = self.under_faults && a.seeds.len().min(b.seeds.len()) < RUNS_UNDER_FAULTS;
+        // Under faults, the share of unserved requests varies with the node that happens to lead.
+        let is_chance = self.under_faults && a.seeds.len().min(b.seeds.len()) < RUNS_MIN;
         match (a.unbounded?, b.unbounded?) {
             _ if self.under_faults && has_other_faults(a, b) => None,
-            (false, true) if is_chance => Some(Outcome::Inconclusive),
-            (false, true) => Some(Outcome::Regression),
-            (true, false) if !is_chance => Some(Outcome::Improvement),
+            (Never, Always) if is_chance => Some((Outcome::Inconclusive, Rule::Unbounded)),
+            (Never, Always) => Some((Outcome::Regression, Rule::Unbounded)),
+            (Never, Mostly) if !self.under_faults => Some((Outcome::Inconclusive, Rule::MostlyUnbounded)),
+            (Always, Never) if !is_chance => Some((Outcome::Improvement, Rule::Unbounded)),
             _ => None,
         }
     }
 
-    /// Whether even B's best availability is clearly below A's worst. Failures come in bursts, so runs that all lose
-    /// requests can differ so much that their interval contains zero.
-    fn drops_in_every_run(&self, difference: &Difference, compared: usize, options: &Options) -> bool {
-        let by_value = |x: &&Measurement, y: &&Measurement| x.value.total_cmp(&y.value);
-        let (Metric::Availability, Some(a), Some(b)) = (
-            self.figure.metric,
-            self.a.measured.iter().min_by(by_value),
-            self.b.measured.iter().max_by(by_value),
-        ) else {
-            return false;
-        };
-        let binomial = |run: &Measurement| run.value * (1.0 - run.value) / run.samples as f64;
+    /// The outcome if even B's best run is clearly worse than A's worst. The interval can be too wide to show that: after
+    /// failures, which come in bursts, for two runs that differ, and among the many figures of a large suite.
+    fn steady_outcome(&self, difference: &Difference, compared: usize, options: &Options) -> Option<Outcome> {
+        let metric = self.figure.metric;
+        let by_badness =
+            |x: &(f64, u64), y: &(f64, u64)| (worse(metric) * x.0).total_cmp(&(worse(metric) * y.0));
+        let (a, b) = (self.a.runs().max_by(by_badness)?, self.b.runs().min_by(by_badness)?);
+        let is_availability = metric == Metric::Availability;
+        let binomial = |(share, requests): (f64, u64)| share * (1.0 - share) / requests as f64;
+        let variance = if is_availability { binomial(a) + binomial(b) } else { 0.0 };
         let runs = [self.a.seeds.len(), self.b.seeds.len()];
-        let margin = difference.margin_without_spread(runs, binomial(a) + binomial(b), compared);
-        a.value - b.value > margin.max(options.availability_threshold)
+        let is_clear = |figures| {
+            let margin = difference.margin_without_spread(runs, variance, figures);
+            worse(metric) * (b.0 - a.0) > margin.max(worse(metric) * limit(metric, options))
+        };
+        if is_availability && is_clear(compared) {
+            return Some(Outcome::Regression);
+        }
+        let is_steady = match runs {
+            _ if runs.iter().all(|runs| *runs >= RUNS_MIN) => is_clear(1),
+            [1, 1] => false,
+            _ => !self.under_faults && is_clear(compared),
+        };
+        is_steady.then_some(Outcome::Inconclusive)
+    }
+}
+
+/// The threshold as a difference of transformed values.
+fn limit(metric: Metric, options: &Options) -> f64 {
+    match metric.unit() {
+        Unit::Share => worse(metric) * options.availability_threshold,
+        _ => (worse(metric) * options.threshold).max(-1.0).ln_1p(),
     }
 }
 
@@ -243,13 +284,12 @@ fn assess(
     let relative = |x: f64| if is_share { x.clamp(-1.0, 1.0) } else { x.clamp(-LOG_MAX, LOG_MAX).exp_m1() };
     let threshold = if is_share { options.availability_threshold } else { options.threshold };
     let worse = worse(metric);
-    let limit = if is_share { worse * threshold } else { (worse * threshold).max(-1.0).ln_1p() };
     let margin = difference.margin(compared);
     let change = Change {
         estimate: relative(difference.estimate),
         low: relative(difference.estimate - margin),
         high: relative(difference.estimate + margin),
-        detectable: relative(limit + worse * difference.detectable(compared)),
+        detectable: relative(limit(metric, options) + worse * difference.detectable(compared)),
         basis: difference.basis,
     };
     let (low, high) = (worse * change.low, worse * change.high);
@@ -262,6 +302,4 @@ fn assess(
         (_, most) if most < 0.0 => Outcome::Better,
         _ => Outcome::NoClearChange,
     };
-    figure.more_runs_could_decide = (figure.outcome == Outcome::Inconclusive)
-        .then(|| worse * (difference.estimate - limit) > difference.least_margin(compared));
 }

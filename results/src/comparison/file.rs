@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use crate::analysis::performance::{Figure, Unit};
 use crate::audit::Answer;
+use crate::suite::Shard;
 use crate::verdict::Verdict;
 
 /// The differences between a baseline A and a candidate B.
@@ -93,6 +94,9 @@ pub(super) struct Side {
     pub(super) started: String,
     /// Its own verdict. Null if it did not finish.
     pub(super) verdict: Option<Verdict>,
+    /// Present if it is only one shard of a suite.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) shard: Option<Shard>,
 }
 
 /// The identities of the builds of growler that made each side's runs.
@@ -241,7 +245,7 @@ pub(super) struct FigureChange {
 
 /// The whole interval lies past the threshold (`regression`, `improvement`) or past zero (`worse`, `better`), or it
 /// contains zero (`no-clear-change`). `inconclusive`: as `worse`, but the estimate lies past the threshold.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Outcome {
@@ -254,13 +258,14 @@ pub(super) enum Outcome {
     NotComparable,
 }
 
-/// `unbounded`: in every run of one side and in none of the other, a time is infinite or a rate is zero. `every-run`:
-/// availability is clearly lower in every run of B than in any of A.
+/// `unbounded`: in every run of one side and in none of the other, a time is infinite or a rate is zero.
+/// `mostly-unbounded`: the same in most runs of B. `every-run`: B's best run is clearly worse than A's worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Rule {
     Unbounded,
+    MostlyUnbounded,
     EveryRun,
 }
 

@@ -10,6 +10,7 @@ use crate::files::contents::{ReportError, results_of};
 use crate::files::run::{RunError, RunFolder, read_json, real};
 use crate::files::test_file::TestFile;
 use crate::suite::{self, SuiteFile};
+use crate::verdict::figures::Status;
 use crate::verdict::{Results, Verdict};
 
 /// The number of slices for a row that has only one run.
@@ -77,10 +78,14 @@ pub(super) struct Run {
     /// Whether the run shows that an anomaly is absent.
     pub(super) is_conclusive: bool,
     pub(super) anomalies: BTreeMap<String, AnomalySummary>,
+    /// The objectives that it missed.
+    pub(super) missed: Vec<String>,
     /// Its figures, if they are comparable.
     pub(super) performance: Option<Performance>,
     /// Why they are not.
     pub(super) excluded: Option<String>,
+    /// Why it is vacuous, if many of its requests failed. It then keeps its figures, which show the failures.
+    pub(super) failing: Option<String>,
 }
 
 /// The anomalies of one name in a run.
@@ -91,7 +96,22 @@ pub(super) struct AnomalySummary {
 
 impl Input {
     /// Reads a directory, `<out>/latest`, or the directory of a file.
-    pub(super) fn read(path: &Path) -> Result<Self, InputError> {
+    pub(super) fn read(path: &Path, is_baseline: bool) -> Result<Self, InputError> {
+        let mut input = Self::of_path(path)?;
+        for row in &mut input.rows {
+            // Failures in the baseline would hide a regression.
+            for run in row.runs.iter_mut().filter(|run| is_baseline && run.failing.is_some()) {
+                (run.performance, run.excluded) = (None, run.failing.take());
+            }
+            let mut measured = row.runs.iter_mut().filter(|run| run.performance.is_some());
+            if let (Some(only), None) = (measured.next(), measured.next()) {
+                row.slices = only.slices();
+            }
+        }
+        Ok(input)
+    }
+
+    fn of_path(path: &Path) -> Result<Self, InputError> {
         let named = real(path);
         let directory = if named.is_file() { real(named.parent().unwrap_or(&named)) } else { named };
         if let Some(suite) = read_json::<SuiteFile>(&directory.join("suite.json"))? {
@@ -109,6 +129,7 @@ impl Input {
             name: test.name.clone(),
             started: test.timings.started.clone(),
             verdict: results.as_ref().map(|results| results.verdict),
+            shard: None,
         };
         let run = match results {
             Some(results) => Run::new(&folder, test, results, false),
@@ -125,6 +146,7 @@ impl Input {
             name: audit.as_ref().map_or(suite.name, |audit| audit.target.clone()),
             started: suite.started,
             verdict: audit.as_ref().map(|audit| audit.verdict).or(suite.verdict),
+            shard: suite.shard,
         };
         let row = |row: suite::Row| {
             let runs = row.runs.iter().map(|run| Run::of_suite(directory, run)).collect();
@@ -141,13 +163,8 @@ impl Input {
 }
 
 impl Row {
-    fn new(name: String, verdict: Option<Verdict>, mut runs: Vec<Run>) -> Self {
-        let mut measured = runs.iter_mut().filter(|run| run.performance.is_some());
-        let slices = match (measured.next(), measured.next()) {
-            (Some(only), None) => only.slices(),
-            _ => Vec::new(),
-        };
-        Self { name, verdict, runs, slices }
+    fn new(name: String, verdict: Option<Verdict>, runs: Vec<Run>) -> Self {
+        Self { name, verdict, runs, slices: Vec::new() }
     }
 
     pub(super) fn is_conclusive(&self) -> bool {
@@ -213,11 +230,17 @@ impl Run {
             });
         }
         let incomplete = INCOMPLETE.into_iter().find(|verdict| results.applies(*verdict));
-        let figures = match incomplete {
+        let failing = results.failed_requests.as_ref().filter(|_| results.applies(Verdict::Vacuous));
+        let failing = failing.map(|failed| format!("{} ({failed})", Verdict::Vacuous));
+        let excludes = |verdict: &Verdict| {
+            results.applies(*verdict) && (*verdict != Verdict::Vacuous || failing.is_none())
+        };
+        let figures = match INCOMPLETE.into_iter().find(excludes) {
             Some(verdict) if verdict == results.verdict => Err(explain(verdict, &results.reasons)),
             Some(outranked) => Err(explain(outranked, &[])),
             None => figures(folder, results.performance.take()),
         };
+        let missed = results.objectives.iter().filter(|evaluation| evaluation.status == Status::Missed);
         Self {
             seed: test.seed,
             directory: Some(folder.path().to_owned()),
@@ -225,8 +248,10 @@ impl Run {
             is_missing: results.applies(Verdict::Interrupted),
             is_conclusive: incomplete.is_none() && !results.applies(Verdict::Unknown),
             anomalies,
+            missed: missed.map(|evaluation| evaluation.objective.clone()).collect(),
             excluded: figures.as_ref().err().cloned(),
             performance: figures.ok(),
+            failing,
         }
     }
 
@@ -244,8 +269,14 @@ impl Run {
     pub(super) fn notes(&self) -> Vec<String> {
         let excluded = self.excluded.iter().map(|why| format!("not comparable: {why}"));
         let notes = self.performance.iter().flat_map(|figures| figures.notes.clone());
-        let busy = self.test.as_ref().and_then(|test| BusyTime::of(test).describe());
-        excluded.chain(notes).chain(busy).map(|note| format!("seed {}: {note}", self.seed)).collect()
+        let all = excluded.chain(self.failing.clone()).chain(notes).chain(self.competition());
+        all.map(|note| format!("seed {}: {note}", self.seed)).collect()
+    }
+
+    /// What other processes took, if that affected the main phase.
+    pub(super) fn competition(&self) -> Option<String> {
+        let test = self.test.as_ref()?;
+        Some(BusyTime::of(test)).filter(|busy| busy.affects_main_phase(test))?.describe()
     }
 }
 

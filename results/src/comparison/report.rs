@@ -114,7 +114,8 @@ impl FigureChange {
         match self.rule {
             None => format!("{name} {a} → {b}, {change} ({interval})"),
             Some(Rule::Unbounded) => format!("{name} {a} → {b} in every run of B"),
-            Some(Rule::EveryRun) => format!("{name} {a} → {b}, {change}, clearly lower in every run of B"),
+            Some(Rule::MostlyUnbounded) => format!("{name} {a} → {b} in most runs of B"),
+            Some(Rule::EveryRun) => format!("{name} {a} → {b}, {change}, clearly worse in every run of B"),
         }
     }
 
@@ -292,7 +293,7 @@ impl Comparison {
         notes
     }
 
-    /// The builds and settings that differ, and whether both sides are the same directory.
+    /// The builds and settings that differ, and whether a side is a shard or both are the same directory.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let same = (self.a.path == self.b.path).then(|| "A and B are the same directory".to_owned());
@@ -309,7 +310,13 @@ impl Comparison {
             let [a, b] = [&builds.a, &builds.b].map(|all| join_and(all, "and"));
             format!("A and B come from different builds of growler: {a} in A, {b} in B")
         });
-        same.into_iter().chain(builds).chain(settings).collect()
+        let shards = [("A", &self.a), ("B", &self.b)].into_iter().filter_map(|(letter, side)| {
+            Some(format!(
+                "{letter} is only shard {} of its suite; `growler merge` gives the whole",
+                side.shard?
+            ))
+        });
+        same.into_iter().chain(shards).chain(builds).chain(settings).collect()
     }
 
     /// The text that follows the verdict. Unless `all`, it leaves out minor figures that are not worse.
