@@ -57,6 +57,8 @@ fn usual_spellings_and_long_runs_are_accepted() {
     // These need combining marks, which are neither letters nor digits.
     let cluster = "[vars]\n'ชื่อ' = 'a'\n[nodes.'केन्द्र']\nports = ['client']\nrun = \"echo {{ vars['ชื่อ'] }}\"";
     fs::write(home.path().join("c.toml"), cluster).unwrap();
+    fs::write(home.path().join("dot.toml"), cluster.replace("['ชื่อ']", ".ชื่อ")).unwrap();
+    expect(home.path(), "test --dry-run --cluster dot.toml", 254, &["write vars['ชื่อ']"]);
     for (options, said) in [
         ("--plan at-once.json", "1 × kill"),
         ("--plan mixed.json", "1 × pause"),

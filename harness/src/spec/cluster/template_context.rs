@@ -116,7 +116,9 @@ impl Variables {
         environment().render_str(template, Value::from(Serde(self))).map_err(|e| {
             let known: Vec<&str> = self.own.address.keys().map(String::as_str).collect();
             let ports = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
-            let names = Vec::from_iter(self.vars.texts().into_keys()).join(", ");
+            let written =
+                |name: String| if name.is_ascii() { name } else { format!("{name} (write vars['{name}'])") };
+            let names = Vec::from_iter(self.vars.texts().into_keys().map(written)).join(", ");
             let vars = if names.is_empty() { names } else { format!("; [vars] has: {names}") };
             anyhow!("`{template}`: {}; the node {} has the ports: {ports}{vars}", e.kind(), self.own.node)
         })
