@@ -4,7 +4,8 @@
     tools/gate/incidents.py GROWLER
 
 The incidents are a dead endpoint of three, during which data is lost; denied writes; heavy throttling; a persistent bug;
-and a full disk. Each must give one firing and one resolution, and nothing else may raise an alarm. Exits with 1 otherwise.
+and a full disk. Each must give one firing and one resolution, and nothing else may raise an alarm. A firing may be
+sent again only with a finding of a new type. Exits with 1 otherwise.
 Needs user namespaces, for a small file system of its own.
 """
 
@@ -19,6 +20,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import traceback
 from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -94,6 +96,11 @@ class Endpoint(ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
+    def handle_error(self, request: object, client_address: object) -> None:
+        # The watch hangs up on probes that it no longer needs.
+        if not isinstance(sys.exception(), ConnectionError):
+            traceback.print_exc()
+
     def die(self) -> None:
         self.is_dead = True
         self.shutdown()
@@ -150,17 +157,20 @@ class Watch:
         before = len(self.verdicts())
         self.until("two passing windows", lambda: self.verdicts()[before:][-2:] == ["pass", "pass"])
 
-    def report(self, name: str, keys: list[str]) -> bool:
+    def report(self, name: str, keys: list[str], cause: str = "") -> bool:
         """Waits for the recovery, and compares the alarms with one firing and one resolution of each key."""
         for key in keys:
             self.await_alarm(key, "resolved")
         self.await_passes()
         alarms = self.alarms()
         self.reported += len(alarms)
-        # An alarm that is firing is sent again when it has news, such as another anomaly's name.
         changes = [one for one in alarms if one["status"] == "resolved" or one["repeat"] == 0]
         expected = sorted((key, status) for key in keys for status in ("firing", "resolved"))
-        is_met = sorted((one["key"], one["status"]) for one in changes) == expected and len(alarms) <= len(changes) + 3
+        findings = [one for one in alarms if one["status"] == "firing" and one["anomaly"]]
+        is_met = sorted((one["key"], one["status"]) for one in changes) == expected
+        is_met &= all(one in changes or one in findings for one in alarms)
+        is_met &= len({one["type"] for one in findings}) == len(findings)
+        is_met &= any(cause in one["explanation"] for one in alarms) or not keys
         seen = ", ".join(f"{one['key']} {one['status']} ({one['type']})" for one in changes)
         print(f"{'ok  ' if is_met else 'MISS'} {name}: {seen}; {len(alarms) - len(changes)} updates", flush=True)
         return is_met
@@ -174,15 +184,15 @@ def dead_endpoint(watch: Watch, endpoint: Endpoint) -> bool:
     endpoint.store.lose_carried_key()
     watch.await_alarm("violation", "firing")
     Endpoint(endpoint.store, endpoint.server_port)
-    return watch.report("a dead endpoint of three, and data lost meanwhile", [key, "violation"])
+    return watch.report("a dead endpoint of three, and data lost meanwhile", [key, "violation"], "carried-")
 
 
-def defective_store(watch: Watch, store: Store, name: str, defect: Defect, key: str) -> bool:
+def defective_store(watch: Watch, store: Store, name: str, defect: Defect, key: str, cause: str = "") -> bool:
     store.defect = defect
     watch.await_alarm(key, "firing")
     watch.persist()
     store.defect = None
-    return watch.report(name, [key])
+    return watch.report(name, [key], cause)
 
 
 def full_disk(watch: Watch, disk: Path) -> bool:
@@ -196,13 +206,13 @@ def full_disk(watch: Watch, disk: Path) -> bool:
     watch.until("window firing", lambda: fill() or any(one["key"] == "window" for one in watch.alarms()))
     wait_for(fill, 12)
     (disk / "filler").unlink()
-    return watch.report("a full disk", ["window"])
+    return watch.report("a full disk", ["window"], "No space left")
 
 
-def incidents(growler: str, store: Store, root: Path) -> bool:
+def incidents(growler: str, seed: int, store: Store, root: Path) -> bool:
     endpoints = [Endpoint(store) for _ in range(3)]
     (root / "alarms").touch()
-    command = [growler, "watch", "--window", "4s", "--rate", "40", "--seed", "1", "--no-metrics", "--out", "disk/runs"]
+    command = [growler, "watch", "--window", "4s", "--rate", "40", "--seed", str(seed), "--no-metrics", "--out", "disk/runs"]
     command += ["--min-sensitivity", "0", "--on-alarm", "cat >> alarms", "--on-resolve", "cat >> alarms"]
     command += [word for endpoint in endpoints for word in ("--endpoint", endpoint.url)]
     with contextlib.chdir(root), started(command, root / "log", root) as process:
@@ -211,8 +221,8 @@ def incidents(growler: str, store: Store, root: Path) -> bool:
             results = [
                 watch.report("a healthy start", []),
                 dead_endpoint(watch, endpoints[0]),
-                defective_store(watch, store, "denied writes", deny_writes, "outage"),
-                defective_store(watch, store, "heavy throttling", throttle, "outage"),
+                defective_store(watch, store, "denied writes", deny_writes, "outage", "AccessDeniedException"),
+                defective_store(watch, store, "heavy throttling", throttle, "outage", "ThrottlingException"),
                 defective_store(watch, store, "a persistent bug", miss_items, "violation"),
                 full_disk(watch, root / "disk"),
             ]
@@ -229,10 +239,11 @@ def incidents(growler: str, store: Store, root: Path) -> bool:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("growler", type=os.path.abspath)
+    parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--in-namespace", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if not options.in_namespace:
-        again = [sys.executable, __file__, options.growler, "--in-namespace"]
+        again = [sys.executable, __file__, *sys.argv[1:], "--in-namespace"]
         os.execvp("unshare", ["unshare", "--user", "--map-root-user", "--mount", *again])
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
@@ -246,7 +257,7 @@ def main() -> None:
         stack.enter_context(started([options.growler, "store", "--nodes", "1", "--port", str(port)], log, root))
         if not wait_for(lambda: f"http://127.0.0.1:{port}" in log.read_text(), PATIENCE):
             sys.exit(f"the store did not start:\n{log.read_text()}")
-        sys.exit(0 if incidents(options.growler, Store(port), root) else 1)
+        sys.exit(0 if incidents(options.growler, options.seed, Store(port), root) else 1)
 
 
 if __name__ == "__main__":

@@ -86,7 +86,9 @@ fn outlook(settings: &Settings) -> Vec<String> {
     lines.extend(hourly_outlook(spec, options.budget.caps()));
     lines.extend(objectives::outlook(spec));
     lines.extend(
-        Budget::new(&options.budget, pacer(settings), &Metrics::new()).pace().map(|pace| pace.to_string()),
+        Budget::new(&options.budget, pacer(settings), &Metrics::new())
+            .pace(settings.total.unwrap_or(Duration::MAX))
+            .map(|pace| pace.to_string()),
     );
     lines
 }
@@ -131,6 +133,8 @@ async fn windows(
     let mut budget = Budget::new(&settings.options.budget, pacer(settings), &reporter.metrics);
     let began = Instant::now();
     let left = || settings.total.map_or(Duration::MAX, |total| total.saturating_sub(began.elapsed()));
+    // The windows in a row that ended early.
+    let mut early = 0_u64;
     for number in 1.. {
         let mut spec = settings.window(number);
         spec.load.caps = tokio::select! {
@@ -139,9 +143,9 @@ async fn windows(
             caps = budget.grant(spec.load.caps) => caps,
             () = tokio::time::sleep(left()) => break,
         };
-        budget.pace().inspect(|pace| pace.apply(&mut spec, left()));
+        budget.pace(left()).inspect(|pace| pace.apply(&mut spec));
         reporter.expect_rate(spec.load.rate);
-        let (planned, keys) = (Instant::now() + spec.load.time, spec.load.keys);
+        let (started, time, keys) = (Instant::now(), spec.load.time, spec.load.keys);
         let window = match session.window(number, spec).await {
             Ok(window) => Ok(window),
             // Such as a full disk, which may pass.
@@ -153,11 +157,14 @@ async fn windows(
         };
         let (operations, ran) = (reporter.take_operations(), window.as_ref().ok());
         let (had_load, fatal) = (ran.is_some_and(|ran| ran.had_load), ran.and_then(|ran| ran.fatal.clone()));
-        let was_cut = !had_load || (Instant::now() < planned && !ran.is_some_and(|ran| ran.had_alarm));
+        let was_capped = ran.is_some_and(|ran| ran.was_capped);
+        let is_early = !had_load || (started.elapsed() < time && !was_capped);
+        let was_cut = !had_load || (is_early && !ran.is_some_and(|ran| ran.had_alarm));
+        early = if is_early { early + 1 } else { 0 };
         let spent = ran.map_or([0; 3], |ran| ran.spent);
         budget.spend(spent, operations, session.take_probes());
         if !was_cut && ran.is_some_and(|ran| !ran.had_outage) {
-            budget.learn(spent, operations, keys);
+            budget.learn(spent, operations, keys, was_capped);
         }
         if queue.send((number, window)).await.is_err() || (number == 1 && !had_load) {
             break;
@@ -166,9 +173,10 @@ async fn windows(
             reporter.stopped(why);
             break;
         }
-        if was_cut {
-            let _ = tokio::time::timeout(FAILURE_PAUSE.min(settings.spec.load.time), interrupt.wait()).await;
-        }
+        let pause = if was_cut { FAILURE_PAUSE.min(settings.spec.load.time) } else { Duration::ZERO };
+        let period = if early > 1 { budget.period(spent) } else { Duration::ZERO };
+        let pause = pause.max(period.saturating_sub(started.elapsed())).min(left());
+        let _ = tokio::time::timeout(pause, interrupt.wait()).await;
         if left().is_zero() {
             break;
         }

@@ -123,6 +123,16 @@ impl Health {
         self.failed_at(Instant::now(), node % self.urls.len(), access, sent, error);
     }
 
+    /// Has these requests probed, unless they are already.
+    pub(crate) fn doubt(&self, node: usize, access: Access, sent: Instant) {
+        let mut state = self.state.lock();
+        let is_excused = state.expects_failures;
+        let record = &mut state.records[node % self.urls.len()][access as usize];
+        if !is_excused && !record.is_troubled() {
+            record.fail(sent);
+        }
+    }
+
     fn served_at(&self, now: Instant, node: usize, access: Access) {
         let mut state = self.state.lock();
         let record = &mut state.records[node][access as usize];
@@ -275,8 +285,10 @@ impl Health {
     /// Ends a window, and returns its outages. One that continues counts in the next window too.
     pub(crate) fn end_window(&self) -> Vec<String> {
         let mut state = self.state.lock();
-        let going_on = state.outages.iter().map(|(scope, outage)| (*scope, outage.explanation.clone()));
-        let going_on = going_on.collect();
+        let so_far = |Outage { explanation, began, .. }: &Outage| {
+            format!("{explanation}; still not over after {} s", began.elapsed().as_secs())
+        };
+        let going_on = state.outages.iter().map(|(scope, outage)| (*scope, so_far(outage))).collect();
         std::mem::replace(&mut state.of_window, going_on).into_values().collect()
     }
 }

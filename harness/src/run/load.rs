@@ -7,7 +7,6 @@
 //! A worker never retries. A duplicate that a fault injects is an operation of its own. A recorded event is never retracted.
 
 pub(crate) mod arrivals;
-pub(crate) mod avoidance;
 pub(crate) mod burst;
 mod extra_clients;
 pub(crate) mod members;

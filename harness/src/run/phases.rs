@@ -23,7 +23,7 @@ use super::load::burst::{self, Bursts};
 use super::load::process_ids::Processes;
 use super::load::surge::{self, Surges};
 use super::load::{Crowd, Load, Member, Mode, Purpose};
-use super::load::{avoidance, noise, readers, recording, scheduler_lag};
+use super::load::{noise, readers, recording, scheduler_lag};
 use super::recording::marks::Marks;
 use super::recovery::{self, Probes};
 use super::{FINAL_READS, NOTABLE_WAIT, Run, faults};
@@ -59,15 +59,14 @@ impl Run {
         let control = Control::new(self.interrupt.clone(), watching).context("cannot start a thread")?;
         let load = Arc::new(self.new_load(scene, &control));
         let following = super::load::members::follow(&load, &scene.probes.roster, &scene.probes.nodes);
-        let avoiding =
-            self.window.as_ref().map(|(_, all)| avoidance::follow(&load, all.health.follow_avoided()));
+        // Ends with this scope.
+        let mut halting = JoinSet::new();
+        self.follow_watch(&load, &control, &mut halting);
         let mut workers = start(&load, scene, self.spec.load.concurrency)?;
         let warm_up_end = self.clock.elapsed() + self.spec.load.warm_up;
         let main_end = warm_up_end + self.spec.load.time - self.spec.load.warm_up;
         let plan = faults::plan_for(&self.spec, Some(&*scene.system.cluster()), nanoseconds(warm_up_end))?;
         let marks = Marks::listen(self.folder.path(), self.recorder.clone(), self.clock, plan.faults.len());
-        // Ends with this scope.
-        let mut halting = JoinSet::new();
         let main = [warm_up_end, main_end];
         let (bursts, surges) =
             self.start_extra_clients(&load, scene, main, readers, &mut workers, &mut halting)?;
@@ -86,14 +85,6 @@ impl Run {
         }
 
         halting.spawn(following);
-        if let Some(((_, tenancy), avoiding)) = self.window.as_ref().zip(avoiding) {
-            halting.spawn(avoiding);
-            let (signal, listener) = (control.signal(), Arc::clone(&tenancy.health.listener));
-            halting.spawn(async move {
-                signal.raised().await;
-                signal.alarm().inspect(|alarm| listener.violation(alarm.kind(), alarm.describe()));
-            });
-        }
 
         let began = self.begin_phase("warm-up", "");
         let going = self.until(warm_up_end, scene, &control).await;
@@ -394,14 +385,8 @@ impl Run {
     /// Keeps the final reads away from corrupted nodes that do not serve, and says so.
     async fn avoid_lost_nodes(&mut self, load: &Load, probes: &Probes) {
         let lost = probes.lost_nodes().await;
-        load.avoid(
-            &[
-                super::load::members::absent(&probes.roster, &probes.nodes),
-                lost.clone(),
-                probes.driver.avoided(),
-            ]
-            .concat(),
-        );
+        let absent = super::load::members::absent(&probes.roster, &probes.nodes);
+        load.avoid(&[absent, lost.clone(), probes.driver.avoided()].concat());
         let note = |node: &usize| {
             format!(
                 "{} does not serve since it was corrupted: the final reads leave it out",

@@ -54,7 +54,7 @@ fn a_write_that_vanishes_in_a_later_window_is_reported_and_old_keys_go() {
     eventually("carried keys", || keys().iter().filter(|key| key.contains("carried")).count() >= 4);
     let before = keys();
     wait_for_windows(out.path(), 3);
-    for key in keys().intersection(&before) {
+    for key in keys().intersection(&before).filter(|key| !key.ends_with("canary/probe")) {
         assert!(key.contains("/carried-"), "{key} outlived its window");
         let request = json!({"TableName": table, "Key": {"pk": {"S": key}, "sk": {"S": "-"}}});
         assert_eq!(store.ask(0, "DeleteItem", &request.to_string(), &[]).status, 200);

@@ -12,8 +12,9 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use super::shortages::Disk;
 use crate::support::hostile::{Habit, Hostile};
-use crate::support::{code, eventually, exists, growler, run, stderr};
+use crate::support::{code, eventually, exists, growler, json, run, stderr};
 
 /// A watch with short windows, in a directory of its own.
 struct Watch {
@@ -34,7 +35,8 @@ impl Watch {
         let log = std::fs::File::create(folder.path().join("log")).unwrap();
         let mut command = growler(&["watch", "--endpoint", url, "--window", "1s", "--rate", "100"]);
         command.args(["--seed", "1", "--keys", "2", "--concurrency", "2", "--timeout", "30s"]);
-        command.args(["--metrics", "0", "--out", "runs"]).args(options).current_dir(folder.path());
+        let out = if options.contains(&"--out") { &[][..] } else { &["--out", "runs"] };
+        command.args(["--metrics", "0"]).args(out).args(options).current_dir(folder.path());
         command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log);
         Self { process: command.spawn().unwrap(), folder, _server: server }
     }
@@ -108,6 +110,7 @@ const COMMANDS: [&str; 4] = ["--on-alarm", "cat >> alarms", "--on-resolve", "cat
 #[derive(Clone, Copy, PartialEq)]
 enum Mode {
     Serves,
+    /// Only in the load's table: that of the canary still takes them.
     DeniesWrites,
     /// It closes every connection.
     Dead,
@@ -135,7 +138,7 @@ fn relay(client: TcpStream, server: TcpStream, mode: &Mutex<Mode>) -> Option<()>
             [".PutItem", ".DeleteItem", ".BatchWriteItem"].iter().any(|name| request.contains(name));
         let response = match mode {
             Mode::Dead => return None,
-            Mode::DeniesWrites if is_write => {
+            Mode::DeniesWrites if is_write && request.contains(r#"-watch""#) => {
                 let body = r#"{"__type":"x#AccessDeniedException"}"#;
                 format!("HTTP/1.1 400 X\r\ncontent-length: {}\r\n\r\n{body}", body.len())
             }
@@ -208,6 +211,7 @@ fn denied_writes_are_one_outage_although_reads_succeed() {
     let serving = |access| format!(r#"growler_endpoint_serving{{endpoint="{url}",access="{access}"}}"#);
     assert_eq!([watch.metric(&serving("read")), watch.metric(&serving("write"))], [1.0, 0.0]);
     assert!(watch.metric("growler_untested_seconds_total") > 0.0);
+    assert!(!watch.read("log").contains("is over"), "{}", watch.read("log"));
     *mode.lock().unwrap() = Mode::Serves;
     assert_eq!(only_outage(&mut watch)["key"], "outage");
 }
@@ -290,7 +294,7 @@ fn metrics_are_served_beside_a_silent_client_and_old_passing_windows_go() {
 fn an_hourly_cap_lowers_the_rate_and_a_dead_endpoint_still_alarms() {
     let mut plan = Watch::start(Habit::Honest, &["--max-requests-per-hour", "150", "--dry-run"]);
     assert!(plan.after("per hour: ").starts_with("about 150 requests (--max-requests-per-hour 150)"));
-    plan.after("lower the rate to about 0.0");
+    plan.after("the hourly caps allow about 0.00");
     let store = crate::support::store::Store::start(&["--nodes", "1"]);
     let mut watch = Watch::through(
         store.url(),
@@ -302,6 +306,66 @@ fn an_hourly_cap_lowers_the_rate_and_a_dead_endpoint_still_alarms() {
     store.stop();
     watch.after(": endpoint-down: ");
     assert_eq!(watch.metric("growler_paused"), 0.0);
+}
+
+#[test]
+fn a_slowed_window_has_its_load_to_the_end_and_stays_under_the_cap() {
+    let options = ["--max-requests-per-hour", "400", "--time", "5s", "--min-sensitivity", "0"];
+    let mut watch = Watch::start(Habit::Honest, &options);
+    let folder = watch.window(1);
+    assert_eq!(code(watch.process.wait().unwrap()), 0, "{}", watch.read("log"));
+    let (test, results) = (json(&folder.join("test.json")), json(&folder.join("results.json")));
+    let main = test["timings"]["phases"].as_array().unwrap().iter().find(|phase| phase["name"] == "main");
+    assert!(main.unwrap()["end_ns"].as_u64() >= Some(4_000_000_000), "{test}");
+    // The requested rate would take 400 in four seconds.
+    assert!(results["stats"]["ok"].as_u64().is_some_and(|ok| ok <= 100), "{results}");
+    assert!(results["coverage"]["min_ok"] == 10 && results["coverage"]["cut"].is_null(), "{results}");
+}
+
+#[test]
+fn a_cap_that_pays_for_one_window_pauses_the_watch_and_sigterm_ends_the_pause() {
+    let mut watch = Watch::start(Habit::Honest, &["--max-requests-per-hour", "80"]);
+    watch.after("only one window in an hour");
+    assert!(watch.after("paused for ").contains("--max-requests-per-hour 80"));
+    assert_eq!(watch.metric("growler_paused"), 1.0);
+    let (requests, operations) =
+        (watch.metric("growler_requests_total"), watch.metric("growler_operations_total"));
+    assert!(operations > 0.0 && requests > 0.0 && requests <= 80.0, "{operations} {requests}");
+    watch.stop();
+    assert!(!watch.read("log").contains("resumed"));
+}
+
+#[test]
+fn a_full_disk_is_one_alarm_that_names_it() {
+    let Some(disk) = Disk::new("64m") else { return };
+    let (out, filler) = (disk.0.path().to_str().unwrap(), disk.0.path().join("filler"));
+    let options = [
+        "--out",
+        out,
+        "--keep-passing",
+        "999",
+        "--min-sensitivity",
+        "0",
+        "--min-ok",
+        "1",
+        "--outage-after",
+        "1h",
+    ];
+    let mut watch = Watch::start(Habit::Honest, &[&COMMANDS[..], &options].concat());
+    watch.window(1);
+    let mut file = std::fs::File::create(&filler).unwrap();
+    // The watch frees space when it replaces or removes a file.
+    eventually("three windows on a full disk", || {
+        while file.write_all(&[1; 4096]).is_ok() {}
+        watch.metric(r#"growler_windows_total{verdict="environment"}"#) >= 3.0
+    });
+    file.set_len(0).unwrap();
+    watch.after("had no such problem");
+    assert_eq!(watch.stop(), 4, "{}", watch.read("log"));
+    let (alarms, resolved) = (watch.received("alarms"), watch.received("resolved"));
+    let ([alarm], [resolved]) = (&alarms[..], &resolved[..]) else { panic!("{}", watch.read("log")) };
+    assert!(alarm["type"] == "window-environment" && alarm["key"] == resolved["key"], "{alarm}");
+    assert!(alarm["explanation"].to_string().contains("No space left"), "{alarm}");
 }
 
 #[test]

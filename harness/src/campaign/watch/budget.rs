@@ -2,7 +2,8 @@
 //!
 //! The load is slowed to a [`Pace`] that the caps can sustain. Besides, a window is granted what is left of the last hour as
 //! its own caps, which the client enforces request by request. Its spending counts from its end, which can only overstate
-//! the last hour. Windows must not overlap. The watch pauses only if they cost more than expected.
+//! the last hour. Windows must not overlap. The watch pauses only if they cost more than expected, or if a cap cannot
+//! pay for two.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -76,19 +77,26 @@ impl Budget {
         Self { caps: options.caps(), spent: VecDeque::new(), pacer, metrics: Arc::clone(metrics) }
     }
 
-    /// The pace of the next window. None if the caps allow the requested one.
-    pub(super) fn pace(&self) -> Option<Pace> {
-        self.pace_at(Instant::now())
+    /// The pace of the next window, if the watch has this `time` left. None if the caps allow the requested one.
+    pub(super) fn pace(&self, time: Duration) -> Option<Pace> {
+        self.pacer.pace(self.usable(), self.left(Instant::now()), time)
     }
 
-    fn pace_at(&self, now: Instant) -> Option<Pace> {
-        let usable = std::array::from_fn(|at| Some(self.caps[at]?.saturating_sub(HELD_BACK[at])));
-        self.pacer.pace(usable, self.left(now))
+    fn usable(&self) -> [Option<u64>; 3] {
+        std::array::from_fn(|at| Some(self.caps[at]?.saturating_sub(HELD_BACK[at])))
     }
 
     /// See [`Pacer::learn`].
-    pub(super) fn learn(&mut self, spent: [u64; 3], operations: u64, keys: usize) {
-        self.pacer.learn(spent, operations, keys);
+    pub(super) fn learn(&mut self, spent: [u64; 3], operations: u64, keys: usize, was_capped: bool) {
+        self.pacer.learn(spent, operations, keys, was_capped);
+    }
+
+    /// How long a window that spent this must take, with the wait after it, for a series of them to use three quarters
+    /// of the caps. No rate slows windows that a persistent bug ends at once.
+    pub(super) fn period(&self, spent: [u64; 3]) -> Duration {
+        let each = self.usable().into_iter().zip(spent);
+        let shares = each.filter_map(|(cap, amount)| Some(amount as f64 / cap? as f64));
+        HOUR.mul_f64((shares.fold(0.0, f64::max) / 0.75).min(1.0))
     }
 
     /// The caps for the next window: its `own`, or less. Pauses, and says so, while too little is left.
@@ -128,7 +136,7 @@ impl Budget {
     fn left(&self, now: Instant) -> [Option<u64>; 3] {
         std::array::from_fn(|at| {
             let counted = self.spent.iter().filter(|(expiry, _)| *expiry > now);
-            let usable = self.caps[at]?.saturating_sub(HELD_BACK[at]);
+            let usable = self.usable()[at]?;
             Some(counted.fold(usable, |left, (_, amounts)| left.saturating_sub(amounts[at])))
         })
     }
@@ -150,9 +158,12 @@ impl Budget {
 mod tests {
     use super::*;
 
-    /// Runs windows for a day under a cap on requests. Each operation takes `cost` requests. Returns when each window began
-    /// and ended and what it spent, and the time in pauses.
-    fn simulate(cap: u64, cost: f64) -> (Vec<(Instant, Instant, u64)>, Duration) {
+    /// When each window began and ended and what it spent, and the time in pauses.
+    struct Day(Vec<(Instant, Instant, u64)>, Duration);
+
+    /// Runs windows for a day under a cap on requests. Each operation takes `cost` requests. With a `bug`, each window
+    /// ends after its fifth operation.
+    fn simulate(cap: u64, cost: f64, bug: bool) -> Day {
         let (caps, pacer) = ([Some(cap), None, None], Pacer::example());
         let mut budget = Budget { caps, spent: VecDeque::new(), pacer, metrics: Metrics::new() };
         let (start, mut windows, mut paused) = (Instant::now(), Vec::new(), Duration::ZERO);
@@ -160,44 +171,68 @@ mod tests {
         while now < start + 24 * HOUR {
             let began = budget.pause(now).map_or(now, |pause| pause.until);
             paused += began - now;
-            let requested = Pace { rate: 10.0, window: Duration::from_secs(60), keys: 32 };
-            let Pace { rate, window, keys } = budget.pace_at(began).unwrap_or(requested);
+            let requested = Pace { rate: 10.0, window: Duration::from_secs(60), keys: 32, pauses: false };
+            let pace = budget.pacer.pace(caps, budget.left(began), Duration::MAX);
+            let Pace { rate, window, keys, .. } = pace.unwrap_or(requested);
+            let window = if bug { Duration::from_secs_f64(5.0 / rate) } else { window };
             // With the final reads. Arrivals are random.
             let luck = [1.0, 1.2, 0.8][windows.len() % 3];
-            let operations = (luck * rate * window.as_secs_f64()) as u64 + keys as u64 + 8;
-            let wanted = (cost * operations as f64) as u64 + keys as u64 + 5;
+            let operations = (luck * rate * window.as_secs_f64()) as u64 + keys as u64 + 16;
+            let wanted = (cost * operations as f64) as u64 + keys as u64 + 12;
             let spent = budget.left(began)[0].unwrap().min(wanted);
             now = began + window + Duration::from_millis(100);
             windows.push((began, now, spent));
             budget.spend_at(now, [spent, 0, 0]);
-            budget.learn([spent, 0, 0], operations * spent / wanted, keys);
+            if bug {
+                now = now.max(began + budget.period([spent, 0, 0]));
+            } else {
+                budget.learn([spent, 0, 0], operations, keys, spent < wanted);
+            }
+            assert!(bug || budget.spent.len() <= 61);
         }
-        assert!(budget.spent.len() <= 61);
-        (windows, paused)
+        // A window may spend everything in its first moment, or in its last.
+        for &(last, ..) in &windows {
+            let within = windows.iter().filter(|(began, ended, _)| *began <= last && *ended + HOUR > last);
+            assert!(within.map(|(.., spent)| spent).sum::<u64>() <= cap, "{cap} {cost}");
+        }
+        Day(windows, paused)
     }
 
     #[test]
-    fn no_hour_exceeds_the_cap_and_the_load_does_not_pause() {
-        for (cap, cost) in [(50, 1.0), (200, 1.0), (1000, 1.0), (1000, 3.0), (10_000, 1.0), (30_000, 2.0)] {
-            let (windows, paused) = simulate(cap, cost);
-            // A window may spend everything in its first moment, or in its last.
-            for &(last, ..) in &windows {
-                let within =
-                    windows.iter().filter(|(began, ended, _)| *began <= last && *ended + HOUR > last);
-                assert!(within.map(|(.., spent)| spent).sum::<u64>() <= cap, "{cap} {cost}");
-            }
+    fn no_hour_exceeds_the_cap_and_most_of_it_is_used() {
+        for (cap, cost) in
+            [(50, 1.0), (100, 1.0), (600, 1.0), (1000, 1.0), (2000, 3.0), (10_000, 1.0), (30_000, 2.0)]
+        {
+            let Day(windows, paused) = simulate(cap, cost, false);
             let total: u64 = windows.iter().map(|(.., spent)| spent).sum();
-            // The headroom of a window is a larger part of a small cap.
-            let quarters = 1 + u64::from(cap >= 1000) + u64::from(cap >= 10_000);
-            assert!(total >= 24 * cap * quarters / 4, "{cap} {cost}: {total}");
-            // The smallest cap cannot pay for a window each hour.
-            assert!(cap == 50 || paused.is_zero(), "{cap} {cost}: {paused:?}");
+            // The smallest caps cannot pay for two windows in an hour.
+            assert!(cap <= 100 || paused.is_zero(), "{cap} {cost}: {paused:?}");
+            assert!(total >= 24 * cap * 3 / 4, "{cap} {cost}: {total}");
+        }
+    }
+
+    /// A quarter of a small cap is less than a window needs, so using the other three would mean a pause.
+    #[test]
+    fn a_small_cap_is_used_as_far_as_it_can_be_without_a_pause() {
+        for (cap, cost) in (150..=1000).step_by(10).map(|cap| (cap, 1.0)).chain([(1000, 3.0)]) {
+            let Day(windows, paused) = simulate(cap, cost, false);
+            let total: u64 = windows.iter().map(|(.., spent)| spent).sum();
+            let (hourly, each) = (total / 24, total / windows.len() as u64);
+            assert!(paused.is_zero(), "{cap} {cost}: {paused:?}");
+            // No room is left for a further window, besides the next and what the client reserves in it.
+            assert!(hourly + 2 * each + 40 >= cap && hourly >= cap / 3, "{cap} {cost}: {hourly}");
+        }
+    }
+
+    #[test]
+    fn windows_that_end_early_do_not_use_up_the_cap() {
+        for cap in [1000, 10_000, 60_000] {
+            assert_eq!(simulate(cap, 1.0, true).1, Duration::ZERO, "{cap}");
         }
     }
 
     #[test]
     fn a_cap_that_is_not_in_the_way_changes_nothing() {
-        let (windows, _) = simulate(60_000, 1.0);
-        assert!(windows.iter().all(|(.., spent)| *spent >= 480 + 32 + 8));
+        assert!(simulate(60_000, 1.0, false).0.iter().all(|(.., spent)| *spent >= 480 + 2 * 32 + 16 + 12));
     }
 }

@@ -87,8 +87,8 @@ impl Verdicts {
     }
 
     async fn check(&mut self, number: u64, window: Unchecked) -> Verdict {
-        let (folder, had_outage, had_alarm) =
-            (window.folder.path().to_owned(), window.had_outage, window.had_alarm);
+        let Unchecked { had_outage, had_alarm, lacks_files, .. } = window;
+        let folder = window.folder.path().to_owned();
         let checked = tokio::select! {
             biased;
             () = self.interrupt.wait_insisted() => Err("interrupted twice".to_owned()),
@@ -97,7 +97,7 @@ impl Verdicts {
         let verdict = match checked {
             Ok(results) => {
                 self.print(number, &folder, &results);
-                self.alarm(number, &folder, &results, had_outage);
+                self.alarm(number, &folder, &results, had_outage && !lacks_files);
                 if self.objectives.add(number, &folder, &results, &self.reporter) && self.fail_fast {
                     self.interrupt.halt(format!("an objective was missed in window {number} (--fail-fast)"));
                 }
@@ -113,7 +113,8 @@ impl Verdicts {
             }
         };
         self.retention.add(&folder, if had_alarm { Verdict::Violation } else { verdict });
-        verdict
+        // The check cannot find what did not reach the disk.
+        if had_alarm && lacks_files { Verdict::Violation } else { verdict }
     }
 
     fn print(&self, number: u64, folder: &Path, results: &Results) {
@@ -131,8 +132,8 @@ impl Verdicts {
         print(&format!("window {number}: {verdict}  {counts}  {}{reason}", folder.display()));
     }
 
-    /// Fires or resolves the alarms that a verdict decides. An outage has its own, which explains the window's failure.
-    fn alarm(&mut self, number: u64, folder: &Path, results: &Results, had_outage: bool) {
+    /// Fires or resolves the alarms that a verdict decides. `is_explained`: by an outage, which has its own.
+    fn alarm(&mut self, number: u64, folder: &Path, results: &Results, is_explained: bool) {
         let (alarms, why) = (&self.reporter.alarms, results.reasons.join("; "));
         match without_objectives(results) {
             Verdict::Interrupted => (),
@@ -156,7 +157,7 @@ impl Verdicts {
                 };
                 alarms.fire(Alarm { evidence: Evidence::Finding, ..alarm.keyed(VIOLATION) });
             }
-            Verdict::Environment | Verdict::Vacuous if had_outage => self.passes = 0,
+            Verdict::Environment | Verdict::Vacuous if is_explained => self.passes = 0,
             verdict => self.fire_for_window(verdict, why, number, Some(folder)),
         }
     }

@@ -1,12 +1,38 @@
-//! How a window ends while its watch avoids endpoints.
+//! How a window runs and ends while its watch avoids endpoints.
+
+use std::sync::Arc;
 
 use growler_results::test_file::Recovery;
 use growler_workloads::workload::Mode;
+use tokio::task::JoinSet;
 
 use crate::run::Run;
+use crate::run::control::Control;
+use crate::run::load::Load;
 use crate::run::recovery::Probes;
 
 impl Run {
+    /// In a watch: keeps the load away from the avoided endpoints from now on, and reports the online monitor's alarm.
+    pub(in crate::run) fn follow_watch(&self, load: &Arc<Load>, control: &Control, tasks: &mut JoinSet<()>) {
+        let Some((_, tenancy)) = &self.window else { return };
+        let (load, mut avoided) = (Arc::clone(load), tenancy.health.follow_avoided());
+        let now = avoided.borrow_and_update().clone();
+        if !now.is_empty() {
+            load.avoid(&now);
+        }
+        tasks.spawn(async move {
+            while avoided.changed().await.is_ok() {
+                let now = avoided.borrow_and_update().clone();
+                load.avoid(&now);
+            }
+        });
+        let (signal, listener) = (control.signal(), Arc::clone(&tenancy.health.listener));
+        tasks.spawn(async move {
+            signal.raised().await;
+            signal.alarm().inspect(|alarm| listener.violation(alarm.kind(), alarm.describe()));
+        });
+    }
+
     /// Probes every node in use until it serves. Starts again without an endpoint that a watch begins to avoid meanwhile.
     pub(crate) async fn probe_all(&self, probes: &Probes) -> Recovery {
         let (began, interrupt) = (self.clock.now_ns(), &self.interrupt);

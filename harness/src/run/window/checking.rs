@@ -1,10 +1,10 @@
 //! Checks a window in a child process, which ends it like any run.
 //!
 //! The child is this program with the watch's own arguments, so it resolves the same spec. What else happened in the
-//! window comes on its standard input. The exchange log and the credentials stay in the parent.
+//! window comes on its standard input, and the results go to its standard output, so that a full disk loses neither. The exchange log and the credentials stay in the parent.
 
 use std::path::Path;
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,6 +35,7 @@ use crate::terminal::warn;
 /// What the child needs besides the window's files.
 #[derive(Serialize, Deserialize)]
 struct Handover {
+    test: TestFile,
     notes: Notes,
     cap: Option<(String, u64)>,
     /// Why the window was interrupted, unless the user did it.
@@ -54,6 +55,10 @@ pub(crate) struct Unchecked {
     /// Whether its set-up succeeded.
     pub(crate) had_load: bool,
     pub(crate) had_outage: bool,
+    /// Whether a cap ended its load.
+    pub(crate) was_capped: bool,
+    /// Whether one of its files could not be written.
+    pub(crate) lacks_files: bool,
     /// Whether the online monitor found a violation.
     pub(crate) had_alarm: bool,
     /// Why no further window can be trusted.
@@ -67,12 +72,14 @@ pub(crate) struct Unchecked {
 impl Unchecked {
     /// Closes the window's files.
     pub(super) fn of(mut run: Run, had_outage: bool) -> Self {
+        let earlier = run.notes.environment.len();
         run.notes.environment.extend(run.recorder.finish().err().map(|e| e.to_string()));
         if let Some(plan) = run.notes.plan.take() {
             let written = run.folder.write_json(&run.folder.plan_json(), &plan);
             run.notes.environment.extend(written.err().map(|e| e.to_string()));
         }
         run.write_test();
+        let lacks_files = run.notes.environment.len() > earlier;
         run.notes.internal.extend(crate::panics::seen());
         let Run { spec, folder, mut notes, driver, test, .. } = run;
         notes.environment.dedup();
@@ -83,10 +90,12 @@ impl Unchecked {
             spent: notes.spent,
             had_load: test.timings.phases.iter().any(|phase| phase.name == "main"),
             had_outage,
+            was_capped: notes.cap.is_some(),
+            lacks_files,
             had_alarm: notes.alarm.is_some(),
             fatal: crash.or_else(|| notes.internal.first().cloned()),
             exchanges: run.exchanges.log,
-            nodes: test.nodes,
+            nodes: test.nodes.clone(),
             secrets: run.connector.map(|connector| connector.credentials.secrets()).unwrap_or_default(),
             handover: Handover {
                 cap: notes.cap.map(|cap| (cap.what.to_owned(), cap.limit)),
@@ -97,6 +106,7 @@ impl Unchecked {
                 functions,
                 races: driver.is_some_and(|driver| driver.races()),
                 notes,
+                test,
             },
         }
     }
@@ -113,13 +123,13 @@ impl Unchecked {
         // In a group of its own, so that Ctrl-C does not reach it.
         command.process_group(0).kill_on_drop(true).env_remove("GITHUB_STEP_SUMMARY");
         let mut child =
-            command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().context("cannot start the check")?;
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("cannot start the check")?;
         if let Some(mut input) = child.stdin.take() {
             // A child that ends early says why.
             let _ = input.write_all(&serde_json::to_vec(&self.handover)?).await;
         }
-        let status = child.wait().await?;
-        let results: Option<Results> = self.folder.read_json(&self.folder.results_json())?;
+        let Output { status, stdout, .. } = child.wait_with_output().await?;
+        let results = serde_json::from_slice::<Results>(&stdout).ok();
         let results = results.with_context(|| format!("the check ended without a verdict ({status})"))?;
         if results.checks.values().all(|check| check.anomalies.is_empty()) {
             return Ok(results);
@@ -174,14 +184,13 @@ impl Criteria for Recorded {
 pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict, CommandError> {
     let handover =
         serde_json::from_reader(std::io::stdin().lock()).context("--check-window is for a watch itself");
-    let Handover { mut notes, cap, halted, elapsed, pace, faults, functions, races } = handover.usage()?;
+    let Handover { test, mut notes, cap, halted, elapsed, pace, faults, functions, races } =
+        handover.usage()?;
     notes.cap = cap.map(|(what, limit)| CapReached { what: what.leak(), limit });
     if let (Some(phase), Some(why)) = (&mut notes.interrupted, halted) {
         *phase += &format!(": {why}");
     }
     let folder = RunFolder::open(folder).environment()?;
-    let test: Option<TestFile> = folder.read_json(&folder.test_json()).environment()?;
-    let test = test.context("the window has no test.json").environment()?;
     (spec.seeds, spec.faults.kinds) = (Seeds::new(test.seed), faults);
     (spec.load.rate, spec.load.time) = pace;
     let terms = terms(&spec.target, spec.options.bounds);
@@ -209,7 +218,10 @@ pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict,
             custom: None,
             window: None,
         };
-        Ok(end::finish(run).await.results.verdict)
+        let results = end::finish(run).await.results;
+        // A watch that has ended needs none.
+        let _ = serde_json::to_writer(std::io::stdout().lock(), &results);
+        Ok(results.verdict)
     });
     runtime.shutdown_background();
     verdict

@@ -8,7 +8,8 @@ use super::notification::{Alarm, Evidence, Notification, Status};
 /// How long the online monitor's alarm waits for the finding.
 const FINDING_WAIT: Duration = Duration::from_secs(1);
 
-/// A firing whose command failed is sent again after this time, unless it repeats sooner.
+/// A firing whose command failed is sent again after this time, which doubles with each failure, unless it
+/// repeats sooner.
 const RETRY: Duration = Duration::from_secs(60);
 
 /// An alarm that fires more often than this within [`FLAP_PERIOD`] resolves only after [`FLAP_WAIT`].
@@ -23,6 +24,8 @@ struct Firing {
     sent: u64,
     /// When it is sent next.
     due: Instant,
+    /// The wait after the next failure of its command.
+    retry: Duration,
     /// The types of the findings that were sent.
     findings: BTreeSet<String>,
     is_flapping: bool,
@@ -78,6 +81,7 @@ impl States {
                 starts_at: wall_clock(),
                 sent: 0,
                 due: now + FINDING_WAIT,
+                retry: RETRY,
                 findings: BTreeSet::new(),
                 is_flapping: self.recent.iter().filter(|(_, key)| *key == alarm.key).count() > FIRINGS_MAX,
                 ending: None,
@@ -104,15 +108,16 @@ impl States {
     /// The command for this key has failed.
     pub(super) fn retry(&mut self, now: Instant, key: &str) {
         if let Some(firing) = self.firing.get_mut(key) {
-            firing.due = firing.due.min(now + RETRY);
+            firing.due = firing.due.min(now + firing.retry);
+            firing.retry = (2 * firing.retry).min(self.repeat);
         }
     }
 
     pub(super) fn take_due(&mut self, now: Instant) -> Vec<Notification> {
         let mut due = Vec::new();
         self.firing.retain(|_, firing| {
-            let is_ending = firing.ending.is_some();
-            if if is_ending { firing.sent == 0 } else { firing.due <= now } {
+            let is_due = if firing.ending.is_some() { firing.sent == 0 } else { firing.due <= now };
+            if is_due {
                 due.push(firing.send(now + self.repeat));
             }
             let Some(ending) = firing.ending.take_if(|ending| ending.due <= now) else { return true };
@@ -182,11 +187,14 @@ mod tests {
     }
 
     #[test]
-    fn a_firing_that_was_not_delivered_is_sent_again() {
+    fn a_firing_that_was_not_delivered_is_sent_again_ever_later() {
         let (mut states, now) = (States::new(FLAP_PERIOD), Instant::now());
         states.fire(now, Alarm::new("a", String::new(), 1, None));
         assert!(states.take_due(now + RETRY).is_empty());
         states.retry(now + RETRY, "a");
         assert_eq!(states.take_due(now + 2 * RETRY).len(), 1);
+        states.retry(now + 2 * RETRY, "a");
+        assert!(states.take_due(now + 3 * RETRY).is_empty());
+        assert_eq!(states.take_due(now + 4 * RETRY).len(), 1);
     }
 }

@@ -1,7 +1,9 @@
 //! The probes that tell an outage from a stray failure, and find its end, whatever the rate of the load is.
+//!
+//! They use the load's table, because throttling and permissions apply to single tables.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
@@ -19,15 +21,17 @@ pub(super) const RETRY: Duration = Duration::from_millis(500);
 /// The same at most, during an outage under a low rate.
 const RETRY_MAX: Duration = Duration::from_secs(30);
 
-/// Sends requests for the canary to single endpoints, and reports their outcomes to [`Health`].
+const KEY: &str = "probe";
+
+/// Sends requests for one item to single endpoints, and reports their outcomes to [`Health`].
 pub(crate) struct Prober {
     health: Arc<Health>,
-    canary: Arc<Canary>,
+    pub(super) canary: Arc<Canary>,
     /// It avoids no endpoint.
     client: Client,
     read: Service,
-    /// None until the canary's table exists.
-    key: Mutex<Option<String>>,
+    /// False until the first set-up has made the table.
+    has_begun: AtomicBool,
     /// After a failed probe in an outage.
     pause: Mutex<Duration>,
     /// By [`Access`].
@@ -38,12 +42,12 @@ impl Prober {
     pub(super) fn new(spec: &TestSpec, health: Arc<Health>, canary: Arc<Canary>, client: Client) -> Self {
         let is_strong = Mode::of(&spec.promise) == Mode::Strong;
         let read = if is_strong { Service::StrongRead } else { Service::EventualRead };
-        let (key, pause) = (Mutex::default(), Mutex::new(RETRY));
-        Self { health, canary, client, read, key, pause, served: Default::default() }
+        let (has_begun, pause) = (AtomicBool::new(false), Mutex::new(RETRY));
+        Self { health, canary, client, read, has_begun, pause, served: Default::default() }
     }
 
-    pub(super) fn use_key(&self, key: Option<String>) {
-        *self.key.lock() = key;
+    pub(super) fn begin(&self) {
+        self.has_begun.store(true, Ordering::Relaxed);
     }
 
     /// During an outage, probes come no faster than a load of this rate.
@@ -64,10 +68,12 @@ impl Prober {
 
     /// Sends one probe, and returns its failure. Sends nothing before the first set-up.
     pub(super) async fn probe(&self, node: usize, access: Access) -> Option<Failure> {
-        let key = self.key.lock().clone()?;
+        if !self.has_begun.load(Ordering::Relaxed) {
+            return None;
+        }
         let service = if access == Access::Read { self.read } else { Service::Write };
         let sent = Instant::now();
-        let failure = self.canary.ask(&self.client, node, &key, service).await.err();
+        let failure = self.canary.ask(&self.client, node, KEY, service).await.err();
         if let Some(failure) = &failure {
             self.health.failed(node, access, sent, &failure.to_string());
         } else {

@@ -28,6 +28,8 @@ use crate::target::{Connector, System};
 /// Windows whose keys may wait for their removal.
 const BACKLOG_MAX: usize = 32;
 
+pub(super) const TABLE_MISSING: &str = "ResourceNotFoundException";
+
 /// The state that the windows of a watch share.
 pub(crate) struct Tenancy {
     pub(crate) health: Arc<Health>,
@@ -60,10 +62,20 @@ impl Tenancy {
         let tables = Tables { prefix: table_prefix(Path::new(&started)), existing };
         let clients = connector.factory(system.endpoints(), spec.load.timeout, Caps::default())?;
         let (health, canary) = (Arc::new(health), Arc::new(Canary::new(&tables)));
+        let table = SharedTable::new(&tables);
+        // The probes' item goes with the shared table, or with the canary's items if that table stays.
+        let probed = if tables.existing.is_some() {
+            Arc::clone(&canary)
+        } else {
+            Arc::new(Canary::new(&Tables {
+                prefix: tables.prefix.clone(),
+                existing: Some(table.name().to_owned()),
+            }))
+        };
         Ok(Self {
-            prober: Prober::new(spec, Arc::clone(&health), Arc::clone(&canary), clients.client(0)?),
+            prober: Prober::new(spec, Arc::clone(&health), probed, clients.client(0)?),
             health,
-            table: SharedTable::new(&tables),
+            table,
             canary,
             carried: Arc::new(Mutex::new(Carried::new(carried_keys))),
             tables,
@@ -81,7 +93,7 @@ impl Tenancy {
         Tables { prefix, existing: Some(self.table.name().to_owned()) }
     }
 
-    /// Waits until each endpoint serves or is avoided, for at most `patience`, and returns the probe keys. `client` then
+    /// Waits until each endpoint serves or is avoided, for at most `patience`, and returns the canary's keys. `client` then
     /// keeps to the endpoints that serve. The first window does not wait.
     pub(super) async fn reach(
         &self,
@@ -94,7 +106,7 @@ impl Tenancy {
             self.marks.lock().spawn(keep_marking(Arc::clone(&self.canary), Arc::clone(&self.client)));
             let keys = self.canary.find_keys(client, client.nodes()).await?;
             self.probe_keys.lock().clone_from(&keys);
-            self.prober.use_key(keys.first().map(|(key, _)| key.clone()));
+            self.prober.begin();
             return Ok(keys);
         }
         self.await_writes(patience).await;
@@ -112,7 +124,7 @@ impl Tenancy {
             let avoided = self.health.avoided();
             waiting.retain(|node| !avoided.contains(node));
             let failures = join_all(waiting.iter().map(|node| self.prober.probe(*node, Access::Write))).await;
-            if failures.iter().flatten().any(|failure| failure.error == "ResourceNotFoundException") {
+            if failures.iter().flatten().any(|failure| failure.error == TABLE_MISSING) {
                 return self.has_tables.store(false, Ordering::Relaxed);
             }
             waiting = waiting
@@ -166,6 +178,7 @@ impl Tenancy {
     async fn create(&self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
         self.canary.create_table(client).await?;
+        self.prober.canary.create_table(client).await?;
         self.has_tables.store(true, Ordering::Relaxed);
         Ok(())
     }

@@ -19,7 +19,7 @@ use serde_json::Value;
 
 use super::DynamoDb;
 use super::tear_down::TEAR_DOWN;
-use super::tenancy::Tenancy;
+use super::tenancy::{TABLE_MISSING, Tenancy};
 use crate::run::Run;
 use crate::run::driver::adaptation;
 use crate::run::driver::carried_registers::{self, Carrying, is_carried};
@@ -120,9 +120,10 @@ impl Driver for Windowed {
         let sent = Instant::now();
         let result = self.inner.probe(node, key, service).await;
         let access = if service == Service::Write { Access::Write } else { Access::Read };
-        match &result {
-            Ok(()) => self.tenancy.health.served(node, access),
-            Err(error) => self.tenancy.health.failed(node, access, sent, error),
+        // The canary has another table than the load, so it only gives the health probes a reason to start.
+        if let Err(error) = &result {
+            self.tenancy.health.doubt(node, access, sent);
+            self.tenancy.has_tables.fetch_and(error != TABLE_MISSING, Ordering::Relaxed);
         }
         result
     }
