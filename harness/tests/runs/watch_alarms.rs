@@ -336,6 +336,15 @@ fn a_cap_that_pays_for_one_window_pauses_the_watch_and_sigterm_ends_the_pause() 
 }
 
 #[test]
+fn under_a_cap_only_the_third_vacuous_window_is_an_alarm() {
+    let options = ["--min-ok", "100000", "--outage-after", "1h", "--max-requests-per-hour", "100000000"];
+    for (options, window) in [(&options[..4], 1), (&options[..], 3)] {
+        let alarm = Watch::start(Habit::Honest, options).after("ALARM ");
+        assert!(alarm.contains(&format!(" window {window}: window-vacuous")), "{alarm}");
+    }
+}
+
+#[test]
 fn a_full_disk_is_one_alarm_that_names_it() {
     let Some(disk) = Disk::new("64m") else { return };
     let (out, filler) = (disk.0.path().to_str().unwrap(), disk.0.path().join("filler"));

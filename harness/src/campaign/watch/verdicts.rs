@@ -30,6 +30,9 @@ const MOST_SEVERE_FIRST: [Verdict; 6] = [
 /// So many passing windows in a row resolve a violation: a defect need not show in each.
 const PASSES_TO_RESOLVE: u64 = 3;
 
+/// Under an hourly cap, so many vacuous windows in a row fire an alarm: one with few operations may be vacuous by chance.
+const VACUOUS_UNDER_CAP: u64 = 3;
+
 /// A window's number, and the window or why it could not begin.
 pub(super) type Queued = (u64, Result<Unchecked, String>);
 
@@ -43,6 +46,9 @@ pub(super) struct Verdicts {
     counts: [(Verdict, u64); 8],
     /// Passing windows in a row.
     passes: u64,
+    /// Vacuous windows in a row, and how many fire an alarm.
+    vacuous: u64,
+    vacuous_to_fire: u64,
 }
 
 impl Verdicts {
@@ -56,6 +62,8 @@ impl Verdicts {
             json: settings.json,
             counts: Verdict::ALL.map(|verdict| (verdict, 0)),
             passes: 0,
+            vacuous: 0,
+            vacuous_to_fire: if settings.options.budget.caps() == [None; 3] { 1 } else { VACUOUS_UNDER_CAP },
         }
     }
 
@@ -135,7 +143,9 @@ impl Verdicts {
     /// Fires or resolves the alarms that a verdict decides. `is_explained`: by an outage, which has its own.
     fn alarm(&mut self, number: u64, folder: &Path, results: &Results, is_explained: bool) {
         let (alarms, why) = (&self.reporter.alarms, results.reasons.join("; "));
-        match without_objectives(results) {
+        let verdict = without_objectives(results);
+        self.vacuous = if verdict == Verdict::Vacuous { self.vacuous + 1 } else { 0 };
+        match verdict {
             Verdict::Interrupted => (),
             Verdict::Pass => {
                 self.passes += 1;
@@ -158,6 +168,7 @@ impl Verdicts {
                 alarms.fire(Alarm { evidence: Evidence::Finding, ..alarm.keyed(VIOLATION) });
             }
             Verdict::Environment | Verdict::Vacuous if is_explained => self.passes = 0,
+            Verdict::Vacuous if self.vacuous < self.vacuous_to_fire => self.passes = 0,
             verdict => self.fire_for_window(verdict, why, number, Some(folder)),
         }
     }
