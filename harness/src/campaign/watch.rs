@@ -82,14 +82,14 @@ fn pacer(settings: &Settings) -> Pacer {
 /// The settings, the cost, and what the hourly caps do to the first window.
 fn outlook(settings: &Settings) -> Vec<String> {
     let Settings { options, spec, .. } = settings;
-    let mut lines = vec![settings.describe()];
-    lines.extend(hourly_outlook(spec, options.budget.caps()));
-    lines.extend(objectives::outlook(spec));
-    lines.extend(
-        Budget::new(&options.budget, pacer(settings), &Metrics::new())
-            .pace(settings.total.unwrap_or(Duration::MAX))
-            .map(|pace| pace.to_string()),
-    );
+    let budget = Budget::new(&options.budget, pacer(settings), &Metrics::new());
+    let (mut lines, mut first) = (vec![settings.describe()], spec.clone());
+    if let Some(pace) = budget.pace(settings.total.unwrap_or(Duration::MAX)) {
+        pace.apply(&mut first);
+        lines.push(pace.to_string());
+    }
+    lines.extend(hourly_outlook(&first, options.budget.caps()));
+    lines.extend(objectives::outlook(&first));
     lines
 }
 

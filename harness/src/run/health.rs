@@ -259,6 +259,18 @@ impl Health {
         suspects.any(|suspect| !record.is_healthy() || record.served <= suspect.troubled_since)
     }
 
+    /// Whether more of these requests have failed lately than have succeeded.
+    pub(crate) fn is_troubled(&self, node: usize, access: Access) -> bool {
+        self.state.lock().records[node][access as usize].is_troubled()
+    }
+
+    /// Whether the latest reads have failed at each endpoint in use.
+    pub(crate) fn are_reads_silent(&self) -> bool {
+        let (avoided, state, now) = (self.avoided(), self.state.lock(), Instant::now());
+        let mut used = state.records.iter().enumerate().filter(|(node, _)| !avoided.contains(node));
+        used.all(|(_, records)| records[Access::Read as usize].is_silent_for(now, Duration::ZERO))
+    }
+
     /// Whether these requests are part of a reported outage.
     pub(crate) fn is_down(&self, node: usize, access: Access) -> bool {
         self.state.lock().records[node][access as usize].outage.is_some()

@@ -158,7 +158,11 @@ impl Run {
         let restores = if self.spec.workload.needs_archive() { FINAL_RESTORES } else { 0 };
         let wait = wait.saturating_add(self.spec.deadlines.tables.saturating_mul(restores));
         let beyond = if alarmed { Duration::ZERO } else { READING.saturating_add(wait) };
-        self.final_reads(workers, self.spec.recovery.saturating_add(beyond)).await;
+        let (sparing, within) = (self.spare_endpoints(control), self.spec.recovery.saturating_add(beyond));
+        tokio::select! {
+            () = self.final_reads(workers, within) => (),
+            () = sparing => (),
+        }
         self.note_catch_up(lagging, began);
         self.end_phase(FINAL_READS, began);
     }

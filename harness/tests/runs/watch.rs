@@ -98,6 +98,25 @@ fn an_outage_raises_one_alarm_and_is_neither_a_pass_nor_a_violation() {
 }
 
 #[test]
+fn a_table_that_was_deleted_is_created_again_and_its_loss_is_reported() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    let options =
+        "watch --window 1s --rate 60 --keys 4 --keep-passing 999 --no-metrics --recovery 1s --endpoint";
+    let place = [store.url(), "--out", out.path().to_str().unwrap()];
+    let watch = Running::start(&options.split(' ').chain(place).collect::<Vec<_>>());
+    wait_for_windows(out.path(), 2);
+    let table = store.tables().into_iter().find(|name| name.ends_with("-watch")).unwrap();
+    assert_eq!(store.ask(0, "DeleteTable", &json!({"TableName": table}).to_string(), &[]).status, 200);
+    eventually("the loss, with a note", || {
+        windows(out.path(), "endpoint-register").iter().any(|(_, results)| {
+            results["verdict"] == "violation" && results["notes"].to_string().contains("was created again")
+        })
+    });
+    watch.signal(Signal::SIGTERM);
+    assert_eq!(code(watch.wait().0), 1);
+}
+
+#[test]
 fn each_window_of_a_soak_is_a_run_of_its_own_and_sigterm_is_a_clean_end() {
     let out = tempfile::tempdir().unwrap();
     let options = "watch --workload bank --carried-keys 0 --window 3s --rate 100 --faults delay --min-exposure 0 \

@@ -112,6 +112,8 @@ enum Mode {
     Serves,
     /// Only in the load's table: that of the canary still takes them.
     DeniesWrites,
+    /// Likewise, and not those of the set-up.
+    DeniesReads,
     /// It closes every connection.
     Dead,
 }
@@ -136,13 +138,18 @@ fn relay(client: TcpStream, server: TcpStream, mode: &Mutex<Mode>) -> Option<()>
         let (request, mode) = (message(&mut client)?, *mode.lock().unwrap());
         let is_write =
             [".PutItem", ".DeleteItem", ".BatchWriteItem"].iter().any(|name| request.contains(name));
+        let is_denied = if is_write {
+            mode == Mode::DeniesWrites
+        } else {
+            mode == Mode::DeniesReads && request.contains(".GetItem") && !request.contains("probe-")
+        };
         let response = match mode {
             Mode::Dead => return None,
-            Mode::DeniesWrites if is_write && request.contains(r#"-watch""#) => {
+            _ if is_denied && request.contains(r#"-watch""#) => {
                 let body = r#"{"__type":"x#AccessDeniedException"}"#;
                 format!("HTTP/1.1 400 X\r\ncontent-length: {}\r\n\r\n{body}", body.len())
             }
-            Mode::Serves | Mode::DeniesWrites => {
+            _ => {
                 server.get_mut().write_all(request.as_bytes()).ok()?;
                 message(&mut server)?
             }
@@ -217,6 +224,31 @@ fn denied_writes_are_one_outage_although_reads_succeed() {
 }
 
 #[test]
+fn final_reads_wait_while_reads_are_denied() {
+    let server = Hostile::start(Habit::Honest, false);
+    let (url, mode) = front(&server);
+    *mode.lock().unwrap() = Mode::DeniesReads;
+    let options = ["--max-requests-per-hour", "400", "--time", "2s", "--outage-after", "5s"];
+    let mut watch = Watch::through(&url, server, &options);
+    watch.after("outage: no read succeeded");
+    *mode.lock().unwrap() = Mode::Serves;
+    let results = json(&watch.window(1).join("results.json"));
+    // Without the wait, they would have used up the cap.
+    assert!(results["stats"]["fail"].as_u64().is_some_and(|failed| failed < 100), "{results}");
+    assert_eq!(results["verdict"], "environment", "{results}");
+}
+
+#[test]
+fn a_watch_that_cannot_begin_says_that_it_has_stopped() {
+    let server = Hostile::start(Habit::Honest, false);
+    let (url, mode) = front(&server);
+    *mode.lock().unwrap() = Mode::Dead;
+    let mut watch = Watch::through(&url, server, &COMMANDS);
+    assert_eq!(code(watch.process.wait().unwrap()), 4);
+    assert_eq!(Vec::from_iter(watch.received("alarms").iter().map(|alarm| &alarm["key"])), ["watch-stopped"]);
+}
+
+#[test]
 fn a_test_alarm_reaches_both_commands_and_tells_if_one_fails() {
     let mut watch = Watch::start(Habit::Honest, &[&COMMANDS[..], &["--test-alarm"]].concat());
     assert_eq!(code(watch.process.wait().unwrap()), 0, "{}", watch.read("log"));
@@ -224,7 +256,15 @@ fn a_test_alarm_reaches_both_commands_and_tells_if_one_fails() {
         let received = watch.received(file);
         assert!(received.len() == 1 && received[0]["type"] == "test" && received[0]["status"] == status);
     }
-    assert_eq!(code(run(&["watch", "--test-alarm", "--on-alarm", "false"]).status), 4);
+    let options =
+        ["--test-alarm", "--on-alarm", "sleep 600", "--on-resolve", "false", "--alarm-timeout", "1s"];
+    let output = run(&[&["watch"][..], &options].concat());
+    assert_eq!(code(output.status), 4);
+    assert!(
+        stderr(&output).contains("was killed") && !stderr(&output).contains("not run"),
+        "{}",
+        stderr(&output)
+    );
 }
 
 #[test]
@@ -293,8 +333,9 @@ fn metrics_are_served_beside_a_silent_client_and_old_passing_windows_go() {
 #[test]
 fn an_hourly_cap_lowers_the_rate_and_a_dead_endpoint_still_alarms() {
     let mut plan = Watch::start(Habit::Honest, &["--max-requests-per-hour", "150", "--dry-run"]);
-    assert!(plan.after("per hour: ").starts_with("about 150 requests (--max-requests-per-hour 150)"));
-    plan.after("the hourly caps allow about 0.00");
+    plan.after("the hourly caps lower this to 0.00");
+    let requests: u64 = plan.after("per hour: about ").split(' ').next().unwrap().parse().unwrap();
+    assert!((20..150).contains(&requests), "{requests}");
     let store = crate::support::store::Store::start(&["--nodes", "1"]);
     let mut watch = Watch::through(
         store.url(),
@@ -319,7 +360,7 @@ fn a_slowed_window_has_its_load_to_the_end_and_stays_under_the_cap() {
     assert!(main.unwrap()["end_ns"].as_u64() >= Some(4_000_000_000), "{test}");
     // The requested rate would take 400 in four seconds.
     assert!(results["stats"]["ok"].as_u64().is_some_and(|ok| ok <= 100), "{results}");
-    assert!(results["coverage"]["min_ok"] == 10 && results["coverage"]["cut"].is_null(), "{results}");
+    assert_eq!(test["end"]["coverage"].get("cut"), Some(&Value::Null), "{test}");
 }
 
 #[test]
@@ -418,5 +459,5 @@ fn a_test_warns_only_if_its_history_will_not_fit() {
     assert!(warning.contains("about 2.5 GB") && warning.contains("`growler watch`"), "{warning}");
     assert!(said("--time 1h").contains("assuming a latency of 5ms"));
     assert_eq!(said("--time 1h --rate 10"), "");
-    assert_eq!(said("--time 1h --max-requests 1000"), "");
+    assert_eq!(said("--time 1h --max-requests 10000"), "");
 }

@@ -1,14 +1,15 @@
 //! Fires and resolves alarms: a log line, a metric, and the user's command with the alarm as JSON on its standard input.
 //!
-//! [`states`] decides what is sent. Commands run one at a time, in order, on a thread of their own. Firing an alarm never
+//! [`states`] decides what is sent, and [`outbox`] when it is tried again. Commands run one at a time, in order, on a thread of their own. Firing an alarm never
 //! waits for them.
 
 mod command;
 mod notification;
+mod outbox;
 mod runner;
 mod states;
 
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -24,6 +25,7 @@ pub(crate) use notification::{Alarm, Evidence};
 pub(crate) use runner::serve as serve_commands;
 
 use self::notification::{Notification, Status};
+use self::outbox::Outbox;
 use self::runner::Runner;
 use self::states::States;
 use super::metrics::Metrics;
@@ -98,6 +100,7 @@ fn timeout(text: &str) -> Result<Duration, String> {
 /// Logs, counts and delivers alarms. Share it in an `Arc`.
 pub(crate) struct Alarms {
     delivery: Arc<Delivery>,
+    states: Mutex<States>,
     /// None before the first alarm and after [`Alarms::finish`].
     worker: Mutex<Option<(SyncSender<Notification>, JoinHandle<()>)>>,
 }
@@ -107,7 +110,6 @@ struct Delivery {
     options: AlarmOptions,
     secrets: Secrets,
     metrics: Arc<Metrics>,
-    states: Mutex<States>,
     /// Without one, commands start from this process.
     runner: Mutex<Option<Runner>>,
     /// When the last command must end, once the watch is ending.
@@ -131,8 +133,8 @@ impl Alarms {
     fn with(options: AlarmOptions, secrets: Secrets, metrics: Arc<Metrics>, runner: Option<Runner>) -> Self {
         let (runner, deadline) = (Mutex::new(runner), OnceLock::new());
         let states = Mutex::new(States::new(options.repeat_alarm));
-        let delivery = Arc::new(Delivery { options, secrets, metrics, states, runner, deadline });
-        Self { delivery, worker: Mutex::default() }
+        let delivery = Arc::new(Delivery { options, secrets, metrics, runner, deadline });
+        Self { delivery, states, worker: Mutex::default() }
     }
 
     /// Fires the alarm. If its key is firing, it only replaces what the next repeat says, unless it is a new finding.
@@ -149,7 +151,7 @@ impl Alarms {
     }
 
     pub(super) fn is_firing(&self, key: &str) -> bool {
-        self.delivery.states.lock().is_firing(key)
+        self.states.lock().is_firing(key)
     }
 
     /// Sends the repeats, and whatever else was waiting for its time.
@@ -161,13 +163,13 @@ impl Alarms {
     pub(super) fn test(&self) -> bool {
         self.fire(Alarm::new("test", "a test of the alarm command; nothing is wrong".to_owned(), 0, None));
         self.resolve("test", "the test is over".to_owned());
-        self.finish();
+        self.join();
         self.delivery.metrics.undelivered.get() == 0
     }
 
     /// Logs and counts what a change sends, and queues its commands. The lock keeps them in order.
     fn change(&self, change: impl FnOnce(&mut States, Instant) -> Vec<Notification>) {
-        let (delivery, mut states) = (&self.delivery, self.delivery.states.lock());
+        let (delivery, mut states) = (&self.delivery, self.states.lock());
         for notification in change(&mut states, Instant::now()) {
             let Notification { alarm, status, .. } = &notification;
             if notification.is_news {
@@ -178,7 +180,7 @@ impl Alarms {
             if delivery.options.command(*status).is_some()
                 && let Err(why) = self.enqueue(notification.clone())
             {
-                delivery.report(&mut states, &notification, &format!("was not run: {why}"));
+                delivery.report(&notification, &format!("was not run: {why}"));
             }
         }
     }
@@ -202,6 +204,12 @@ impl Alarms {
     pub(crate) fn finish(&self) {
         self.change(States::take_unsent);
         self.delivery.deadline.get_or_init(|| Instant::now() + self.delivery.options.alarm_timeout);
+        self.join();
+        self.delivery.runner.lock().take();
+    }
+
+    /// Blocks until each queued command has been tried.
+    fn join(&self) {
         let worker = self.worker.lock().take();
         if let Some((queue, thread)) = worker {
             drop(queue);
@@ -209,7 +217,6 @@ impl Alarms {
                 warn("warning: the thread that runs alarm commands has crashed");
             }
         }
-        self.delivery.runner.lock().take();
     }
 }
 
@@ -221,9 +228,24 @@ impl Drop for Alarms {
 
 impl Delivery {
     fn work(&self, queued: &Receiver<Notification>) {
-        for notification in queued {
+        let mut outbox = Outbox::default();
+        loop {
+            let wait = outbox.next_due().map(|due| due.saturating_duration_since(Instant::now()));
+            match queued.recv_timeout(wait.unwrap_or(Duration::MAX)) {
+                Ok(notification) => outbox.add(Instant::now(), notification),
+                Err(RecvTimeoutError::Timeout) => (),
+                Err(RecvTimeoutError::Disconnected) => break,
+            }
+            while let Some(entry) = outbox.take_due(Instant::now()) {
+                let Err(failure) = self.deliver(&entry.notification) else { continue };
+                let notification = entry.notification.clone();
+                let last = if outbox.retry(Instant::now(), entry) { "" } else { "; that was the last try" };
+                self.report(&notification, &(failure + last));
+            }
+        }
+        for notification in outbox.into_untried() {
             if let Err(failure) = self.deliver(&notification) {
-                self.report(&mut self.states.lock(), &notification, &failure);
+                self.report(&notification, &failure);
             }
         }
     }
@@ -278,15 +300,10 @@ impl Delivery {
     }
 
     /// The command's text is never printed: it may hold a webhook's token.
-    fn report(&self, states: &mut States, notification: &Notification, failure: &str) {
-        let Notification { alarm: Alarm { kind, key, window, .. }, status, .. } = notification;
+    fn report(&self, notification: &Notification, failure: &str) {
+        let Notification { alarm: Alarm { kind, window, .. }, status, .. } = notification;
         self.metrics.undelivered.inc();
-        let name = if *status == Status::Firing {
-            states.retry(Instant::now(), key);
-            "alarm"
-        } else {
-            "resolve"
-        };
+        let name = if *status == Status::Firing { "alarm" } else { "resolve" };
         let failure = Secrets::of(self.options.command(*status).into_iter()).redact(failure);
         warn(&self.redact(&format!("warning: the {name} command for {kind} in window {window} {failure}")));
     }

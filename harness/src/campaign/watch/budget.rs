@@ -30,7 +30,7 @@ const WINDOW_MIN: u64 = 50;
 /// The flags of the hourly caps.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct BudgetOptions {
-    /// Send at most this many requests in any hour, by lowering the rate
+    /// Send at most this many requests in any hour, besides probes and heartbeats, by lowering the rate
     #[arg(long, value_name = "N", help_heading = "Cost")]
     #[arg(value_parser = clap::value_parser!(u64).range(HELD_BACK[0] + WINDOW_MIN..))]
     max_requests_per_hour: Option<u64>,

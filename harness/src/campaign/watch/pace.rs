@@ -52,13 +52,15 @@ impl Pace {
 impl fmt::Display for Pace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { rate, window, keys, pauses } = self;
-        write!(f, "the hourly caps allow about {rate} ops/s, in windows of {window:?} with {keys} keys")?;
-        if *pauses {
-            f.write_str(
-                ", but probably only one window in an hour; raise them or lower --carried-keys to test without pauses",
-            )?;
-        }
-        Ok(())
+        let then = if *pauses {
+            "they probably pay for only one window in an hour, so raise them or lower --carried-keys to test without pauses"
+        } else {
+            "the pace and the cost below then follow what windows really spend, up to the caps"
+        };
+        write!(
+            f,
+            "the hourly caps lower this to {rate} ops/s in windows of {window:?} with {keys} keys; {then}"
+        )
     }
 }
 

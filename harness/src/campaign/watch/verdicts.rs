@@ -95,7 +95,7 @@ impl Verdicts {
     }
 
     async fn check(&mut self, number: u64, window: Unchecked) -> Verdict {
-        let Unchecked { had_outage, had_alarm, lacks_files, .. } = window;
+        let Unchecked { had_load, had_outage, had_alarm, lacks_files, .. } = window;
         let folder = window.folder.path().to_owned();
         let checked = tokio::select! {
             biased;
@@ -105,7 +105,11 @@ impl Verdicts {
         let verdict = match checked {
             Ok(results) => {
                 self.print(number, &folder, &results);
-                self.alarm(number, &folder, &results, had_outage && !lacks_files);
+                if number == 1 && !had_load && results.verdict != Verdict::Interrupted {
+                    self.reporter.stopped(format!("the first set-up failed: {}", results.reasons.join("; ")));
+                } else {
+                    self.alarm(number, &folder, &results, had_outage && !lacks_files);
+                }
                 if self.objectives.add(number, &folder, &results, &self.reporter) && self.fail_fast {
                     self.interrupt.halt(format!("an objective was missed in window {number} (--fail-fast)"));
                 }

@@ -1,6 +1,7 @@
-//! How a window runs and ends while its watch avoids endpoints.
+//! How a window runs and ends while endpoints fail.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use growler_results::test_file::Recovery;
 use growler_workloads::workload::Mode;
@@ -8,8 +9,11 @@ use tokio::task::JoinSet;
 
 use crate::run::Run;
 use crate::run::control::Control;
-use crate::run::load::Load;
+use crate::run::load::{self, Load};
 use crate::run::recovery::Probes;
+
+/// As long as final reads are otherwise retried without a success.
+const HOLD_MAX: Duration = Duration::from_secs(10);
 
 impl Run {
     /// In a watch: keeps the load away from the avoided endpoints from now on, and reports the online monitor's alarm.
@@ -31,6 +35,26 @@ impl Run {
             signal.raised().await;
             signal.alarm().inspect(|alarm| listener.violation(alarm.kind(), alarm.describe()));
         });
+    }
+
+    /// In a watch: holds the final reads, which have no rate, while none succeeds. The health probes find the end of that.
+    /// The future ends when they should be given up.
+    pub(in crate::run) fn spare_endpoints<'a>(
+        &self,
+        control: &'a Control,
+    ) -> impl Future<Output = ()> + use<'a> {
+        let health = self.window.as_ref().map(|(_, tenancy)| Arc::clone(&tenancy.health));
+        async move {
+            let Some(health) = health else { return std::future::pending().await };
+            let mut held: Option<Instant> = None;
+            while held.is_none_or(|since| since.elapsed() < HOLD_MAX) {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+                if health.are_reads_silent() != held.is_some() {
+                    held = held.is_none().then(Instant::now);
+                    control.tell_workers(if held.is_some() { load::Mode::Hold } else { load::Mode::Go });
+                }
+            }
+        }
     }
 
     /// Probes every node in use until it serves. Starts again without an endpoint that a watch begins to avoid meanwhile.

@@ -8,10 +8,6 @@ use super::notification::{Alarm, Evidence, Notification, Status};
 /// How long the online monitor's alarm waits for the finding.
 const FINDING_WAIT: Duration = Duration::from_secs(1);
 
-/// A firing whose command failed is sent again after this time, which doubles with each failure, unless it
-/// repeats sooner.
-const RETRY: Duration = Duration::from_secs(60);
-
 /// An alarm that fires more often than this within [`FLAP_PERIOD`] resolves only after [`FLAP_WAIT`].
 const FIRINGS_MAX: usize = 3;
 const FLAP_PERIOD: Duration = Duration::from_secs(3600);
@@ -24,8 +20,6 @@ struct Firing {
     sent: u64,
     /// When it is sent next.
     due: Instant,
-    /// The wait after the next failure of its command.
-    retry: Duration,
     /// The types of the findings that were sent.
     findings: BTreeSet<String>,
     is_flapping: bool,
@@ -81,7 +75,6 @@ impl States {
                 starts_at: wall_clock(),
                 sent: 0,
                 due: now + FINDING_WAIT,
-                retry: RETRY,
                 findings: BTreeSet::new(),
                 is_flapping: self.recent.iter().filter(|(_, key)| *key == alarm.key).count() > FIRINGS_MAX,
                 ending: None,
@@ -102,14 +95,6 @@ impl States {
         if let Some(firing) = self.firing.get_mut(key) {
             let due = if firing.is_flapping { now + FLAP_WAIT } else { now };
             firing.ending.get_or_insert_with(|| Ending { due, ends_at: wall_clock(), explanation });
-        }
-    }
-
-    /// The command for this key has failed.
-    pub(super) fn retry(&mut self, now: Instant, key: &str) {
-        if let Some(firing) = self.firing.get_mut(key) {
-            firing.due = firing.due.min(now + firing.retry);
-            firing.retry = (2 * firing.retry).min(self.repeat);
         }
     }
 
@@ -184,17 +169,5 @@ mod tests {
     fn a_flapping_alarm_stays_firing_until_it_is_quiet() {
         let flapping = sent(|second| (second < 999 && second % 2 == 0).then_some(("a", Evidence::Condition)));
         assert_eq!(flapping, "0:a:0 1:resolved 2:a:0 3:resolved 4:a:0 5:resolved 6:a:0 1599:resolved");
-    }
-
-    #[test]
-    fn a_firing_that_was_not_delivered_is_sent_again_ever_later() {
-        let (mut states, now) = (States::new(FLAP_PERIOD), Instant::now());
-        states.fire(now, Alarm::new("a", String::new(), 1, None));
-        assert!(states.take_due(now + RETRY).is_empty());
-        states.retry(now + RETRY, "a");
-        assert_eq!(states.take_due(now + 2 * RETRY).len(), 1);
-        states.retry(now + 2 * RETRY, "a");
-        assert!(states.take_due(now + 3 * RETRY).is_empty());
-        assert_eq!(states.take_due(now + 4 * RETRY).len(), 1);
     }
 }

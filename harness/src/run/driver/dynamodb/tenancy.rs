@@ -93,13 +93,13 @@ impl Tenancy {
         Tables { prefix, existing: Some(self.table.name().to_owned()) }
     }
 
-    /// Waits until each endpoint serves or is avoided, for at most `patience`, and returns the canary's keys. `client` then
-    /// keeps to the endpoints that serve. The first window does not wait.
+    /// Waits until each endpoint serves or is avoided, for at most `patience`, and returns the canary's keys, with a note
+    /// if the table was missing. `client` then keeps to the endpoints that serve. The first window does not wait.
     pub(super) async fn reach(
         &self,
         client: &Client,
         patience: Duration,
-    ) -> Result<Vec<(String, String)>, PrepareError> {
+    ) -> Result<(Vec<(String, String)>, Option<String>), PrepareError> {
         let keys = self.probe_keys.lock().clone();
         if keys.is_empty() {
             self.create(client).await?;
@@ -107,32 +107,37 @@ impl Tenancy {
             let keys = self.canary.find_keys(client, client.nodes()).await?;
             self.probe_keys.lock().clone_from(&keys);
             self.prober.begin();
-            return Ok(keys);
+            return Ok((keys, None));
         }
-        self.await_writes(patience).await;
+        let is_missing = self.await_writes(patience).await;
+        self.has_tables.fetch_and(!is_missing, Ordering::Relaxed);
         self.steer(client);
         if !self.has_tables.load(Ordering::Relaxed) {
             // If they were lost, the reads of the carried registers will show it.
             self.create(client).await?;
         }
-        Ok(keys)
+        Ok((
+            keys,
+            is_missing.then(|| format!("the table {} was missing, and was created again", self.table.name())),
+        ))
     }
 
-    async fn await_writes(&self, patience: Duration) {
+    /// True if the table is missing.
+    async fn await_writes(&self, patience: Duration) -> bool {
         let (began, mut waiting) = (Instant::now(), Vec::from_iter(0..self.health.endpoints()));
         loop {
             let avoided = self.health.avoided();
             waiting.retain(|node| !avoided.contains(node));
             let failures = join_all(waiting.iter().map(|node| self.prober.probe(*node, Access::Write))).await;
             if failures.iter().flatten().any(|failure| failure.error == TABLE_MISSING) {
-                return self.has_tables.store(false, Ordering::Relaxed);
+                return true;
             }
             waiting = waiting
                 .into_iter()
                 .zip(failures)
                 .filter_map(|(node, failure)| failure.map(|_| node))
                 .collect();
-            let Some(node) = waiting.first().filter(|_| began.elapsed() < patience) else { return };
+            let Some(node) = waiting.first().filter(|_| began.elapsed() < patience) else { return false };
             tokio::time::sleep(self.prober.pause(*node, Access::Write)).await;
         }
     }

@@ -60,9 +60,10 @@ impl Windowed {
         }
         let client = &*client;
         let set_up = exchange::capturing(async {
-            let keys = self.tenancy.reach(client, spec.load.time).await?;
+            let (keys, note) = self.tenancy.reach(client, spec.load.time).await?;
             workload.prepare(client).await?;
-            let notes = workload.probe_features(client, &*journal).await?;
+            let mut notes = workload.probe_features(client, &*journal).await?;
+            notes.extend(note.map(Note::remark));
             exchanges.record_set_up(exchange::take());
             Ok(Prepared { keys, services: workload.services(), before: journal.take_events(), notes })
         });
@@ -117,9 +118,14 @@ impl Driver for Windowed {
     }
 
     async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), String> {
+        let access = if service == Service::Write { Access::Write } else { Access::Read };
+        let spec = &self.inner.spec;
+        // After a fault, the time to recover is measured. Otherwise nothing is gained by hammering a failing endpoint.
+        if spec.faults.kinds.is_empty() && self.tenancy.health.is_troubled(node, access) {
+            tokio::time::sleep(self.tenancy.prober.pause(node, access).min(spec.recovery / 8)).await;
+        }
         let sent = Instant::now();
         let result = self.inner.probe(node, key, service).await;
-        let access = if service == Service::Write { Access::Write } else { Access::Read };
         // The canary has another table than the load, so it only gives the health probes a reason to start.
         if let Err(error) = &result {
             self.tenancy.health.doubt(node, access, sent);
