@@ -422,13 +422,27 @@ fn a_full_disk_is_one_alarm_that_names_it() {
 fn time_without_testing_is_an_alarm() {
     let server = Hostile::start(Habit::Honest, false);
     let (url, mode) = front(&server);
-    let mut watch = Watch::through(&url, server, &["--outage-after", "1h", "--untested-after", "1s"]);
+    let options =
+        ["--outage-after", "1h", "--untested-after", "1s", "--min-ok", "1", "--min-sensitivity", "0"];
+    let mut watch = Watch::through(&url, server, &options);
     watch.window(1);
     *mode.lock().unwrap() = Mode::Dead;
+    // On a busy machine it may have fired and resolved before.
+    eventually("the alarm", || watch.metric(r#"growler_alarms_firing{key="not-testing"}"#) == 1.0);
     watch.after(": not-testing: no operation has succeeded");
-    assert_eq!(watch.metric(r#"growler_alarms_firing{key="not-testing"}"#), 1.0);
     *mode.lock().unwrap() = Mode::Serves;
     watch.after("not-testing: operations succeed again");
+}
+
+#[test]
+fn the_operators_second_signal_pages_nobody() {
+    let mut watch = Watch::start(Habit::Honest, &[]);
+    watch.window(1);
+    eventually("the end", || {
+        kill(Pid::from_raw(watch.process.id().cast_signed()), Signal::SIGINT).unwrap();
+        watch.process.try_wait().unwrap().is_some()
+    });
+    assert!(!watch.read("log").contains("window-unknown"), "{}", watch.read("log"));
 }
 
 #[test]

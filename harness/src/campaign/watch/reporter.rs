@@ -80,6 +80,8 @@ impl Reporter {
 
     /// Sends the alarms that come due, and measures the time without testing, until the future is dropped.
     pub(super) async fn keep_time(&self, untested_after: Duration) {
+        // When another alarm last explained it. The load needs time to resume after that.
+        let mut explained = Instant::now();
         loop {
             let before = Instant::now();
             tokio::time::sleep(TICK).await;
@@ -87,9 +89,13 @@ impl Reporter {
             if idle > gap {
                 self.metrics.untested.inc_by(before.elapsed().as_secs_f64());
             }
-            if idle <= gap.max(untested_after) {
+            if self.alarms.is_firing(OUTAGE) || self.alarms.is_firing(WINDOW) {
+                explained = Instant::now();
+            }
+            let limit = gap.max(untested_after);
+            if idle <= limit {
                 self.alarms.resolve(NOT_TESTING, "operations succeed again".to_owned());
-            } else if !self.alarms.is_firing(OUTAGE) && !self.alarms.is_firing(WINDOW) {
+            } else if explained.elapsed() > limit {
                 let cause = if self.metrics.paused.get() > 0 { ": an hourly cap is used up" } else { "" };
                 let why = format!("no operation has succeeded for {} s{cause}", idle.as_secs());
                 self.alarms.fire(self.alarm(NOT_TESTING, why));

@@ -99,8 +99,8 @@ impl Verdicts {
         let folder = window.folder.path().to_owned();
         let checked = tokio::select! {
             biased;
-            () = self.interrupt.wait_insisted() => Err("interrupted twice".to_owned()),
-            results = window.check() => results.map_err(|e| format!("{e:#}")),
+            () = self.interrupt.wait_insisted() => Err(None),
+            results = window.check() => results.map_err(|e| Some(format!("{e:#}"))),
         };
         let verdict = match checked {
             Ok(results) => {
@@ -114,13 +114,21 @@ impl Verdicts {
                     self.interrupt.halt(format!("an objective was missed in window {number} (--fail-fast)"));
                 }
                 // The signal that ends a watch must not hide an outage.
-                let is_hidden = had_outage && results.verdict == Verdict::Interrupted;
-                if is_hidden { Verdict::Environment } else { results.verdict }
+                if had_outage && results.verdict == Verdict::Interrupted {
+                    say(&format!("window {number} had an outage, so it counts as environment"));
+                    Verdict::Environment
+                } else {
+                    results.verdict
+                }
             }
-            Err(why) => {
+            Err(failure) => {
+                let why = failure.as_deref().unwrap_or("interrupted twice");
                 let why = format!("not checked: {why}; `growler check` can still do it");
                 warn(&format!("window {number} was {why}"));
-                self.fire_for_window(Verdict::Unknown, why, number, Some(&folder));
+                // Nobody is paged for the operator's own stop.
+                if failure.is_some() {
+                    self.fire_for_window(Verdict::Unknown, why, number, Some(&folder));
+                }
                 Verdict::Unknown
             }
         };
