@@ -203,7 +203,10 @@ impl Health {
     ) -> Outage {
         let (records, url) = (&state.records[node], &self.urls[node]);
         let record = &records[access as usize];
-        let is_total = record.is_silent_for(now, self.outage_after);
+        // Where most requests fail, one endpoint can be silent by chance.
+        let serves = |other: &Record| other.served.is_some_and(|at| now - at < self.outage_after / 2);
+        let is_total = record.is_silent_for(now, self.outage_after)
+            && (scope != Scope::System || !state.others(node, access).any(serves));
         let began = if is_total { record.silent_since } else { record.troubled_since }.unwrap_or(now);
         let has_both =
             records.iter().all(|one| one.is_troubled() && (!is_total || one.served <= Some(began)));

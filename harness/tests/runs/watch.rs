@@ -13,7 +13,7 @@ use crate::support::{Running, children_of, code, eventually, json, run, stderr, 
 
 /// A canary with windows of one second, all of which are kept.
 fn canary(store: &Store, out: &Path) -> Running {
-    let options = "watch --window 1s --rate 60 --concurrency 2 --keys 4 --carried-keys 8 --min-ok 1 \
+    let options = "watch --window 1s --time 5m --rate 60 --concurrency 2 --keys 4 --carried-keys 8 --min-ok 1 \
                    --min-exposure 0 --min-sensitivity 0 --keep-passing 999 --no-metrics";
     let place = ["--endpoint", store.url(), "--out", out.to_str().unwrap()];
     Running::start(&options.split_whitespace().chain(place).collect::<Vec<_>>())
@@ -100,8 +100,7 @@ fn an_outage_raises_one_alarm_and_is_neither_a_pass_nor_a_violation() {
 #[test]
 fn a_table_that_was_deleted_is_created_again_and_its_loss_is_reported() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
-    let options =
-        "watch --window 1s --rate 60 --keys 4 --keep-passing 999 --no-metrics --recovery 1s --endpoint";
+    let options = "watch --window 1s --time 5m --rate 60 --keys 4 --keep-passing 999 --no-metrics --recovery 1s --endpoint";
     let place = [store.url(), "--out", out.path().to_str().unwrap()];
     let watch = Running::start(&options.split(' ').chain(place).collect::<Vec<_>>());
     wait_for_windows(out.path(), 2);
@@ -119,8 +118,10 @@ fn a_table_that_was_deleted_is_created_again_and_its_loss_is_reported() {
 #[test]
 fn each_window_of_a_soak_is_a_run_of_its_own_and_sigterm_is_a_clean_end() {
     let out = tempfile::tempdir().unwrap();
-    let options = "watch --workload bank --carried-keys 0 --window 3s --rate 100 --faults delay --min-exposure 0 \
-                   --min-sensitivity 0 --keep-passing 999 --no-metrics --on-alarm true --out";
+    // A small store and a light load, so that a busy machine keeps up.
+    let options = "watch --workload bank --carried-keys 0 --window 3s --time 5m --rate 40 --keys 4 --concurrency 3 \
+                   --set partitions=1 --timeout 30s --faults delay --min-exposure 0 --min-sensitivity 0 \
+                   --keep-passing 999 --no-metrics --on-alarm true --out";
     let watch = Running::start(&options.split_whitespace().chain(out.path().to_str()).collect::<Vec<_>>());
     eventually("two windows", || windows(out.path(), "leader-bank").len() >= 2);
     watch.signal(Signal::SIGTERM);

@@ -78,7 +78,10 @@ impl Record {
 
     /// Whether all or most requests have failed for this long.
     pub(super) fn has_failed_for(&self, now: Instant, time: Duration) -> bool {
-        let most = self.excess == EXCESS_MAX && self.troubled_since.is_some_and(|since| now - since >= time);
+        // During a streak, wait to see if all fail: a dying endpoint may have served a request after its first failure.
+        let most = self.excess == EXCESS_MAX
+            && self.streak < STREAK_MIN
+            && self.troubled_since.is_some_and(|since| now - since >= time);
         most || self.is_silent_for(now, time)
     }
 }

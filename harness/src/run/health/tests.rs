@@ -67,3 +67,22 @@ fn each_cause_is_one_outage() {
         }
     }
 }
+
+#[test]
+fn an_outage_is_total_unless_successes_continue() {
+    let is_total = |is_served: fn(usize, usize) -> bool| {
+        let (events, start) = (Arc::new(Events::default()), Instant::now());
+        let health = Health::new(events, vec![String::new(); 2], Duration::from_secs(3), true);
+        for (step, node) in (0..100).flat_map(|step| [(step, 0), (step, 1)]) {
+            let now = start + Duration::from_millis(100 * step as u64);
+            if is_served(step, node) {
+                health.served_at(now, node, Access::Read);
+            } else {
+                health.failed_at(now, node, Access::Read, now, "no");
+            }
+        }
+        health.state.lock().outages[&Scope::System].is_total
+    };
+    assert!(is_total(|step, _| step == 3));
+    assert!(!is_total(|step, node| node == 1 && step % 5 == 2));
+}
