@@ -135,7 +135,11 @@ fn each_window_of_a_soak_is_a_run_of_its_own_and_sigterm_is_a_clean_end() {
         assert_checks_alike(folder, results);
         assert!(folder.join("plan.json").exists() && folder.join("nodes/n1/node.log").exists());
         let command = json(&folder.join("test.json"))["command"].to_string();
-        assert!(command.starts_with(r#"["test","--workload""#) && !command.contains("alarm"), "{command}");
+        assert!(
+            command.starts_with(r#"["test","--set","partitions=1","--workload""#)
+                && !command.contains("alarm"),
+            "{command}"
+        );
     }
 }
 
