@@ -23,6 +23,9 @@ const ONLY_ON_OWN: [&str; 4] = ["CreateTable", "DeleteTable", "UpdateTable", "Up
 /// The actions that AWS does not allow to be limited to a resource.
 const ON_ANY: [&str; 2] = ["ListBackups", "ListTables"];
 
+/// The actions that remove a run's items from a table that outlasts it.
+const EMPTYING: [&str; 2] = ["DeleteItem", "Query"];
+
 fn names(workload: &Description, existing: bool) -> BTreeSet<&'static str> {
     // The canary's.
     let mut names = BTreeSet::from(["GetItem", "PutItem"]);
@@ -37,7 +40,7 @@ fn names(workload: &Description, existing: bool) -> BTreeSet<&'static str> {
     names.insert(if existing { "Scan" } else { "ListTables" });
     if existing {
         names.retain(|name| !ONLY_ON_OWN.contains(name) && !ON_STREAMS.contains(name));
-        names.extend(["DeleteItem", "Query"]);
+        names.extend(EMPTYING);
     }
     names
 }
@@ -105,6 +108,17 @@ impl Policy {
             .chain([(anywhere, "*".to_owned())]);
         let statement = parts.filter(|(names, _)| !names.is_empty()).map(statement).collect();
         Self { version: "2012-10-17", statement }
+    }
+
+    /// The same for the windows of a watch, which remove their items from the table that they share.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_windows(mut self) -> Self {
+        if let Some(tables) = self.statement.first_mut() {
+            let actions = BTreeSet::from_iter(tables.action.drain(..).chain(EMPTYING.map(action)));
+            tables.action.extend(actions);
+        }
+        self
     }
 
     /// Its JSON, with a line for each statement.

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use growler_workloads::internal::{Spending, TableKind, table_kind};
 use growler_workloads::permissions::{Policy, actions};
+use growler_workloads::workload::Description;
 
 use crate::clock::nanoseconds;
 use crate::error::{Blame, CommandError};
@@ -165,24 +166,27 @@ pub(crate) fn on_aws(specs: &[TestSpec], endpoints: &Endpoints) -> Vec<String> {
             "capacity: about {reads:.0} read units, {writes:.0} write units, and {failed:.0} more for failed conditions"
         ),
     ];
-    lines.extend(permissions(specs, endpoints));
-    lines
-}
-
-/// The permissions that a watch with such windows needs on AWS.
-pub(crate) fn watch_permissions(window: &TestSpec) -> Vec<String> {
-    let endpoints = window.target.endpoints().filter(|_| window.client.is_none());
-    endpoints.map(|endpoints| permissions(std::slice::from_ref(window), endpoints)).unwrap_or_default()
-}
-
-fn permissions(specs: &[TestSpec], endpoints: &Endpoints) -> Vec<String> {
-    let (url, table) = (endpoints.urls.first().map_or("", String::as_str), endpoints.table.as_deref());
-    let workloads: Vec<_> = specs.iter().map(|spec| spec.workload).collect();
+    let (workloads, table) =
+        (Vec::from_iter(specs.iter().map(|spec| spec.workload)), endpoints.table.as_deref());
     let allowed: BTreeSet<_> = workloads.iter().flat_map(|one| actions(one, table.is_some())).collect();
-    let mut lines =
-        vec![format!("permissions on AWS: {}", Vec::from_iter(allowed).join(", ")), "IAM policy:".to_owned()];
-    lines.extend(Policy::new(&workloads, url, table).lines());
+    lines.extend([
+        format!("permissions on AWS: {}", Vec::from_iter(allowed).join(", ")),
+        "IAM policy:".to_owned(),
+    ]);
+    lines.extend(policy(&workloads, endpoints).lines());
     lines
+}
+
+/// The IAM policy that a watch with such windows needs on AWS.
+pub(crate) fn watch_permissions(window: &TestSpec) -> Vec<String> {
+    let Some(endpoints) = window.target.endpoints().filter(|_| window.client.is_none()) else {
+        return Vec::new();
+    };
+    [vec!["IAM policy:".to_owned()], policy(&[window.workload], endpoints).for_windows().lines()].concat()
+}
+
+fn policy(workloads: &[&Description], endpoints: &Endpoints) -> Policy {
+    Policy::new(workloads, endpoints.urls.first().map_or("", String::as_str), endpoints.table.as_deref())
 }
 
 fn price(Spending { writes, failed, reads, .. }: Spending) -> String {

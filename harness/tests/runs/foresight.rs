@@ -91,8 +91,18 @@ fn a_plan_that_is_too_small_is_told_the_least_that_would_do() {
 fn an_audit_and_a_watch_print_their_policy_and_no_value_that_was_not_given() {
     let audit = stdout(&run(&["audit", "--endpoint", NOBODY, "--rate", "300", "--dry-run"]));
     assert!(audit.contains("(limited by --rate)") && audit.contains("table/growler-*"), "{audit}");
-    let watch = stdout(&run(&["watch", "--endpoint", NOBODY, "--dry-run"]));
-    assert!(watch.contains("table/growler-*"), "{watch}");
+    let watch = stdout(&run(&[
+        "watch",
+        "--endpoint",
+        NOBODY,
+        "--workload",
+        "set",
+        "--carried-keys",
+        "0",
+        "--dry-run",
+    ]));
+    // A single run of `set` deletes no item.
+    assert!(watch.contains("dynamodb:DeleteItem") && watch.contains("table/growler-*"), "{watch}");
 }
 
 #[test]
