@@ -65,7 +65,7 @@ fn a_plan_that_is_too_small_is_told_the_least_that_would_do() {
         ("test --workload item --allow-remote --rate 50 --max-requests 900", "--rate --time"),
         ("test --seed 1 --slo read.p99.9<1s --rate 100", "--rate --time"),
         ("test --slo availability>=99.999%", "--time"),
-        ("test --workload batch --rate 50 --max-read-units 500", "--max-read-units"),
+        ("test --workload batch --rate 30 --max-read-units 500", "--max-read-units"),
         ("test --workload restore --time 10m --rate 50 --max-write-units 20000", "--max-write-units --rate"),
         ("test --workload restore --time 3m --max-write-units 20000", "--rate"),
         ("audit --allow-remote --rate 50 --max-write-units 20000 --max-read-units 20000", "--rate --time"),

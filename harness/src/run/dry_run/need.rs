@@ -94,8 +94,9 @@ impl<'s> Need<'s> {
     /// The operations that `--min-exposure` needs at this rate.
     fn contention(&self, rate: Option<f64>) -> f64 {
         let Contribution { ok, contended } = self.each;
-        // An operation on several items is open once for each.
-        let is_enforced = rate.is_none_or(|rate| rate * self.latency * ok.max(1.0) >= OPEN_MIN);
+        // An operation on several items is open once for each, and those with the most items take longest.
+        let width = if ok > 1.0 { 2.0 * ok } else { 1.0 };
+        let is_enforced = rate.is_none_or(|rate| rate * self.latency * width >= OPEN_MIN);
         let share = if rate.is_some() { contended } else { contended.max(BUSY_CONTENDED) };
         if is_enforced && contended > 0.0 { trials(self.spec.options.min_exposure, share) } else { 0.0 }
     }
