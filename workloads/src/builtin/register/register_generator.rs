@@ -6,7 +6,8 @@
 //! compare-and-set that overlaps a write is the race under test, and one that fails is a read.
 //!
 //! Each key has hot and calm stretches ([`KeyPool::pick_in_turn`]). A hot stretch begins with a *burst*: the next few
-//! clients race for the key from the value that the calm stretch left.
+//! clients race for the key from the value that the calm stretch left. The burst on a new key ends with a read, because a
+//! short or slow load consists of little else than such bursts.
 //!
 //! Reads and conditions that should fail mostly go to keys without open writes, because a stale response that overlaps the
 //! write it missed proves nothing. The mix is tuned by the sensitivity that runs report.
@@ -51,6 +52,7 @@ struct Burst {
     /// The value that all of them saw.
     from: Value,
     left: u32,
+    ends_with_read: bool,
 }
 
 /// Clients in a burst at most.
@@ -73,9 +75,17 @@ impl RegisterGenerator {
 
     /// The next operation of the burst, if one is going on.
     fn join(&mut self) -> Option<Invocation> {
-        let Burst { key, from, left } = self.burst.take()?;
+        let Burst { key, from, left, ends_with_read } = self.burst.take()?;
         self.keys.pick_again(&key)?;
-        self.burst = (left > 1).then(|| Burst { key: key.clone(), from: from.clone(), left: left - 1 });
+        if left == 0 {
+            return Some(read().on(key));
+        }
+        self.burst = (left > 1 || ends_with_read).then(|| Burst {
+            key: key.clone(),
+            from: from.clone(),
+            left: left - 1,
+            ends_with_read,
+        });
         Some(Invocation { key: Some(key), ..self.chooser.race(&from, &mut self.rng) })
     }
 }
@@ -97,7 +107,8 @@ impl Generator for RegisterGenerator {
         let op = if begins && self.racers > 1 {
             let from = state.latest.clone().unwrap_or_default();
             let op = self.chooser.race(&from, &mut self.rng);
-            self.burst = Some(Burst { key: key.clone(), from, left: self.racers - 1 });
+            let ends_with_read = state.latest.is_none();
+            self.burst = Some(Burst { key: key.clone(), from, left: self.racers - 1, ends_with_read });
             op
         } else {
             self.chooser.choose(intent, state, &mut self.rng)
@@ -378,6 +389,15 @@ mod tests {
         }
         let alone = simulate(&Shape { concurrency: 1, ..shape(1) }, true, 1_000);
         assert!(!met(&alone).contains(&true), "one client races with nobody");
+    }
+
+    #[test]
+    fn a_short_load_has_reads() {
+        for seed in 0..20 {
+            let events = simulate(&Shape { concurrency: 32, seed, ..shape(32) }, false, 200);
+            let reads = events.iter().filter(|e| e.kind == EventType::Invoke && e.f == "read").count();
+            assert!(reads >= 8, "seed {seed}: {reads}");
+        }
     }
 
     #[test]
