@@ -1,5 +1,5 @@
 # Prometheus alert rules for `growler watch`. List this file under `rule_files`, and scrape the watch as the job `growler`.
-# The times suit windows of one minute. Raise them if yours are longer, as they can be under an hourly cap.
+# The times allow for windows of up to an hour, which an hourly cap can cause.
 groups:
   - name: growler
     rules:
@@ -17,10 +17,16 @@ groups:
           summary: "{{ $labels.endpoint }} fails the watch's {{ $labels.access }}s."
 
       - alert: GrowlerObjectiveMissed
-        expr: growler_objective_status{status="missed"} == 1
+        expr: growler_alarms_firing{key=~"objective:.+"} == 1
         labels: { severity: critical }
         annotations:
-          summary: "The objective {{ $labels.objective }} is missed."
+          summary: "The watch has proved a miss of {{ $labels.key }}."
+
+      - alert: GrowlerObjectiveUnmeasured
+        expr: growler_alarms_firing{key=~"unmeasured:.+"} == 1
+        labels: { severity: warning }
+        annotations:
+          summary: "The watch has no usable samples for an objective ({{ $labels.key }}). Its log has the reason."
 
       - alert: GrowlerObjectiveUndecided
         expr: growler_objective_status{status="undecided"} == 1
@@ -37,14 +43,14 @@ groups:
           summary: The watch's windows prove nothing, for example because its disk is full. Its log has the reason.
 
       - alert: GrowlerNotTesting
-        expr: time() - growler_last_tested_timestamp_seconds > 600
+        expr: increase(growler_untested_seconds_total[15m]) > 600
         labels: { severity: critical }
         annotations:
-          summary: No operation of the watch has been served for ten minutes.
+          summary: No operation of the watch was served in ten of the last 15 minutes.
 
       - alert: GrowlerNotChecking
         expr: sum without (verdict) (increase(growler_windows_total[15m])) == 0
-        for: 15m
+        for: 1h
         labels: { severity: warning }
         annotations:
           summary: The watch has stopped checking windows.

@@ -45,7 +45,7 @@ use growler_results::verdict::Crash;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use driver::try_client;
-pub(crate) use dry_run::{Allowance, CAP_FLAGS, Need, shortfall};
+pub(crate) use dry_run::{Allowance, CAP_FLAGS, Need, sampled_share, shortfall};
 pub(crate) use dry_run::{hourly_outlook, memory_warning, outlook, outlook_of_all};
 pub(crate) use dry_run::{on_aws, watch_permissions};
 pub(crate) use end::Finished;

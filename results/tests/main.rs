@@ -6,6 +6,7 @@ mod cause;
 mod comparison;
 mod contradictions;
 mod export;
+mod failed_requests;
 mod foreign_files;
 mod formats;
 mod history;

@@ -312,7 +312,7 @@ fn a_short_run_misses_exactly_if_good_samples_could_not_save_it() {
     let mut requests = reads(50);
     requests[0].end += 500 * MS;
     assert_eq!(
-        results("p99<1ms", &requests, &json!({"delays_ns": {"p99": 2 * MS}})).verdict,
+        results("p99<1ms", &requests, &json!({"delays_ns": {"p50": 2 * MS, "p99": 2 * MS}})).verdict,
         Verdict::Vacuous
     );
 }
@@ -331,62 +331,44 @@ fn a_window_fails_only_by_what_it_proves_alone() {
     assert_eq!(plain("p99<100ms", 5), (Verdict::Pass, Some((5, 5))));
     assert_eq!(plain("p99<100ms", 200), (Verdict::Violation, Some((200, 200))));
     assert_eq!(plain("max<100ms", 1), (Verdict::Violation, Some((1, 1))));
-    assert_eq!(plain("throughput>21", 0), (Verdict::Pass, Some((200, 200))));
-    assert_eq!(plain("throughput>40", 0), (Verdict::Violation, Some((200, 200))));
+    assert_eq!(plain("throughput>19", 0), (Verdict::Pass, Some((200, 200))));
+    assert_eq!(plain("throughput>40", 0), (Verdict::Pass, Some((200, 400))));
     assert_eq!(plain("write.p99<1s", 0), (Verdict::Pass, None));
     let starved = json!({"delays_ns": {"p90": 11 * MS}});
     assert_eq!(window("p99<100ms", 200, starved.clone(), RunEnd::default()), (Verdict::Pass, Some((200, 0))));
-    assert_eq!(window("throughput>40", 0, starved, RunEnd::default()), (Verdict::Pass, Some((200, 400))));
+    let mut requests = reads(1000);
+    requests[..400].iter_mut().for_each(|request| request.outcome = "timeout");
+    for (pacing, expected) in [(Value::Null, Verdict::Violation), (starved, Verdict::Pass)] {
+        let test = TestFile { window: Some(1), ..test_file(&pacing, &json!([])) };
+        assert_eq!(judged("throughput>90", &requests, &test, Judgement::default()).verdict, expected);
+    }
+    let alone = results("throughput>40", &reads(200), &Value::Null);
+    assert!(alone.reasons[0].ends_with("growler's rate asked for only 20.0/s"), "{:?}", alone.reasons);
     let outage = RunEnd { environment: vec!["outage".to_owned()], ..RunEnd::default() };
     assert_eq!(window("p99<100ms", 200, Value::Null, outage), (Verdict::Environment, Some((200, 0))));
 }
 
 #[test]
-fn many_failures_without_a_fault_are_reported_and_most_are_no_pass() {
-    let run = |failed, outcome, test: &TestFile, plan: Value| {
+fn a_busy_machine_and_growlers_delay_excuse_only_the_requests_that_they_can_explain() {
+    let status = |objective, slow: std::ops::Range<usize>, pacing: Value, window| {
         let mut requests = reads(200);
-        requests.iter_mut().take(failed).for_each(|request| (request.outcome, request.items) = (outcome, 2));
-        requests[0].outcome = "http-500";
-        let (events, plan) = (history(&requests), serde_json::from_value(plan).unwrap());
-        let end = RunEnd::default();
-        let assessment = Assessment::new(&[], &pair(&events).unwrap(), Some((test, &end)), Some(&plan));
-        assessment.results(
-            &Judgement { stats: OpCounts::of(&events), run: Some(end), ..Judgement::default() },
-            &admits,
-        )
+        requests[slow].iter_mut().for_each(|request| request.end += 420 * MS);
+        // It affects the first 20 requests.
+        let busy = json!({"busy": [{"start_ns": MAIN.0, "end_ns": MAIN.0 + 99 * MS, "taken_ns": 99 * MS}]});
+        let outside_cpu = serde_json::from_value(busy).unwrap();
+        let test = TestFile { window, outside_cpu, ..test_file(&pacing, &json!([])) };
+        judged(objective, &requests, &test, Judgement::default()).objectives.remove(0)
     };
-    let test = test_file(&Value::Null, &json!([]));
-    let calm = |failed, outcome| run(failed, outcome, &test, json!({}));
-    assert_eq!(calm(10, "timeout").failed_requests, None);
-    for failed in [11, 100] {
-        let found = calm(failed, "timeout");
-        assert_eq!(found.verdict, Verdict::Pass);
-        assert!(found.notes.iter().any(|note| note.starts_with(&format!("{failed} of 200 requests"))));
+    for window in [None, Some(1)] {
+        assert_eq!(status("p99<100ms", 0..200, Value::Null, window).status, Status::Missed);
+        assert_eq!(status("p99<100ms", 0..23, Value::Null, window).status, Status::Undecided);
+        // Growler stalled for a twentieth of the time.
+        let stall = json!({"delays_ns": {"p95": 0, "p99": 400 * MS, "p99.9": 500 * MS, "max": 500 * MS}});
+        assert_eq!(status("p99<100ms", 100..110, stall, window).status, Status::Undecided);
     }
-    for error in ["ThrottlingException", "client-garbage", "client-exit", "client:OSError"] {
-        let found = calm(101, error);
-        let reason = format!(
-            "101 of 200 requests (50.50 %) failed while no fault was active; the commonest error is {error} (100)"
-        );
-        assert_eq!((found.verdict, found.reasons), (Verdict::Vacuous, vec![reason]));
-    }
-    for normal in [
-        "condition-failed",
-        "TransactionConflictException",
-        "ReplicatedWriteConflictException",
-        "client:conflict",
-        "client:condition-failed",
-    ] {
-        let found = calm(190, normal);
-        assert_eq!((found.verdict, found.failed_requests), (Verdict::Pass, None), "{normal}");
-    }
-    let fault =
-        json!({"faults": [{"fault": "kill", "actual": [MAIN.0, 2_900 * MS], "outcome": "installed"}]});
-    assert_eq!(run(190, "timeout", &test, fault).failed_requests, None);
-    let mut limited = test.clone();
-    limited.options.insert("set".to_owned(), json!(["capacity=50"]));
-    assert_eq!(run(190, "ThrottlingException", &limited, json!({})).failed_requests, None);
-    assert_eq!(run(190, "timeout", &limited, json!({})).verdict, Verdict::Vacuous);
+    assert_eq!(status("p99<100ms", 0..24, Value::Null, None).status, Status::Missed);
+    let why = status("p99<100ms", 0..20, Value::Null, Some(1)).explanation;
+    assert!(why.contains("a shortage of CPU"), "{why}");
 }
 
 #[test]

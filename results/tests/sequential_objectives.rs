@@ -55,7 +55,9 @@ fn repeated_looks_neither_alarm_nor_pass_falsely() {
         assert!((0..3000).all(|_| add_window(&mut test, share, rng) != Status::Missed), "{share}");
         // The long past hides neither a change for the worse, nor the recovery from it.
         assert!((0..3).any(|_| add_window(&mut test, 0.1, rng) == Status::Missed), "{share}");
-        assert_eq!(add_window(&mut test, 0.0, rng), Status::Met);
+        // One clean window, which a system beyond the limit has at times, resolves no alarm.
+        let clean = [(); 3].map(|()| add_window(&mut test, 0.0, rng));
+        assert_eq!(clean, [Status::Missed, Status::Missed, Status::Met]);
     }
     let mut first_decision = |share| {
         let mut test = new();
@@ -79,4 +81,35 @@ fn small_windows_add_up_and_an_outage_neither_misses_nor_meets() {
     assert_eq!(add(100, 0), Status::Undecided);
     assert_eq!([add(0, 0), add(0, 0), add(0, 0)], three_good);
     assert_eq!([add(6, 6), add(6, 6), add(6, 6)], [Status::Met, Status::Undecided, Status::Missed]);
+}
+
+#[test]
+fn neither_good_nor_bad_stretches_hide_the_other_kind() {
+    let add = |test: &mut SequentialTest, samples, slow| {
+        test.add(&WindowCounts::new(samples, slow, slow, samples as f64 / 100.0));
+        test.status()
+    };
+    // Every other window meets the objective, but 1.3 % of all requests are slow.
+    let mut test = SequentialTest::new(Metric::P99, 300);
+    let statuses: Vec<_> = (0..40).map(|nth| add(&mut test, 1400, 37 * (nth % 2))).collect();
+    assert!(statuses.contains(&Status::Missed), "{statuses:?}");
+
+    let mut test = SequentialTest::new(Metric::P99, 300);
+    assert_eq!(add(&mut test, 300, 300), Status::Missed);
+    assert!((0..1000).all(|_| add(&mut test, 300, 3) == Status::Missed));
+    assert_eq!((1..).find(|_| add(&mut test, 300, 0) == Status::Met), Some(5));
+}
+
+#[test]
+fn a_throughput_is_decided_by_its_count() {
+    let status = |served, certain| {
+        let (mut test, counts) =
+            (SequentialTest::new(Metric::Throughput, 20), WindowCounts::new(600, served, certain, 300.0));
+        (0..20).for_each(|_| drop(test.add(&counts)));
+        (test.status(), test.is_excused(&counts))
+    };
+    assert_eq!(status(330, 330), (Status::Met, false));
+    assert_eq!(status(299, 299), (Status::Undecided, false));
+    assert_eq!(status(270, 270), (Status::Missed, false));
+    assert_eq!(status(0, 300), (Status::Undecided, true));
 }

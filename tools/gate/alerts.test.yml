@@ -9,9 +9,12 @@ tests:
       - { series: 'growler_alarms_firing{key="violation"}', values: 0x9 1x399 0x30 }
       - { series: 'growler_alarms_firing{key="window"}', values: 0x9 1x399 0x30 }
       - { series: 'growler_endpoint_serving{endpoint="a",access="write"}', values: 1x9 0x399 1x30 }
-      - { series: 'growler_objective_status{objective="p99<1s",status="missed"}', values: 0x9 1x399 0x30 }
+      - { series: 'growler_alarms_firing{key="objective:p99<1s"}', values: _x10 1x399 0x30 }
+      - { series: 'growler_alarms_firing{key="unmeasured:recovery<1s"}', values: _x10 1x399 0x30 }
+      # A miss that --allow accepts.
+      - { series: 'growler_objective_status{objective="p50<1s",status="missed"}', values: 1x440 }
       - { series: 'growler_objective_status{objective="max<1s",status="undecided"}', values: 1x409 0x30 }
-      - { series: growler_last_tested_timestamp_seconds, values: 0+60x9 540x399 24600+60x30 }
+      - { series: growler_untested_seconds_total, values: 0x9 60+60x399 24000x30 }
       - { series: 'growler_windows_total{verdict="pass"}', values: 0+1x9 9x399 10+1x30 }
       - { series: 'growler_windows_total{verdict="violation"}', values: 0x440 }
       - { series: growler_alarm_command_failures_total, values: 0x9 1+1x399 400x30 }
@@ -24,6 +27,7 @@ tests:
           - { labels: '{alertname="GrowlerEndpointNotServing"}', value: 1 }
           - { labels: '{alertname="GrowlerObjectiveMissed"}', value: 1 }
           - { labels: '{alertname="GrowlerObjectiveUndecided"}', value: 1 }
+          - { labels: '{alertname="GrowlerObjectiveUnmeasured"}', value: 1 }
           - { labels: '{alertname="GrowlerWindowsNotPassing"}', value: 1 }
           - { labels: '{alertname="GrowlerNotTesting"}', value: 1 }
           - { labels: '{alertname="GrowlerNotChecking"}', value: 1 }

@@ -89,7 +89,7 @@ fn outlook(settings: &Settings) -> Vec<String> {
         lines.push(pace.to_string());
     }
     lines.extend(hourly_outlook(&first, options.budget.caps()));
-    lines.extend(objectives::outlook(&first));
+    lines.extend(objectives::outlook(&first, settings.total));
     lines
 }
 

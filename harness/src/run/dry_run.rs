@@ -23,7 +23,7 @@ pub(crate) use advice::{Allowance, shortfall};
 pub(crate) use estimate::CAP_FLAGS;
 use estimate::{estimate, per_hour};
 pub(crate) use history_size::memory_warning;
-pub(crate) use need::Need;
+pub(crate) use need::{Need, sampled_share};
 
 /// DynamoDB's price for a million write request units on demand, in dollars (us-east-1, as of November 2024).
 const WRITES: f64 = 0.625;

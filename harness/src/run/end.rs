@@ -20,7 +20,6 @@ use growler_workloads::dynamodb::outcome::is_refusal;
 
 use super::driver::Criteria;
 use super::load::readers;
-use super::overload::Refusals;
 use super::{FINAL_READS, Run, SET_UP, fail_fast};
 use crate::clock::nanoseconds;
 use crate::judge::{Checks, Pace, sensitivity};
@@ -155,10 +154,6 @@ fn end(run: &mut Run, history: &History<'_>, evaluation: &Evaluation) -> RunEnd 
             push_once(&mut run.notes.environment, shortage);
             run.notes.warnings.push(format!("not counted against the store: {}", excused.join("; ")));
         }
-    }
-    if run.spec.target.store().is_none() {
-        let refusals = Refusals::of(history.events());
-        run.notes.warnings.extend(refusals.of_load(history.operations().len() as u64));
     }
     run.notes.warnings.extend(untested(&run.spec));
     if let Some(faults) = run.notes.plan.as_ref().filter(|_| readers::clients(&run.spec) > 0) {

@@ -1,13 +1,16 @@
 //! `--slo` in runs, rechecks, bare histories and suites.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+use std::io::Write;
+use std::net::TcpStream;
 use std::path::Path;
 
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use crate::support::hostile::{Habit, Hostile};
-use crate::support::{Running, code, json as read, latest, run, stderr, stdout};
+use crate::support::ports::reserve_address;
+use crate::support::{Running, code, eventually, json as read, latest, run, stderr, stdout};
 
 fn check(path: &Path, arguments: &[&str]) -> (i32, String) {
     let output = run(&[&["check", path.to_str().unwrap()], arguments].concat());
@@ -111,15 +114,73 @@ fn a_misspelt_objective_is_refused_before_anything_starts() {
 }
 
 #[test]
+fn a_watch_says_beforehand_what_its_objectives_need() {
+    let server = Hostile::start(Habit::Honest, false);
+    let planned = |options: &str| {
+        let arguments =
+            ["watch", "--endpoint", server.url(), "--dry-run"].into_iter().chain(options.split(' '));
+        stdout(&run(&arguments.collect::<Vec<_>>()))
+    };
+    for (options, text) in [
+        (
+            "--slo availability>=99.9%",
+            "\nthe objective availability>=99.9% needs 3000 samples or more, which take about 6 ",
+        ),
+        ("--slo availability>=99.9% --time 2m", "about 6 windows, and --time allows 2"),
+        ("--slo throughput>=20", "warning: the objective throughput>=20 cannot be met at 10 ops/s"),
+        (
+            "--slo throughput>=5 --max-requests-per-hour 2000",
+            "warning: the objective throughput>=5 cannot be met",
+        ),
+        ("--slo recovery<3s", "warning: the objective recovery<3s cannot be decided without --faults"),
+    ] {
+        assert!(planned(options).contains(text), "{}", planned(options));
+    }
+    let windows = |options| {
+        let text = planned(options);
+        text.split_once("which take about ").unwrap().1.split(' ').next().unwrap().parse::<u32>().unwrap()
+    };
+    assert!(windows("--slo read.p99.9<1s") > windows("--slo p99.9<1s"));
+    assert!(windows("--slo p99<1s --max-requests-per-hour 2000") > 5 * windows("--slo p99<1s"));
+}
+
+#[test]
+fn a_missed_objective_raises_an_alarm_and_the_alert_rules_use_exported_metrics() {
+    let (server, out) = (Hostile::start(Habit::Honest, false), tempfile::tempdir().unwrap());
+    let address = reserve_address().to_string();
+    let options = "watch --window 1s --rate 50 --keys 2 --concurrency 2 --timeout 30s --min-ok 1 --min-sensitivity 0 \
+                   --min-exposure 0 --carried-keys 0 --slo max<1ns";
+    let place = ["--endpoint", server.url(), "--metrics", &address, "--out", out.path().to_str().unwrap()];
+    let mut watch = Running::start(&options.split_whitespace().chain(place).collect::<Vec<_>>());
+    watch.wait_for_line("metrics: ");
+    let mut metrics = String::new();
+    let is_firing = |metrics: &str, kind| metrics.contains(&format!("firing{{key=\"{kind}:max<1ns\"}} 1"));
+    // If growler is always short of CPU, no window can prove the miss, and that is an alarm too.
+    eventually("an alarm", || {
+        let mut stream = TcpStream::connect(&address).unwrap();
+        stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n").unwrap();
+        metrics = std::io::read_to_string(stream).unwrap();
+        is_firing(&metrics, "objective") || is_firing(&metrics, "unmeasured")
+    });
+    let rules = include_str!("../../../examples/prometheus/alerts.yml");
+    let words = rules.split(|c: char| !c.is_ascii_lowercase() && c != '_');
+    for name in words.filter(|word| word.starts_with("growler_")) {
+        assert!(metrics.lines().any(|line| line.split(['{', ' ']).next() == Some(name)), "{name}: {metrics}");
+    }
+    watch.signal(Signal::SIGTERM);
+    let (status, said) = watch.wait();
+    let was_missed = said.iter().any(|line| line.contains("the objective max<1ns is missed: "));
+    assert!(was_missed || !is_firing(&metrics, "objective"), "{said:#?}");
+    assert_eq!(code(status), if was_missed { 1 } else { 3 }, "{said:#?}");
+}
+
+#[test]
 fn a_watch_decides_objectives_across_windows() {
     let (server, out) = (Hostile::start(Habit::Honest, false), tempfile::tempdir().unwrap());
     let options = "watch --window 1s --rate 50 --keys 2 --concurrency 2 --timeout 30s --min-ok 1 --min-sensitivity 0 \
                    --carried-keys 0 --keep-passing 999 --no-metrics --slo p99<1h --slo availability>=100%";
     let place = ["--endpoint", server.url(), "--out", out.path().to_str().unwrap()];
     let arguments: Vec<_> = options.split_whitespace().chain(place).collect();
-    let planned = stdout(&run(&[&arguments[..], &["--dry-run"]].concat()));
-    assert!(planned.contains("p99<1h needs 300 samples or more, which take at least 6 windows"), "{planned}");
-
     let mut watch = Running::start(&arguments);
     watch.wait_for_line("the objective p99<1h is met: 0 of ");
     watch.signal(Signal::SIGTERM);
@@ -135,4 +196,18 @@ fn a_watch_decides_objectives_across_windows() {
     let again: Value = serde_json::from_str(&check(&window, &["--json"]).1).unwrap();
     assert_eq!(again["objectives"], read(&window.join("results.json"))["objectives"]);
     assert_eq!((&again["verdict"], check(&window, &["--slo", "p99<1h"]).0), (&json!("pass"), 3));
+}
+
+#[test]
+fn throttling_that_was_asked_for_is_no_failure() {
+    let out = tempfile::tempdir().unwrap();
+    let options = "test --nodes 1 --faults none --time 3s --rate 200 --keys 2 --timeout 30s --set capacity=5 \
+                   --min-ok 1 --min-exposure 0 --min-sensitivity 0 --out";
+    let output = run(&options.split_whitespace().chain(out.path().to_str()).collect::<Vec<_>>());
+    let results = read(&latest(out.path()).join("results.json"));
+    assert!(
+        results["failures"].to_string().contains("ProvisionedThroughputExceededException"),
+        "{results:#}"
+    );
+    assert_eq!(results["failed_requests"], Value::Null, "{}", stdout(&output));
 }

@@ -65,6 +65,9 @@ impl Service {
         let are_most = failures["failed"].as_u64().map(|failed| 2 * failed) > failures["requests"].as_u64();
         self.assert_ended(output, if are_most { 3 } else { 0 });
         assert_eq!(results["reasons"].as_array().unwrap().len(), usize::from(are_most), "{results:#}");
+        let is_throttling =
+            |error: &str| error.contains("Throttling") || error.contains("ThroughputExceeded");
+        assert!(!are_most || failures["error"].as_str().is_some_and(is_throttling), "{failures}");
     }
 
     /// The history of the latest run.

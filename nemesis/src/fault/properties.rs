@@ -77,8 +77,6 @@ pub enum Property {
     Corrupts,
     /// It multiplies the clients' load.
     RaisesLoad,
-    /// It can cause or inject throttling errors.
-    Throttles,
     /// It adds spare nodes.
     UsesSpares,
     /// It adds, removes or replaces members.
@@ -102,7 +100,6 @@ impl FaultKind {
             Property::FailsDiskCalls => data == OnData::Failing,
             Property::Corrupts => data == OnData::Corrupted,
             Property::RaisesLoad => needs(Capability::Load),
-            Property::Throttles => needs(Capability::Load) || needs(Capability::Requests),
             Property::UsesSpares => needs(Capability::Membership),
             Property::ChangesMembers => needs(Capability::Membership) || needs(Capability::Replacement),
             Property::ChangesPlacement => self.has(Property::ChangesMembers) || needs(Capability::Splits),
@@ -229,7 +226,7 @@ mod tests {
         assert_eq!(implied("zone"), "zone,kill");
         assert_eq!(implied("region-clock"), "region-clock,clock");
         assert_eq!(implied("pause"), "pause");
-        assert!(!Property::Throttles.holds_for("end-surge"));
+        assert!(!Property::RaisesLoad.holds_for("end-surge"));
     }
 
     #[test]

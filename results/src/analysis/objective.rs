@@ -3,6 +3,7 @@
 //! A missed objective is the anomaly [`SLO_MISSED`] of the check [`CHECK`]. One that the run cannot decide makes it vacuous,
 //! unless the run is a window of a watch.
 
+mod observations;
 pub(crate) mod sequential;
 mod window;
 
@@ -14,15 +15,15 @@ use growler_checker::finding::Note;
 use growler_checker::history::Operation;
 use growler_checker::internal::facts::run::RunFacts;
 
-use crate::analysis::performance::{
-    Interference, SurgeOutcome, failed_requests, latencies, measure, surge_outcomes,
-};
+use self::observations::Observations;
+use crate::analysis::performance::{Interference, SurgeOutcome, failed_requests, measure, surge_outcomes};
 use crate::files::test_file::TestFile;
 use crate::plan::PlanFile;
 use crate::text::words::{count, counted, duration};
 pub use crate::verdict::figures::{CHECK, Evaluation, Status, WindowCounts};
 use crate::verdict::figures::{
-    Figure, GOODPUT, Measurement, Metric, Performance, QUIET, SAMPLES_MIN, SURVIVOR, Scope, Unit,
+    Figure, GOODPUT, Measurement, Metric, NEIGHBOUR_GROUPS, Performance, QUIET, SAMPLES_MIN, SURVIVOR, Scope,
+    Unit,
 };
 use crate::verdict::{FailedRequests, Results, RunEnd, Verdict, VerdictInput, run_finding, run_report};
 pub use growler_checker::anomaly::SLO_MISSED;
@@ -38,6 +39,8 @@ pub struct Assessment {
     failed_requests: Option<FailedRequests>,
     /// Whether it is a window of a watch, which need not decide its objectives.
     is_window: bool,
+    /// The assessment that ignores a busy machine, if it was busy.
+    unexcused: Option<Box<Self>>,
 }
 
 impl Assessment {
@@ -65,15 +68,16 @@ impl Assessment {
             is_interrupted,
         };
         let is_window = test.is_some_and(|test| test.window.is_some());
-        let evaluation = |objective| match is_window {
-            true => window::evaluate(objective, &seen),
-            false => evaluate(objective, &seen),
-        };
-        let mut evaluations: Vec<_> = objectives.iter().map(evaluation).collect();
         let interference = Interference::of(operations, test, plan);
-        for (evaluation, objective) in evaluations.iter_mut().zip(objectives) {
-            interference.excuse(evaluation, objective.figure(), |value| objective.is_met_by(value));
-        }
+        let evaluation = |objective: &Objective| {
+            let mut evaluation = evaluate(objective, &seen);
+            interference.excuse(&mut evaluation, objective.figure(), |value| objective.is_met_by(value));
+            if is_window {
+                window::reconsider(&mut evaluation, objective, &seen);
+            }
+            evaluation
+        };
+        let evaluations = objectives.iter().map(evaluation).collect();
         let mut notes = Vec::new();
         if let Some(performance) = performance.as_ref().filter(|_| !objectives.is_empty()) {
             notes.clone_from(&performance.notes);
@@ -87,8 +91,21 @@ impl Assessment {
         let surged = test.zip(plan).filter(|_| !is_broken);
         let surge_outcomes =
             surged.map(|(test, plan)| surge_outcomes(operations, test, plan)).unwrap_or_default();
-        let failed_requests = test.and_then(|test| failed_requests(operations, test, plan));
-        Self { performance, evaluations, surge_outcomes, notes, interference, failed_requests, is_window }
+        let failed_requests = run.and_then(|(test, end)| failed_requests(operations, test, end, plan));
+        let unexcused = run.filter(|_| seen.was_busy()).map(|(test, end)| {
+            let test = TestFile { outside_cpu: None, ..test.clone() };
+            Box::new(Self::new(objectives, operations, Some((&test, end)), plan))
+        });
+        Self {
+            performance,
+            evaluations,
+            surge_outcomes,
+            notes,
+            interference,
+            failed_requests,
+            is_window,
+            unexcused,
+        }
     }
 
     /// The figures, unless no load ran or the history has no times.
@@ -100,22 +117,36 @@ impl Assessment {
     /// Decides the verdict, with two more checks: the objectives, and goodput after surges.
     #[doc(hidden)]
     #[must_use]
-    pub fn decide(&self, mut input: VerdictInput, admits: &dyn Fn(&str, &str) -> bool) -> Results {
+    pub fn decide(&self, input: VerdictInput, admits: &dyn Fn(&str, &str) -> bool) -> Results {
+        let Some(unexcused) = &self.unexcused else { return self.verdict(input, admits) };
+        let results = self.verdict(input.clone(), admits);
+        if results.verdict != Verdict::Vacuous {
+            return results;
+        }
+        // On a busy machine a pass stays a pass, also one whose miss is allowed or expected.
+        Some(unexcused.verdict(input, admits))
+            .filter(|other| other.verdict == Verdict::Pass)
+            .unwrap_or(results)
+    }
+
+    fn verdict(&self, mut input: VerdictInput, admits: &dyn Fn(&str, &str) -> bool) -> Results {
         if !self.evaluations.is_empty() {
             self.add_to(&mut input);
         }
         let undecided =
             if self.surge_outcomes.is_empty() { None } else { add_goodput(&mut input, &self.surge_outcomes) };
-        // An expected anomaly may well make requests fail.
-        let is_decisive =
-            |failed: &&FailedRequests| failed.are_most() && input.expectations.expect.is_empty();
-        let most_failed = self.failed_requests.as_ref().filter(is_decisive);
-        let many_failed = self.failed_requests.as_ref().filter(|_| most_failed.is_none());
-        input.evaluation.remarks.extend(many_failed.map(|failed| Note::remark(failed.to_string())));
+        // An anomaly that is expected, or a metastable failure that is allowed, may well make requests fail.
+        let is_metastable = |outcome: &SurgeOutcome| matches!(outcome, SurgeOutcome::Metastable(..));
+        let are_explained =
+            !input.expectations.expect.is_empty() || self.surge_outcomes.iter().any(is_metastable);
+        let too_many =
+            self.failed_requests.as_ref().filter(|failed| failed.prevent_a_pass() && !are_explained);
+        let many = self.failed_requests.as_ref().filter(|_| too_many.is_none());
+        input.evaluation.remarks.extend(many.map(|failed| Note::remark(failed.to_string())));
         let excused = self.interference.excuse_recoveries(&mut input);
         let mut results = Results::decide(&input, admits);
         excused.add_to(&mut results);
-        if let Some(failed) = most_failed {
+        if let Some(failed) = too_many {
             results.add(Verdict::Vacuous, failed.to_string());
         }
         results.failed_requests.clone_from(&self.failed_requests);
@@ -180,13 +211,6 @@ impl Objective {
         &self.figure
     }
 
-    /// The limit, in the figure's unit.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn limit(&self) -> f64 {
-        self.limit
-    }
-
     /// The samples that it takes to meet it.
     #[doc(hidden)]
     #[must_use]
@@ -200,7 +224,10 @@ impl Objective {
         }
     }
 
-    fn is_met_by(&self, value: f64) -> bool {
+    /// Whether this value of its figure is within the limit.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_met_by(&self, value: f64) -> bool {
         let is_better =
             if self.figure.metric.higher_is_better() { value > self.limit } else { value < self.limit };
         is_better || (self.is_inclusive && value == self.limit)
@@ -270,36 +297,8 @@ const FAILURES_EXPECTED: f64 = 3.0;
 /// No number of samples shows an availability of 100 %, so it needs as many as this one.
 const NEARLY_ALL: f64 = 0.9999;
 
-/// What objectives are decided from.
-struct Observations<'r, 'h> {
-    operations: &'r [Operation<'h>],
-    test: Option<&'r TestFile>,
-    plan: Option<&'r PlanFile>,
-    performance: Option<&'r Performance>,
-    /// Whether the run was interrupted, or its environment failed.
-    is_broken: bool,
-    is_interrupted: bool,
-}
-
-impl Observations<'_, '_> {
-    /// Whether processes outside the run took much of the CPU at some time.
-    fn was_busy(&self) -> bool {
-        self.test.and_then(|test| test.outside_cpu.as_ref()).is_some_and(|cpu| !cpu.busy.is_empty())
-    }
-
-    /// Growler's own delay at the percentile of a latency.
-    fn delay_ns(&self, metric: Metric) -> u64 {
-        self.test.and_then(|test| test.pacing.as_ref()).map_or(0, |pacing| pacing.delay_ns(metric))
-    }
-
-    /// The requests beyond a limit on latency: all, and those that growler's own delay cannot explain.
-    fn beyond(&self, objective: &Objective) -> [u64; 2] {
-        let all = latencies(self.operations, self.test, self.plan, objective.figure());
-        [0, self.delay_ns(objective.figure().metric)].map(|delay_ns| {
-            all.iter().filter(|latency| !objective.is_met_by(**latency - delay_ns as f64)).count() as u64
-        })
-    }
-}
+/// A system keeps up with a load if it serves this share of it.
+const KEPT_UP: f64 = 0.9;
 
 fn evaluate(objective: &Objective, seen: &Observations<'_, '_>) -> Evaluation {
     let performance = seen.performance;
@@ -342,7 +341,20 @@ fn decide(
             format!("growler was short of CPU, and its own delay of {} can explain that", duration(delay_ns));
         return (Status::Undecided, format!("{found}, but {why}"));
     }
-    (Status::Missed, format!("{found}, but must be {}", objective.demand()))
+    let cause = low_load(objective, performance, measured).map(|why| format!("; {why}")).unwrap_or_default();
+    (Status::Missed, format!("{found}, but must be {}{cause}", objective.demand()))
+}
+
+/// Why a throughput is below its limit, if the system kept up with a rate that is below it too.
+fn low_load(objective: &Objective, performance: &Performance, measured: Measurement) -> Option<String> {
+    let figure = objective.figure();
+    // Arrivals that were never sent have a latency too.
+    let arrivals = performance.get(&Figure { metric: Metric::Max, ..figure.clone() })?.samples;
+    let offered = arrivals as f64 * 1e9 / performance.length_ns(figure.scope) as f64;
+    let is_ordinary = figure.operation.as_deref().is_none_or(|name| !NEIGHBOUR_GROUPS.contains(&name));
+    let is_paced = figure.metric == Metric::Throughput && performance.open_loop && is_ordinary;
+    (is_paced && !objective.is_met_by(offered) && measured.value >= KEPT_UP * offered)
+        .then(|| format!("growler's rate asked for only {}", Unit::PerSecond.format(offered)))
 }
 
 /// Whether the objective would be missed even if all the missing samples were good.
@@ -351,18 +363,12 @@ fn is_conclusive(objective: &Objective, measured: Measurement, seen: &Observatio
     match (metric, metric.permille()) {
         (Metric::Max | Metric::Recovery, _) => true,
         (Metric::Availability, _) => {
-            !objective.is_met_by((needed - unserved(measured)) as f64 / needed as f64)
+            let served = needed - seen.beyond(objective, measured).certain;
+            !objective.is_met_by(served as f64 / needed as f64)
         }
-        (_, Some(rank)) => {
-            !seen.was_busy() && seen.beyond(objective)[1] > needed - (needed * rank).div_ceil(1000)
-        }
+        (_, Some(rank)) => seen.beyond(objective, measured).certain > needed - (needed * rank).div_ceil(1000),
         _ => false,
     }
-}
-
-/// The failed requests behind an availability.
-fn unserved(availability: Measurement) -> u64 {
-    ((1.0 - availability.value) * availability.samples as f64).round() as u64
 }
 
 /// `read.p99 is 12.4 ms over 1 200 requests`.

@@ -7,6 +7,22 @@ use serde::{Deserialize, Serialize};
 use crate::text::visible::visible;
 use crate::text::words::{count, share};
 
+/// Failures are many if more than one request in this number failed.
+const ONE_IN: u64 = 20;
+
+/// Fewer failures are never many.
+const FAILED_MIN: u64 = 5;
+
+/// The errors of requests that were rejected for lack of capacity, and such reasons of cancelled transactions.
+pub(crate) const THROTTLING: [&str; 6] = [
+    "ProvisionedThroughputExceededException",
+    "ThrottlingException",
+    "RequestLimitExceeded",
+    "ProvisionedThroughputExceeded",
+    "ThrottlingError",
+    "http-429",
+];
+
 /// The failures of a run's main phase outside faults. Failed conditions and conflicts are not failures.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -20,13 +36,40 @@ pub struct FailedRequests {
     pub error: String,
     /// The requests that ended with it.
     pub with_error: u64,
+    /// The requests at which a custom client exited, panicked, was silent or sent an invalid response.
+    #[serde(default)]
+    pub protocol_errors: u64,
 }
 
 impl FailedRequests {
-    /// Whether more than half of the requests failed, so that the run cannot pass.
-    #[must_use]
-    pub fn are_most(&self) -> bool {
-        self.failed > self.requests / 2
+    pub(crate) fn are_many(failed: u64, requests: u64) -> bool {
+        failed >= FAILED_MIN && failed > requests / ONE_IN
+    }
+
+    fn has_broken_client(&self) -> bool {
+        Self::are_many(self.protocol_errors, self.requests)
+    }
+
+    /// Whether most requests failed, or a custom client broke the protocol at many.
+    pub(crate) fn prevent_a_pass(&self) -> bool {
+        self.failed > self.requests / 2 || self.has_broken_client()
+    }
+
+    fn advice(&self) -> Option<String> {
+        let advice = match self.error.as_str() {
+            _ if self.has_broken_client() => {
+                return Some(format!("the client broke the protocol {} times", count(self.protocol_errors)));
+            }
+            error if THROTTLING.contains(&error) => "a lower --rate or --concurrency may help",
+            "timeout" | "connect-timeout" | "client:timeout" => {
+                "a lower --rate or --concurrency, or a longer --timeout, may help"
+            }
+            error if error.starts_with("client:") => {
+                "if that is a normal outcome, the client must report it as `condition-failed` or `conflict`"
+            }
+            _ => return None,
+        };
+        Some(advice.to_owned())
     }
 }
 
@@ -40,6 +83,7 @@ impl fmt::Display for FailedRequests {
             share(self.failed, self.requests),
             visible(&self.error),
             count(self.with_error)
-        )
+        )?;
+        self.advice().map_or(Ok(()), |advice| write!(f, "; {advice}"))
     }
 }

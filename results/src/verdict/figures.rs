@@ -77,6 +77,15 @@ impl Performance {
         self.figures.iter().filter_map(|(name, value)| Some((name.parse().ok()?, *value))).collect()
     }
 
+    /// The time in a scope, ns.
+    pub(crate) fn length_ns(&self, scope: Scope) -> u64 {
+        match scope {
+            Scope::Overall => self.duration_ns,
+            Scope::Healthy => self.duration_ns - self.faults_ns,
+            Scope::Faults => self.faults_ns,
+        }
+    }
+
     /// Stores a figure.
     pub fn insert(&mut self, figure: &Figure, measurement: Measurement) {
         self.figures.insert(figure.to_string(), measurement);
@@ -111,7 +120,7 @@ pub struct WindowCounts {
     pub samples: u64,
     /// The samples beyond the limit. For throughput, the served requests.
     pub observed: u64,
-    /// The same, corrected in the system's favour for what an outage or a shortage of CPU can explain.
+    /// The same, corrected in the system's favour for what an outage, a shortage of CPU or a low rate can explain.
     pub certain: u64,
     /// The count of a system that is exactly at the limit.
     pub expected: f64,

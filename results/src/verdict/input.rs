@@ -53,12 +53,12 @@ impl VerdictInput {
         let late = run.not_recovered.iter().map(late_recovery);
         let silent =
             run.final_reads().filter(|ending| ending.is_not_recovered()).and_then(failed_final_reads);
+        let unwatched = self.run_notes.iter().find(|note| note.kind == NoteKind::NodesNotWatched);
         // On the bundled store, failed final reads count as a failed recovery too.
-        let is_foreign = run.coverage.ending.as_ref().is_some_and(|ending| !ending.ours);
+        let is_foreign = run.coverage.ending.as_ref().map_or(unwatched.is_some(), |ending| !ending.ours);
         let no_faults = (is_foreign && run.coverage.faults.is_empty()).then_some("no fault was injected");
         add("recovery", late.chain(silent).collect(), no_faults);
         let crashes = run.crashed.iter().map(crash);
-        let unwatched = self.run_notes.iter().find(|note| note.kind == NoteKind::NodesNotWatched);
         add("crashes", crashes.collect(), unwatched.map(|note| note.text.as_str()));
         reports
     }

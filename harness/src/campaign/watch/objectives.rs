@@ -1,32 +1,36 @@
 //! Decides the objectives of a watch over as many windows as they need, and raises their alarms.
 
 use std::path::Path;
+use std::time::Duration;
 
 use growler_checker::anomaly::{SLO_MISSED, admits};
 use growler_results::internal::{Decision, SequentialTest};
 use growler_results::objective::{Objective, Status};
-use growler_results::performance::Metric;
+use growler_results::performance::{Metric, Scope};
 use growler_results::verdict::{Results, Verdict};
 
 use super::alarm::Alarm;
 use super::reporter::Reporter;
+use crate::run::sampled_share;
 use crate::spec::TestSpec;
 use crate::terminal::say;
 
-/// An objective that has no sample in this many passing windows in a row raises an alarm.
+/// An objective that has no usable sample in this many passing windows in a row raises an alarm.
 const UNMEASURED_MAX: u32 = 10;
 
 struct Watched {
     objective: String,
     test: SequentialTest,
-    /// The passing windows since its last sample.
-    unmeasured: u32,
+    /// The passing windows since its last usable sample, and why the last of them had none.
+    unmeasured: Option<(u32, String)>,
+    /// The windows that were beyond the limit, but maybe not by the system's fault.
+    excused: u64,
     was_missed: bool,
 }
 
 pub(super) struct Objectives {
     all: Vec<Watched>,
-    /// Whether `--allow` accepts a miss.
+    /// Whether `--allow` or `--expect` accepts a miss.
     is_allowed: bool,
 }
 
@@ -35,12 +39,14 @@ impl Objectives {
         let watched = |objective: &Objective| Watched {
             objective: objective.to_string(),
             test: SequentialTest::new(objective.figure().metric, objective.samples_needed()),
-            unmeasured: 0,
+            unmeasured: None,
+            excused: 0,
             was_missed: false,
         };
         let all: Vec<_> = spec.options.slo.iter().map(watched).collect();
         all.iter().for_each(|one| reporter.metrics.objective(&one.objective, Status::Undecided));
-        Self { all, is_allowed: spec.options.allow.iter().any(|name| admits(name, SLO_MISSED)) }
+        let mut accepted = spec.options.allow.iter().chain(&spec.options.expect);
+        Self { all, is_allowed: accepted.any(|name| admits(name, SLO_MISSED)) }
     }
 
     /// Adds a window. True if it completes the proof of a miss that is not allowed.
@@ -49,23 +55,28 @@ impl Objectives {
             reporter.alarms.fire(Alarm::new(kind, why, number, Some(folder.to_owned())).keyed(&key));
         };
         let mut is_violation = false;
-        for Watched { objective, test, unmeasured, was_missed } in &mut self.all {
+        for Watched { objective, test, unmeasured, excused, was_missed } in &mut self.all {
             let Some(evaluation) = results.objectives.iter().find(|one| one.objective == *objective) else {
                 continue;
             };
             let (missed_key, unmeasured_key) =
                 (format!("objective:{objective}"), format!("unmeasured:{objective}"));
-            if evaluation.measured.is_some_and(|measured| measured.samples > 0) {
-                *unmeasured = 0;
-                reporter
-                    .alarms
-                    .resolve(&unmeasured_key, format!("the objective {objective} has samples again"));
+            let is_excused = evaluation.counts.as_ref().is_some_and(|counts| test.is_excused(counts));
+            if is_excused {
+                *excused += 1;
+                say(&format!("window {number} proves no miss of {objective}: {}", evaluation.explanation));
+            }
+            if evaluation.measured.is_some_and(|measured| measured.samples > 0) && !is_excused {
+                *unmeasured = None;
+                let why = format!("the objective {objective} has usable samples again");
+                reporter.alarms.resolve(&unmeasured_key, why);
             } else if results.verdict == Verdict::Pass {
-                *unmeasured = unmeasured.saturating_add(1);
-                if *unmeasured >= UNMEASURED_MAX {
-                    let why = &evaluation.explanation;
+                let windows = unmeasured.as_ref().map_or(1, |(windows, _)| windows.saturating_add(1));
+                let why = &evaluation.explanation;
+                *unmeasured = Some((windows, why.clone()));
+                if windows >= UNMEASURED_MAX {
                     let why =
-                        format!("the objective {objective} had no sample in {unmeasured} windows: {why}");
+                        format!("the objective {objective} had no usable sample in {windows} windows: {why}");
                     fire("objective-unmeasured", unmeasured_key, why);
                 }
             }
@@ -96,12 +107,20 @@ impl Objectives {
     /// Prints how each objective ends, and returns what that adds to the verdict of the watch.
     pub(super) fn finish(&self) -> Verdict {
         let mut verdict = Verdict::Pass;
-        for Watched { objective, test, was_missed, .. } in &self.all {
+        for Watched { objective, test, unmeasured, excused, was_missed } in &self.all {
             let status = test.status();
             let earlier =
                 if *was_missed && status != Status::Missed { ", but was missed earlier" } else { "" };
-            let advice = if status == Status::Undecided { "; it needs more windows" } else { "" };
-            say(&format!("objective {objective}: {}{earlier}{advice}", status.name()));
+            let advice = match (status, unmeasured) {
+                (Status::Undecided, Some((_, why))) => format!("; {why}"),
+                (Status::Undecided, None) => "; it needs more windows".to_owned(),
+                _ => String::new(),
+            };
+            let left_out = match excused {
+                0 => String::new(),
+                n => format!(" (windows beyond the limit that were not counted as a miss: {n})"),
+            };
+            say(&format!("objective {objective}: {}{earlier}{advice}{left_out}", status.name()));
             if *was_missed && !self.is_allowed {
                 verdict = Verdict::Violation;
             } else if status == Status::Undecided {
@@ -112,17 +131,35 @@ impl Objectives {
     }
 }
 
-/// For each objective, what it takes to show that it is met.
-pub(super) fn outlook(window: &TestSpec) -> impl Iterator<Item = String> {
-    window.options.slo.iter().map(|objective| {
-        let needed = objective.samples_needed();
-        if objective.figure().metric == Metric::Recovery {
-            return format!("the objective {objective} needs a window with a fault");
+/// For each objective, what it takes to show that it is met. `total` is the length of the watch.
+pub(super) fn outlook(window: &TestSpec, total: Option<Duration>) -> impl Iterator<Item = String> {
+    window.options.slo.iter().map(move |objective| need(objective, window, total))
+}
+
+fn need(objective: &Objective, window: &TestSpec, total: Option<Duration>) -> String {
+    let (figure, name) = (objective.figure(), format!("the objective {objective}"));
+    if figure.metric == Metric::Recovery || figure.scope == Scope::Faults {
+        if window.faults.kinds.is_empty() {
+            return format!("warning: {name} cannot be decided without --faults");
         }
-        let windows = window.load.rate.map_or_else(String::new, |rate| {
-            let windows = (needed as f64 / (rate * window.load.time.as_secs_f64())).ceil().max(1.0);
-            format!(", which take at least {windows} window{}", if windows > 1.0 { "s" } else { "" })
-        });
-        format!("the objective {objective} needs {needed} samples or more{windows}")
-    })
+        if figure.metric == Metric::Recovery {
+            return format!("{name} needs a window with a fault");
+        }
+    }
+    let samples = objective.samples_needed();
+    let needs = format!("{name} needs {samples} samples or more");
+    let Some((rate, share)) = window.load.rate.zip(sampled_share(window, objective)) else { return needs };
+    if figure.metric == Metric::Throughput {
+        return match objective.is_met_by(rate) {
+            true => needs,
+            false => format!("warning: {name} cannot be met at {rate} ops/s"),
+        };
+    }
+    let seconds = window.load.time.as_secs_f64();
+    let windows = (samples as f64 / (share * rate * seconds)).ceil().max(1.0);
+    let needs = format!("{needs}, which take about {windows} window{}", if windows > 1.0 { "s" } else { "" });
+    match total.map(|total| (total.as_secs_f64() / seconds).ceil()) {
+        Some(planned) if planned < windows => format!("warning: {needs}, and --time allows {planned}"),
+        _ => needs,
+    }
 }

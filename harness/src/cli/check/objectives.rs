@@ -38,7 +38,8 @@ pub(super) fn assess(
         given => given.to_vec(),
     };
     let plan = match run.folder.read_json::<PlanFile>(&run.folder.plan_json()) {
-        // No verdict depends on the plan then, and figures with the wrong fault windows would mislead.
+        Err(_) if objectives.is_empty() && run.end.coverage.faults.is_empty() => None,
+        // The history can still be checked, but figures with the wrong fault windows would mislead.
         Err(_) if objectives.is_empty() && !run.end.coverage.faults.contains_key("surge") => {
             return Ok(Assessment::default());
         }

@@ -57,8 +57,7 @@ fn throttled_transactions_are_reported_as_throttling() {
     let output = service.test("--workload ring --keys 2 --time 5s --rate 200");
     service.assert_passed_unless_throttled(&output);
     let report = stdout(&output);
-    let note = report.lines().find(|line| line.contains("the endpoint throttles growler"));
-    assert!(note.is_some_and(|note| note.contains("ThrottlingError")), "{report}");
+    assert!(report.contains("the commonest error is ThrottlingError"), "{report}");
 }
 
 #[test]

@@ -3,15 +3,16 @@
 //! A watch looks after every window, for ever, so comparing a figure with its limit would raise false alarms: if 0.5 % of
 //! the requests are slow, one window of 300 in 15 has a slow p99. Instead, each decision needs a count that would be
 //! improbable if the system were exactly at the limit. The probability is at most e^-x, where x is the Kullback-Leibler
-//! divergence of the count (Chernoff's bound). A miss is looked for in every suffix of the windows, as in a CUSUM chart,
-//! so that a long good past does not hide it.
+//! divergence of the count (Chernoff's bound). Every suffix of the windows is tried, as in a CUSUM chart, so that a long
+//! past hides neither a miss nor the recovery from it.
 
 use crate::verdict::figures::{Metric, Status, WindowCounts};
 
-/// The divergence that proves a miss: a chance of about one in a million.
-const MISSED: f64 = 14.0;
+/// The divergence by which any suffix decides: a chance of less than one in a million.
+const PROVEN: f64 = 14.0;
 
-/// The divergence that shows an objective to be met, or that ends the trust in that: about one in a thousand.
+/// The divergence by which all windows since the last decision meet an objective, or a suffix ends the trust in that: less
+/// than one in a thousand.
 const LIKELY: f64 = 7.0;
 
 /// The most windows that are kept apart. Older ones are added up.
@@ -51,7 +52,7 @@ impl Sum {
     }
 }
 
-/// The windows since the last decision, the oldest first.
+/// Consecutive windows, the oldest first.
 #[derive(Debug, Clone, Default)]
 struct Period(Vec<Sum>);
 
@@ -68,21 +69,16 @@ impl Period {
         self.0.iter().copied().fold(Sum::default(), Sum::plus)
     }
 
-    /// The suffix that speaks most for a miss, and its divergence.
-    fn worst(&self, is_throughput: bool) -> (Sum, f64) {
-        let (mut suffix, mut worst) = (Sum::default(), (Sum::default(), 0.0));
-        for window in self.0.iter().rev() {
-            suffix = suffix.plus(*window);
-            let divergence = suffix.divergence(is_throughput);
-            if divergence > worst.1 {
-                worst = (suffix, divergence);
-            }
-        }
-        worst
+    /// The sums of the last window, the last two, and so on.
+    fn suffixes(&self) -> impl Iterator<Item = Sum> {
+        self.0.iter().rev().scan(Sum::default(), |suffix, window| {
+            *suffix = suffix.plus(*window);
+            Some(*suffix)
+        })
     }
 }
 
-/// What the windows since the last decision have shown.
+/// What the latest windows have shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Decision {
     /// The objective is met. With the counts, in words.
@@ -97,9 +93,9 @@ pub struct SequentialTest {
     metric: Metric,
     samples_needed: u64,
     status: Status,
-    /// As measured. It can show that the objective is met.
+    /// The windows since the last decision, as measured. They can show that the objective is met.
     measured: Period,
-    /// Without what may not be the system's fault. It can show that the objective is missed.
+    /// Without what may not be the system's fault, and only since the sum was last within the limit. They can show a miss.
     certain: Period,
 }
 
@@ -117,43 +113,57 @@ impl SequentialTest {
         self.status
     }
 
+    /// Whether a window is beyond the limit only by what may not be the system's fault.
+    #[must_use]
+    pub fn is_excused(&self, counts: &WindowCounts) -> bool {
+        let [measured, certain] = sums(counts);
+        self.divergence(measured) > 0.0 && self.divergence(certain) <= 0.0
+    }
+
     /// Adds the next window.
     pub fn add(&mut self, counts: &WindowCounts) -> Option<Decision> {
-        let is_throughput = self.metric == Metric::Throughput;
-        let sum = |observed: u64| Sum {
-            samples: counts.samples as f64,
-            observed: observed as f64,
-            expected: counts.expected,
-        };
-        self.measured.push(sum(counts.observed));
-        self.certain.push(sum(counts.certain));
+        let [measured, certain] = sums(counts);
+        self.measured.push(measured);
+        self.certain.push(certain);
 
-        let (worst, divergence) = self.certain.worst(is_throughput);
-        if divergence >= MISSED {
-            self.restart(Status::Missed);
-            return Some(Decision::Missed(self.describe(worst)));
+        let proof = self.certain.suffixes().find(|suffix| self.divergence(*suffix) >= PROVEN);
+        // A sum within the limit can only weaken a later proof.
+        if proof.is_some() || self.divergence(self.certain.total()) <= 0.0 {
+            self.certain = Period::default();
         }
-        let (_, doubt) = self.measured.worst(is_throughput);
+        if let Some(proof) = proof {
+            (self.status, self.measured) = (Status::Missed, Period::default());
+            return Some(Decision::Missed(self.describe(proof)));
+        }
+        if let Some(proof) = self.proof_of_met() {
+            (self.status, self.measured) = (Status::Met, Period::default());
+            return Some(Decision::Met(self.describe(proof)));
+        }
+        let doubt = self.measured.suffixes().map(|suffix| self.divergence(suffix)).fold(0.0, f64::max);
         if doubt >= LIKELY && self.status == Status::Met {
             self.status = Status::Undecided;
         }
-        if doubt >= MISSED {
-            // An outage or a stall of growler is no miss, but it must not weigh on the windows after it for days.
+        // An outage or a stall of growler is no miss, and must not weigh on the windows after it.
+        if doubt >= PROVEN {
             self.measured = Period::default();
-            return None;
         }
-        let total = self.measured.total();
-        // The first holds with a confidence of 95 %, as in a single run.
-        let is_shown =
-            (total.observed == 0.0 && !is_throughput) || total.divergence(is_throughput) <= -LIKELY;
-        (is_shown && doubt < LIKELY && total.samples >= self.samples_needed as f64).then(|| {
-            self.restart(Status::Met);
-            Decision::Met(self.describe(total))
-        })
+        None
     }
 
-    fn restart(&mut self, status: Status) {
-        (self.status, self.measured, self.certain) = (status, Period::default(), Period::default());
+    fn proof_of_met(&self) -> Option<Sum> {
+        let total = self.measured.total();
+        // As in a single run, this holds with a confidence of 95 %. That is too little to resolve an alarm, unless the
+        // limit allows nothing, so that no count can show more.
+        let is_clean = total.observed == 0.0
+            && self.metric != Metric::Throughput
+            && (self.status != Status::Missed || total.expected == 0.0);
+        let whole = (is_clean || self.divergence(total) <= -LIKELY).then_some(total);
+        let suffixes = self.measured.suffixes().filter(|suffix| self.divergence(*suffix) <= -PROVEN);
+        whole.into_iter().chain(suffixes).find(|sum| sum.samples >= self.samples_needed as f64)
+    }
+
+    fn divergence(&self, sum: Sum) -> f64 {
+        sum.divergence(self.metric == Metric::Throughput)
     }
 
     fn describe(&self, Sum { samples, observed, expected }: Sum) -> String {
@@ -161,12 +171,23 @@ impl SequentialTest {
             Metric::Throughput => {
                 return format!("{observed} requests were served, and the limit asks for {expected:.0}");
             }
-            Metric::Recovery => return format!("{observed} of {samples} recoveries took too long"),
+            // Only the longest of a window is known.
+            Metric::Recovery if observed > 0.0 => return "a recovery took too long".to_owned(),
+            Metric::Recovery => return format!("0 of {samples} recoveries took too long"),
             Metric::Availability => "failed",
             _ => "were too slow or failed",
         };
         format!("{observed} of {samples} requests {what}, and the limit allows {}", (expected + 1e-6).floor())
     }
+}
+
+/// A window as measured, and without what may not be the system's fault.
+fn sums(counts: &WindowCounts) -> [Sum; 2] {
+    [counts.observed, counts.certain].map(|observed| Sum {
+        samples: counts.samples as f64,
+        observed: observed as f64,
+        expected: counts.expected,
+    })
 }
 
 #[cfg(test)]
@@ -176,8 +197,8 @@ mod tests {
     #[test]
     fn an_undecided_objective_keeps_its_counts_in_bounded_memory() {
         let mut test = SequentialTest::new(Metric::P99, 300);
-        for _ in 0..1000 {
-            assert_eq!(test.add(&WindowCounts::new(300, 3, 3, 3.0)), None);
+        for slow in [4].into_iter().chain([3; 999]) {
+            assert_eq!(test.add(&WindowCounts::new(300, slow, slow, 3.0)), None);
         }
         assert_eq!((test.measured.0.len(), test.certain.0.len()), (WINDOWS_MAX, WINDOWS_MAX));
         assert_eq!(test.measured.total().samples as u64, 300_000);

@@ -4,35 +4,37 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use growler_checker::history::{Event, Operation};
+use serde_json::Value;
 
 use super::requests::{Load, Origin, Request, is_request};
 use crate::analysis::availability::is_available;
 use crate::files::test_file::TestFile;
 use crate::plan::PlanFile;
 use crate::text::words::clipped;
-use crate::verdict::FailedRequests;
+use crate::verdict::{FailedRequests, RunEnd, THROTTLING};
 
-/// Failures are many if more than one request in this number failed.
-const ONE_IN: u64 = 20;
-
-/// Fewer failures are never many.
-const FAILED_MIN: u64 = 5;
-
-/// The same for a run with faults. Their recoveries end when probes succeed, which may be just before all clients do.
+/// Fewer failures are never many in a run with faults. Their recoveries end when probes succeed, which may be just before
+/// all clients do.
 const FAILED_MIN_AMID_FAULTS: u64 = 20;
 
 /// The failures of the main phase that no fault explains, if they are many.
 pub(crate) fn failed_requests(
     operations: &[Operation<'_>],
     test: &TestFile,
+    end: &RunEnd,
     plan: Option<&PlanFile>,
 ) -> Option<FailedRequests> {
+    // Without its plan, the times of a run's faults are unknown.
+    if !end.coverage.faults.is_empty() && plan.is_none() {
+        return None;
+    }
     let load = Load::of(operations, Some(test), plan)?;
     // A fault explains everything after a recovery that failed.
     let unrecovered = load.recoveries.iter().filter(|heal| heal.missed()).map(|heal| heal.healed_ns).min();
     let period = load.period.start..unrecovered.unwrap_or(u64::MAX).min(load.period.end);
     // Throttling that the user asked the bundled store for is like a fault.
-    let is_limited = test.values_of("set").iter().any(|setting| setting.starts_with("capacity="));
+    let capacity = test.options.get("set").and_then(|settings| settings.get("capacity"));
+    let is_limited = capacity.is_some_and(|capacity| capacity != "off");
     let counts = |request: &&Request| {
         let is_ordinary = request.origin == Origin::Client && !request.is_noisy;
         let is_explained = load.overlaps_fault(request) || (is_limited && request.is_throttled);
@@ -45,8 +47,9 @@ pub(crate) fn failed_requests(
         *unserved.entry((request.sent_ns, load.kinds[request.kind])).or_default() += 1;
     }
     let failed: u64 = unserved.values().sum();
-    let least = if load.fault_windows.is_empty() { FAILED_MIN } else { FAILED_MIN_AMID_FAULTS };
-    if failed < least || failed * ONE_IN <= requests {
+    if !FailedRequests::are_many(failed, requests)
+        || (failed < FAILED_MIN_AMID_FAULTS && !load.fault_windows.is_empty())
+    {
         return None;
     }
     // A request has the time and the kind of its first operation.
@@ -54,9 +57,20 @@ pub(crate) fn failed_requests(
     for op in operations.iter().filter(|op| is_request(op) && !is_available(op)) {
         if let Some(left) = unserved.get_mut(&(op.start_ns(), op.f())).filter(|left| **left > 0) {
             *left -= 1;
-            *errors.entry(op.completion.and_then(Event::error_name).unwrap_or("unknown")).or_default() += 1;
+            *errors.entry(cause(op)).or_default() += 1;
         }
     }
+    // A client's own errors begin with `client:`.
+    let protocol_errors =
+        errors.iter().filter(|(error, _)| error.starts_with("client-")).map(|(_, n)| n).sum();
     let (error, with_error) = errors.into_iter().min_by_key(|&(_, count)| Reverse(count))?;
-    Some(FailedRequests { requests, failed, error: clipped(error), with_error })
+    Some(FailedRequests { requests, failed, error: clipped(error), with_error, protocol_errors })
+}
+
+/// The error's name, or for a throttled transaction its reason: conflicts are cancelled under the same name.
+fn cause<'h>(op: &Operation<'h>) -> &'h str {
+    let name = op.completion.and_then(Event::error_name).unwrap_or("unknown");
+    let words = op.error().and_then(Value::as_array).filter(|_| name == "TransactionCanceledException");
+    let reason = THROTTLING.into_iter().find(|reason| words.into_iter().flatten().any(|word| word == reason));
+    reason.unwrap_or(name)
 }

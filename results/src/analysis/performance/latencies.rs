@@ -2,18 +2,26 @@
 
 use growler_checker::history::Operation;
 
+use super::interference::BusyTime;
 use super::requests::{Load, Origin, Request};
 use crate::files::test_file::TestFile;
 use crate::plan::PlanFile;
 use crate::verdict::figures::{BASELINE, Figure, NOISY, QUIET, Scope};
 
-/// The latencies of a figure's requests, ns. That of an unserved request is infinite.
-pub(crate) fn latencies(
+/// One request of a figure.
+pub(crate) struct Sample {
+    /// Infinite if it was not served.
+    pub(crate) latency_ns: f64,
+    /// Whether a busy machine may have delayed it.
+    pub(crate) was_busy: bool,
+}
+
+pub(crate) fn samples(
     operations: &[Operation<'_>],
     test: Option<&TestFile>,
     plan: Option<&PlanFile>,
     figure: &Figure,
-) -> Vec<f64> {
+) -> Vec<Sample> {
     let Some(load) = Load::of(operations, test, plan) else { return Vec::new() };
     let is_named = |kind: &&str| {
         figure.operation.is_none() || Figure::new(Some(kind), figure.scope, figure.metric) == *figure
@@ -35,9 +43,11 @@ pub(crate) fn latencies(
             }
         }
     };
-    let latency = |request: &Request| match request.is_served || request.origin == Origin::Backlog {
-        true => (request.end_ns - request.due_ns) as f64,
-        false => f64::INFINITY,
+    let busy = test.map(BusyTime::of).unwrap_or_default();
+    let sample = |request: &Request| {
+        let has_latency = request.is_served || request.origin == Origin::Backlog;
+        let latency_ns = if has_latency { (request.end_ns - request.due_ns) as f64 } else { f64::INFINITY };
+        Sample { latency_ns, was_busy: busy.affects(request) }
     };
-    load.requests.iter().filter(is_member).map(latency).collect()
+    load.requests.iter().filter(is_member).map(sample).collect()
 }

@@ -9,18 +9,10 @@ use serde_json::Value;
 use crate::analysis::availability::{disturbances, is_available, overlaps};
 use crate::files::test_file::{Neighbours, Pacing, Recovery, TestFile, Timings};
 use crate::plan::{FaultEntry, PlanFile};
+use crate::verdict::THROTTLING;
 
 /// The errors of operations that no client sent and waited for.
 const NO_REQUEST: [&str; 3] = ["unsent", "cap-reached", "duplicate-delivery"];
-
-const THROTTLING: [&str; 6] = [
-    "ProvisionedThroughputExceededException",
-    "ThrottlingException",
-    "RequestLimitExceeded",
-    "ProvisionedThroughputExceeded",
-    "ThrottlingError",
-    "http-429",
-];
 
 /// The most backlog arrivals that are counted per request sent. More would cost memory, and the median is already among
 /// them.
