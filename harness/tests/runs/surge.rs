@@ -224,6 +224,25 @@ fn a_busy_machine_explains_a_missed_recovery_if_it_took_half_of_the_time() {
 }
 
 #[test]
+fn a_run_that_allows_or_expects_its_miss_still_passes_on_a_busy_machine() {
+    for name in ["metastable-failure", "slo-missed", "not-recovered"] {
+        let verdict = |allow: &[&str], expect: &[&str]| {
+            let mut run = surged(if name == "metastable-failure" { 12_000 } else { 5000 }, 10, "timeout");
+            if name == "not-recovered" {
+                run.test["end"] = json!({"not_recovered": [missed_recovery()]});
+            }
+            let [allow, expect] =
+                [allow, expect].map(|names| names.iter().map(ToString::to_string).collect());
+            let objectives = if name == "slo-missed" { &["p99<1s"][..] } else { &[] };
+            run.test["timings"]["recoveries"][0]["recovered_ns"] = json!(9900 * MS);
+            run.busy(&[[0, 20_000]]).results_with(objectives, Expectations { allow, expect }).verdict
+        };
+        let found = [verdict(&[], &[]), verdict(&[name], &[]), verdict(&[], &[name])];
+        assert_eq!(found, [Verdict::Vacuous, Verdict::Pass, Verdict::Pass], "{name}");
+    }
+}
+
+#[test]
 fn outside_cpu_is_measured_for_a_server_that_growler_did_not_start() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let place = ["--endpoint", store.url(), "--out", out.path().to_str().unwrap()];
