@@ -365,6 +365,9 @@ fn a_busy_machine_and_growlers_delay_excuse_only_the_requests_that_they_can_expl
         // Growler stalled for a twentieth of the time.
         let stall = json!({"delays_ns": {"p95": 0, "p99": 400 * MS, "p99.9": 500 * MS, "max": 500 * MS}});
         assert_eq!(status("p99<100ms", 100..110, stall, window).status, Status::Undecided);
+        // More requests than its share can arrive during one short stall.
+        let stall = json!({"delays_ns": {"p99": 0, "p99.9": 450 * MS, "max": 500 * MS}});
+        assert_eq!(status("max<100ms", 100..106, stall, window).status, Status::Undecided);
     }
     assert_eq!(status("p99<100ms", 0..24, Value::Null, None).status, Status::Missed);
     let why = status("p99<100ms", 0..20, Value::Null, Some(1)).explanation;

@@ -176,7 +176,15 @@ async fn windows(
         let pause = if was_cut { FAILURE_PAUSE.min(settings.spec.load.time) } else { Duration::ZERO };
         let period = if early > 1 { budget.period(spent) } else { Duration::ZERO };
         let pause = pause.max(period.saturating_sub(started.elapsed())).min(left());
+        if pause > FAILURE_PAUSE {
+            reporter.metrics.paused.set(1);
+            warn(&format!(
+                "waiting {} s to stay within the hourly caps: windows keep ending early",
+                pause.as_secs()
+            ));
+        }
         let _ = tokio::time::timeout(pause, interrupt.wait()).await;
+        reporter.metrics.paused.set(0);
         if left().is_zero() {
             break;
         }

@@ -122,6 +122,7 @@ fn a_stored_run_names_its_build_keeps_its_values_and_is_never_overwritten() {
         expect(home, "export runs/latest --format jsonl --out history.jsonl", 0, &[]);
     }
     expect(&run, "export copy.jsonl --format jsonl --out ./copy.jsonl", 0, &[]);
+    expect(&run, "export copy.jsonl --format perfetto --out ./copy.jsonl", 254, &["the history to export"]);
     expect(home, "export runs/latest --format jsonl --out x.jsonl.zst", 0, &["is not compressed"]);
     expect(home, "export runs/latest --format jsonl.zst --out x.jsonl", 0, &["is compressed"]);
     expect(home, "export . --format perfetto --out history.jsonl", 254, &["the history to export"]);

@@ -350,6 +350,18 @@ fn an_hourly_cap_lowers_the_rate_and_a_dead_endpoint_still_alarms() {
 }
 
 #[test]
+fn a_watch_that_is_stopped_during_its_first_set_up_does_not_pass() {
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", silent.local_addr().unwrap());
+    let mut watch = Watch::through(&url, Hostile::start(Habit::Honest, false), &[]);
+    // A connection without a request only tests the port.
+    let request = silent.incoming().flatten().find(|stream| stream.peek(&mut [0]).is_ok_and(|read| read > 0));
+    kill(Pid::from_raw(watch.process.id().cast_signed()), Signal::SIGTERM).unwrap();
+    drop((request, silent));
+    assert_ne!(code(watch.process.wait().unwrap()), 0, "{}", watch.read("log"));
+}
+
+#[test]
 fn a_slowed_window_has_its_load_to_the_end_and_stays_under_the_cap() {
     let options = ["--max-requests-per-hour", "400", "--time", "5s", "--min-sensitivity", "0"];
     let mut watch = Watch::start(Habit::Honest, &options);

@@ -23,11 +23,16 @@ impl<'s> Budget<'s> {
         Self { needs: specs.iter().map(Need::of).collect(), rate, rounds: rounds as f64 }
     }
 
+    /// The load, in seconds, that the most demanding run needs at this rate.
+    pub(super) fn longest_load(&self, rate: Option<f64>) -> f64 {
+        self.needs.iter().map(|need| need.seconds(rate)).fold(0.0, f64::max)
+    }
+
     /// The least mean load, in seconds, with which [`Self::loads`] gives each run its need at this rate.
     pub(super) fn least_load(&self, rate: Option<f64>) -> f64 {
-        let seconds = || self.needs.iter().map(|need| need.seconds(rate));
-        let longest = seconds().fold(0.0, f64::max);
-        let mean = seconds().map(|seconds| seconds.max(KEPT)).sum::<f64>() / self.needs.len() as f64;
+        let longest = self.longest_load(rate);
+        let mean =
+            self.needs.iter().map(|need| need.seconds(rate).max(KEPT)).sum::<f64>() / self.needs.len() as f64;
         mean.max(longest / self.rounds).min(longest)
     }
 

@@ -150,17 +150,24 @@ impl Plan {
         let divided =
             |loads: &[Duration]| self.suite_with(times, origin, options, seed, Some((&budget, loads)));
         // A shorter load may be too short for the faults.
-        let (ready, limits) =
-            divided(&budget.loads(times.0)).or_else(|_| divided(&vec![times.0; specs.len()]))?;
-        Ok((ready, limits, self.shortfall(&budget, times.0, options)))
+        let by_need = divided(&budget.loads(times.0));
+        let is_divided = by_need.is_ok();
+        let (ready, limits) = by_need.or_else(|_| divided(&vec![times.0; specs.len()]))?;
+        Ok((ready, limits, self.shortfall(&budget, (times.0, is_divided), options)))
     }
 
-    fn shortfall(&self, budget: &Budget<'_>, load: Duration, options: &RunOptions) -> Vec<String> {
+    fn shortfall(
+        &self,
+        budget: &Budget<'_>,
+        (load, is_divided): (Duration, bool),
+        options: &RunOptions,
+    ) -> Vec<String> {
         let caps = CAP_FLAGS.map(|flag| options.get(&flag[2..])?.as_str()?.parse().ok());
         // The inverse of `new`, which rounds the load down to tenths.
         let time_for = |load: f64| ((load * 10.0).ceil() * self.rounds() as f64 * 0.15).floor() + 1.0;
         let allowance = Allowance { caps, load: load.as_secs_f64(), peak: self.peak() };
-        let mut lines = allowance.advice(&budget.needs, |rate| budget.least_load(rate), time_for);
+        let least_load = |rate| if is_divided { budget.least_load(rate) } else { budget.longest_load(rate) };
+        let mut lines = allowance.advice(&budget.needs, least_load, time_for);
         if !lines.is_empty() {
             lines.insert(0, "warning: this audit may leave guarantees undecided".to_owned());
         }

@@ -236,16 +236,20 @@ impl Delivery {
                 Err(RecvTimeoutError::Timeout) => (),
                 Err(RecvTimeoutError::Disconnected) => break,
             }
-            while let Some(entry) = outbox.take_due(Instant::now()) {
-                let Err(failure) = self.deliver(&entry.notification) else { continue };
-                let notification = entry.notification.clone();
-                let last = if outbox.retry(Instant::now(), entry) { "" } else { "; that was the last try" };
-                self.report(&notification, &(failure + last));
+            // One at a time, so that commands that hang do not keep new notifications unread.
+            if let Some(entry) = outbox.take_due(Instant::now())
+                && let Err(failure) = self.deliver(&entry.notification)
+            {
+                self.report(&entry.notification, &failure);
+                outbox.retry(Instant::now(), entry);
             }
         }
-        for notification in outbox.into_untried() {
-            if let Err(failure) = self.deliver(&notification) {
-                self.report(&notification, &failure);
+        // Each gets a last try. Those that failed before have been reported.
+        for entry in outbox.into_entries() {
+            if let Err(failure) = self.deliver(&entry.notification)
+                && entry.failures == 0
+            {
+                self.report(&entry.notification, &failure);
             }
         }
     }
@@ -343,6 +347,17 @@ mod tests {
             assert_eq!(alarm["explanation"], "'$(exit 1)' REDACTED");
         }
         assert!(metrics.text().contains("growler_alarm_command_failures_total 0\n"));
+    }
+
+    #[test]
+    fn an_alarm_whose_command_failed_is_tried_again_when_the_watch_ends() {
+        let folder = tempfile::tempdir().unwrap();
+        let command =
+            format!("cd '{}'; mkdir failed 2>/dev/null && exit 1; cat > alarm", folder.path().display());
+        let (alarms, _) = alarms(&command, Duration::from_secs(60));
+        alarms.fire(Alarm::new("stale-read", String::new(), 1, None));
+        alarms.finish();
+        assert!(std::fs::read_to_string(folder.path().join("alarm")).unwrap().contains("stale-read"));
     }
 
     #[test]

@@ -66,7 +66,7 @@ impl Objectives {
                 *excused += 1;
                 say(&format!("window {number} proves no miss of {objective}: {}", evaluation.explanation));
             }
-            if evaluation.measured.is_some_and(|measured| measured.samples > 0) && !is_excused {
+            if evaluation.counts.as_ref().is_some_and(|counts| counts.samples > 0) && !is_excused {
                 *unmeasured = None;
                 let why = format!("the objective {objective} has usable samples again");
                 reporter.alarms.resolve(&unmeasured_key, why);

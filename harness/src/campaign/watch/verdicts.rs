@@ -17,7 +17,8 @@ use crate::interrupt::Interrupt;
 use crate::run::Unchecked;
 use crate::terminal::{print, print_json_line, say, warn};
 
-/// The watch's verdict is the first of these that a window had, else a pass. A signal is its normal end.
+/// The watch's verdict is the first of these that a window had, else a pass. A signal is its normal end, once the
+/// load has begun.
 const MOST_SEVERE_FIRST: [Verdict; 6] = [
     Verdict::Violation,
     Verdict::Internal,
@@ -44,6 +45,7 @@ pub(super) struct Verdicts {
     fail_fast: bool,
     json: bool,
     counts: [(Verdict, u64); 8],
+    had_load: bool,
     /// Passing windows in a row.
     passes: u64,
     /// Vacuous windows in a row, and how many fire an alarm.
@@ -61,6 +63,7 @@ impl Verdicts {
             fail_fast: settings.fail_fast,
             json: settings.json,
             counts: Verdict::ALL.map(|verdict| (verdict, 0)),
+            had_load: false,
             passes: 0,
             vacuous: 0,
             vacuous_to_fire: if settings.options.budget.caps() == [None; 3] { 1 } else { VACUOUS_UNDER_CAP },
@@ -91,17 +94,20 @@ impl Verdicts {
         self.retention.summary().iter().for_each(|line| warn(line));
         let worst =
             MOST_SEVERE_FIRST.into_iter().find(|severe| seen.clone().any(|(verdict, _)| verdict == severe));
-        worst.unwrap_or(Verdict::Pass).combine(self.objectives.finish())
+        let otherwise = if self.had_load { Verdict::Pass } else { Verdict::Interrupted };
+        worst.unwrap_or(otherwise).combine(self.objectives.finish())
     }
 
     async fn check(&mut self, number: u64, window: Unchecked) -> Verdict {
         let Unchecked { had_load, had_outage, had_alarm, lacks_files, .. } = window;
+        self.had_load |= had_load;
         let folder = window.folder.path().to_owned();
         let checked = tokio::select! {
             biased;
             () = self.interrupt.wait_insisted() => Err(None),
             results = window.check() => results.map_err(|e| Some(format!("{e:#}"))),
         };
+        let is_checked = checked.is_ok();
         let verdict = match checked {
             Ok(results) => {
                 self.print(number, &folder, &results);
@@ -113,9 +119,10 @@ impl Verdicts {
                 if self.objectives.add(number, &folder, &results, &self.reporter) && self.fail_fast {
                     self.interrupt.halt(format!("an objective was missed in window {number} (--fail-fast)"));
                 }
-                // The signal that ends a watch must not hide an outage.
-                if had_outage && results.verdict == Verdict::Interrupted {
-                    say(&format!("window {number} had an outage, so it counts as environment"));
+                // The signal that ends a watch must not hide an outage or a full disk.
+                if (had_outage || lacks_files) && results.verdict == Verdict::Interrupted {
+                    let cause = if had_outage { "had an outage" } else { "could not write its files" };
+                    say(&format!("window {number} {cause}, so it counts as environment"));
                     Verdict::Environment
                 } else {
                     results.verdict
@@ -133,8 +140,8 @@ impl Verdicts {
             }
         };
         self.retention.add(&folder, if had_alarm { Verdict::Violation } else { verdict });
-        // The check cannot find what did not reach the disk.
-        if had_alarm && lacks_files { Verdict::Violation } else { verdict }
+        // The monitor's finding stands if the check could not repeat it.
+        if had_alarm && (lacks_files || !is_checked) { Verdict::Violation } else { verdict }
     }
 
     fn print(&self, number: u64, folder: &Path, results: &Results) {

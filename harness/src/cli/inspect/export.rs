@@ -104,13 +104,18 @@ impl ExportCommand {
         Ok(Verdict::Pass)
     }
 
-    /// Rejects a run's own files. A run may gain a whole copy of its history in the other compression.
+    /// Rejects a run's own files, and the input if the export leaves out a part of it. A run may gain a whole copy of its history in the other compression.
     fn check_destination(&self, out: &Path) -> anyhow::Result<()> {
         let real = |path: &Path| Path::new(".").join(path).canonicalize().ok();
+        let is_lossy = self.format == Format::Perfetto || self.key.is_some() || self.tool.is_some();
+        let kept = self
+            .source_run()
+            .and_then(|run| run.find_history())
+            .or_else(|| is_lossy.then(|| self.run.clone()));
+        if out.is_file() && kept.and_then(|kept| real(&kept)) == real(out) {
+            bail!("--out {}: that is the history to export; choose another name", out.display());
+        }
         if let Some(run) = self.source_run() {
-            if out.is_file() && run.find_history().and_then(|own| real(&own)) == real(out) {
-                bail!("--out {}: that is the history to export; choose another name", out.display());
-            }
             let is_whole =
                 self.key.is_none() && out.ends_with(format!("history.{}", self.format.info().name));
             if is_whole && !out.exists() && out.parent().and_then(real) == real(run.path()) {

@@ -47,7 +47,12 @@ impl Observations<'_, '_> {
         let observed = all.iter().filter(|sample| !objective.is_met_by(sample.latency_ns)).count() as u64;
         // Each percentile of growler's delay gives a lower bound: only the requests above it were delayed for longer.
         let (mut certain, mut delay_ns) = (0, 0);
-        for (metric, rank) in Metric::ALL.iter().filter_map(|&metric| Some((metric, metric.permille()?))) {
+        // Those bounds hold on average, which is not enough where a single request proves a miss.
+        let is_usable =
+            |metric: &&Metric| objective.figure().metric != Metric::Max || **metric == Metric::Max;
+        let ranks =
+            Metric::ALL.iter().filter(is_usable).filter_map(|&metric| Some((metric, metric.permille()?)));
+        for (metric, rank) in ranks {
             delay_ns = self.delay_ns(metric).max(delay_ns);
             let slow = all.iter().filter(|sample| {
                 !sample.was_busy && !objective.is_met_by(sample.latency_ns - delay_ns as f64)

@@ -60,9 +60,9 @@ pub(crate) fn failed_requests(
             *errors.entry(cause(op)).or_default() += 1;
         }
     }
-    // A client's own errors begin with `client:`.
-    let protocol_errors =
-        errors.iter().filter(|(error, _)| error.starts_with("client-")).map(|(_, n)| n).sum();
+    // A client's own errors begin with `client:`, and `client-busy` means that all clients waited for the system.
+    let is_breach = |error: &str| error.starts_with("client-") && error != "client-busy";
+    let protocol_errors = errors.iter().filter(|(error, _)| is_breach(error)).map(|(_, n)| n).sum();
     let (error, with_error) = errors.into_iter().min_by_key(|&(_, count)| Reverse(count))?;
     Some(FailedRequests { requests, failed, error: clipped(error), with_error, protocol_errors })
 }

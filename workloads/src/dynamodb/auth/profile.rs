@@ -83,23 +83,34 @@ impl Profile {
     }
 }
 
-/// The `key = value` lines of one `[section]` of an INI text. Nested settings (indented lines) are left out.
+/// The `key = value` lines of one `[section]` of an INI text. Nested settings (indented lines) are left out, but a
+/// `credential_process` continues on them.
 fn section_of(text: &str, section: &str) -> Option<BTreeMap<String, String>> {
-    let mut inside = false;
-    let mut settings: Option<BTreeMap<_, _>> = None;
+    let (mut inside, mut is_continued) = (false, false);
+    let mut settings: Option<BTreeMap<String, String>> = None;
     for line in text.trim_start_matches('\u{feff}').split(['\n', '\r']) {
-        let trimmed = line.trim();
-        if let Some(header) = trimmed.strip_prefix('[').and_then(|rest| rest.split(']').next()) {
+        let (trimmed, is_indented) = (line.trim(), line.starts_with([' ', '\t']));
+        if trimmed.is_empty() || trimmed.starts_with(['#', ';']) {
+            continue;
+        }
+        is_continued &= is_indented;
+        if is_continued {
+            if let Some(command) = settings.get_or_insert_default().get_mut("credential_process") {
+                command.extend([" ", trimmed]);
+            }
+        } else if let Some(header) = trimmed.strip_prefix('[').and_then(|rest| rest.split(']').next()) {
             inside = header.replace(['"', '\''], "").split_whitespace().eq(section.split_whitespace());
             if inside {
                 settings.get_or_insert_default();
             }
         } else if inside
-            && !line.starts_with([' ', '\t', '#', ';'])
+            && !is_indented
             && let Some((key, value)) = trimmed.split_once('=')
         {
-            let value = value.split(" #").next().unwrap_or_default();
-            settings.get_or_insert_default().insert(key.trim().to_ascii_lowercase(), value.trim().to_owned());
+            let (key, value) =
+                (key.trim().to_ascii_lowercase(), value.split(" #").next().unwrap_or_default());
+            is_continued = key == "credential_process";
+            settings.get_or_insert_default().insert(key, value.trim().to_owned());
         }
     }
     settings
@@ -108,6 +119,14 @@ fn section_of(text: &str, section: &str) -> Option<BTreeMap<String, String>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_credential_process_continues_on_indented_lines() {
+        let text = "[a]\r\ncredential_process = helper\r\n  --role=staging\r\ns3 =\r\n  style = path\r\n";
+        let settings = section_of(text, "a").unwrap();
+        assert_eq!(settings["credential_process"], "helper --role=staging");
+        assert_eq!(settings.len(), 2);
+    }
 
     #[test]
     fn a_byte_order_mark_line_ends_and_quotes_do_not_matter() {

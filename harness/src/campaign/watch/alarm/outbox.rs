@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 
 use super::notification::{Notification, Status};
 
-/// The wait after the first failure. It doubles with each.
+/// The wait after the first failure. It doubles with each of the next [`DOUBLINGS`].
 const RETRY: Duration = Duration::from_secs(60);
-const TRIES_MAX: u32 = 5;
+const DOUBLINGS: u32 = 3;
 
 pub(super) struct Entry {
     pub(super) notification: Notification,
-    failures: u32,
+    pub(super) failures: u32,
     due: Instant,
 }
 
@@ -46,18 +46,15 @@ impl Outbox {
         self.next().filter(|(_, due)| *due <= now).map(|(at, _)| self.0.remove(at))
     }
 
-    /// Puts back what was just taken, and has failed. False if that was its last try.
-    pub(super) fn retry(&mut self, now: Instant, entry: Entry) -> bool {
-        let (failures, due) = (entry.failures + 1, now + RETRY * 2_u32.pow(entry.failures));
-        if failures < TRIES_MAX {
-            self.0.insert(0, Entry { failures, due, ..entry });
-        }
-        failures < TRIES_MAX
+    /// Puts back what was just taken, and has failed.
+    pub(super) fn retry(&mut self, now: Instant, entry: Entry) {
+        let due = now + RETRY * 2_u32.pow(entry.failures.min(DOUBLINGS));
+        self.0.insert(0, Entry { failures: entry.failures.saturating_add(1), due, ..entry });
     }
 
-    /// The resolutions that were still waiting for their first try.
-    pub(super) fn into_untried(self) -> impl Iterator<Item = Notification> {
-        self.0.into_iter().filter(|entry| entry.failures == 0).map(|entry| entry.notification)
+    /// All that is left, in order.
+    pub(super) fn into_entries(self) -> Vec<Entry> {
+        self.0
     }
 }
 
@@ -100,8 +97,8 @@ mod tests {
     }
 
     #[test]
-    fn tries_become_rarer_and_end() {
-        assert_eq!(tries(&[(0, "a", Firing)], 3600).replace(":a:Firing", ""), "0 60 180 420 900");
+    fn tries_become_rarer_and_go_on_until_one_succeeds() {
+        assert_eq!(tries(&[(0, "a", Firing)], 1500).replace(":a:Firing", ""), "0 60 180 420 900 1380 1860");
     }
 
     #[test]

@@ -64,7 +64,9 @@ impl Ports {
             if servers.contains(&processes.own_id) || servers.iter().any(|id| is_forwarder(&proc, *id)) {
                 return None;
             }
-            let inodes: BTreeSet<&u64> = servers.iter().filter_map(|id| held.get(id)).flatten().collect();
+            // A node that growler started may be a proxy too.
+            let followed = servers.iter().chain(ours.iter().filter(|&&id| id != processes.own_id));
+            let inodes: BTreeSet<&u64> = followed.filter_map(|id| held.get(id)).flatten().collect();
             let known = ports.len();
             for socket in sockets.iter().filter(|s| inodes.contains(&s.inode) && !is_open(&s.local.1)) {
                 let (address, port) = socket.remote;
@@ -167,7 +169,8 @@ mod tests {
             (50, 701, "0100007F:0001"),
         ];
         assert_eq!(servers(true, &sockets), Some(vec![20, 21, 30]));
-        assert_eq!(servers(false, &[(11, 1, ANY), (11, 700, "0A00000A:0050")]), Some(vec![]));
+        assert_eq!(servers(false, &[(11, 1, ANY), (11, 700, "0100007F:0002"), (30, 2, ANY)]), Some(vec![30]));
+        assert_eq!(servers(false, &[(11, 1, ANY), (11, 700, "0A00000A:0050")]), None, "our node is a tunnel");
         assert_eq!(servers(false, &[]), Some(vec![]), "our node is down");
     }
 
