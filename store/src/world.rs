@@ -16,6 +16,7 @@ mod http_timer;
 mod manual_clock;
 mod memory_disk;
 mod net;
+mod platform;
 mod rng;
 mod seldom;
 mod sim_disk;

@@ -11,11 +11,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use nix::sys::socket::{setsockopt, sockopt::TcpUserTimeout};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 
+use super::platform;
 use super::seldom::Seldom;
 
 /// A byte stream in both directions.
@@ -140,5 +140,5 @@ impl Listener for Acceptor {
 
 fn set_up(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
-    Ok(setsockopt(stream, TcpUserTimeout, &UNREAD_MS)?)
+    platform::limit_unread(stream, UNREAD_MS)
 }

@@ -143,7 +143,9 @@ fn unlinked_ring(directory: &Path) -> io::Result<Ring> {
     std::fs::remove_file(path)?;
     // Some network file systems report no size at all.
     let disk = nix::sys::statvfs::fstatvfs(&file).ok().filter(|disk| disk.blocks() > 0);
-    let free = disk.map_or(u64::MAX, |disk| disk.blocks_available().saturating_mul(disk.fragment_size()));
+    // The widths of these numbers depend on the system.
+    let free = disk.map(|disk| u128::from(disk.blocks_available()) * u128::from(disk.fragment_size()));
+    let free = free.and_then(|bytes| u64::try_from(bytes).ok()).unwrap_or(u64::MAX);
     Ok(Ring::new(file, DISK_BYTES_MAX.min(free / 4)))
 }
 
