@@ -9,6 +9,8 @@ pub mod page;
 #[cfg(target_os = "linux")]
 pub mod process;
 
+#[cfg(target_os = "macos")]
+pub use crate::platform::stand_ins::process;
 pub use page::ClockPages;
 
 /// The largest drift that a nemesis injects, in parts per million either way: 50 ms per second.

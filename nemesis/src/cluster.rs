@@ -4,6 +4,7 @@
 //! why. The bundled store, a user's cluster and a bare endpoint all implement these traits.
 
 mod disks;
+pub(crate) mod file_patterns;
 mod impairment;
 mod shape;
 

@@ -10,7 +10,6 @@
 mod backing;
 mod corruption;
 mod device;
-pub(crate) mod file_patterns;
 mod mount;
 mod server;
 mod syncfs;
@@ -30,9 +29,9 @@ use nix::unistd::mkdtemp;
 use tokio::process::Command;
 
 use self::device::Device;
-use self::file_patterns::FilePatterns;
 use self::mount::Mount;
 use self::server::Shared;
+use crate::cluster::file_patterns::FilePatterns;
 use crate::cluster::{ClusterError, Corruption, DiskErrors, Disks, NodeName, Unavailable};
 
 /// How long a command of the probe may take.

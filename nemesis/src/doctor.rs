@@ -215,7 +215,7 @@ mod tests {
         for fault in crate::DEFAULT_FAULTS {
             assert!(findings.iter().any(|f| f.fault == fault), "{fault}");
         }
-        for finding in findings.iter().filter(|f| f.fault != "clean-up" || cfg!(target_os = "linux")) {
+        for finding in &findings {
             assert!(finding.works && finding.unlock.is_none(), "{finding:?}");
         }
     }

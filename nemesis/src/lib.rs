@@ -48,6 +48,7 @@ pub mod namespace;
 pub mod network;
 pub mod plan;
 pub mod planner;
+mod platform;
 pub mod process;
 mod roster;
 pub mod run;
@@ -60,6 +61,8 @@ pub use network::{Link, ProxyNetwork};
 pub use plan::{Outcome, Plan, PlannedFault, TOLD};
 pub use planner::recipes::{Recipe, recipes};
 pub use planner::{Capabilities, PlanError, PlanRequest};
+#[cfg(target_os = "macos")]
+pub use platform::stand_ins::{disk, namespace};
 pub use process::{Exit, LocalProcesses, NodeCommand};
 pub use roster::{Roster, Standing};
 pub use run::{ActiveFault, NOT_REACHED, Nemesis, NemesisReport};

@@ -9,4 +9,6 @@ pub mod proxy;
 #[cfg(target_os = "linux")]
 pub mod switch;
 
+#[cfg(target_os = "macos")]
+pub use crate::platform::stand_ins::switch;
 pub use proxy::{Link, ProxyError, ProxyNetwork};

@@ -2,14 +2,13 @@
 //!
 //! Each node is a child in its own process group, so that Ctrl-C reaches only growler, and signals reach whatever the node started.
 //! Its output is appended to its log. No process may be left behind: [`LocalProcesses::shutdown`] and drop kill and reap the
-//! children, and the kernel kills them, even while paused, if this process dies in any way ([`parent_death`]). Only a PID namespace
+//! children, and they are killed, even while paused, if this process dies in any way ([`die_with_parent`]). Only a PID namespace
 //! ([`container`]) also catches processes that detach themselves.
 //!
 //! A crash is recorded ([`LocalProcesses::unexpected_exits`]), and the node is never restarted automatically.
 
 #[cfg(target_os = "linux")]
 mod container;
-mod parent_death;
 mod process_tree;
 mod slot;
 mod spawner;
@@ -29,18 +28,21 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use nix::sys::signal::Signal;
+use nix::unistd::Pid;
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-pub use self::parent_death::die_with_parent;
 use self::process_tree::ProcessTree;
 use self::slot::{Ended, Slot};
 use self::spawner::{Spawner, kill_and_reap};
 use crate::cluster::{ClusterError, NodeName, ProcessState, Processes, Shutdown};
 use crate::network::ProxyNetwork;
-#[cfg(target_os = "linux")]
 use crate::network::switch::SwitchNetwork;
+pub use crate::platform::die_with_parent;
+#[cfg(target_os = "macos")]
+use crate::platform::stand_ins::container;
+use crate::platform::{IS_LINUX, Tripwire};
 
 /// How long the kernel may take to end, stop or resume a process.
 const SIGNAL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -97,7 +99,6 @@ pub struct LocalProcesses {
     exits: Arc<Mutex<Vec<Exit>>>,
     on_up: NodeCallback,
     on_down: NodeCallback,
-    #[cfg(target_os = "linux")]
     switch: Option<Arc<SwitchNetwork>>,
     /// Last, so that it goes last: the children die with its thread.
     spawner: Spawner,
@@ -136,15 +137,7 @@ impl LocalProcesses {
     ) -> Result<Self, ProcessError> {
         let spawner = Spawner::start().map_err(ProcessError::Thread)?;
         let slots = commands.into_iter().map(|c| (c.node.clone(), Arc::new(Slot::new(c)))).collect();
-        Ok(Self {
-            slots,
-            exits: Arc::default(),
-            on_up,
-            on_down,
-            #[cfg(target_os = "linux")]
-            switch: None,
-            spawner,
-        })
+        Ok(Self { slots, exits: Arc::default(), on_up, on_down, switch: None, spawner })
     }
 
     /// The same, with proxies that listen while their nodes do.
@@ -167,7 +160,6 @@ impl LocalProcesses {
     }
 
     /// The same, with each node in its network namespace. Nothing that a node starts outlives this process.
-    #[cfg(target_os = "linux")]
     pub fn in_namespaces(
         commands: Vec<NodeCommand>,
         network: &Arc<SwitchNetwork>,
@@ -313,9 +305,7 @@ impl LocalProcesses {
         slot.occupy(started, ended).ok_or_else(shutting_down)
     }
 
-    #[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
     async fn launch(&self, node: &str, mut command: Command) -> io::Result<(Child, ProcessTree)> {
-        #[cfg(target_os = "linux")]
         if let Some(switch) = &self.switch {
             switch.run_on(node, &mut command);
             return container::spawn(command).await;
@@ -334,7 +324,6 @@ impl LocalProcesses {
     }
 
     async fn connect(&self, address: SocketAddr) -> io::Result<TcpStream> {
-        #[cfg(target_os = "linux")]
         if self.switch.is_some() {
             // A node may be started while it is cut off. TCP would retransmit a dropped SYN only after a second.
             let socket = tokio::net::TcpSocket::new_v4()?;
@@ -415,17 +404,17 @@ fn build(node: &NodeCommand) -> io::Result<Command> {
     Ok(command)
 }
 
-/// Probes whether a child dies when the thread that forked it ends, as it does when this process dies.
+/// Probes whether a child dies when the thread that forked it ends, as it does when this process dies. On macOS, a tripwire does that.
 pub(crate) async fn nodes_die_with_us() -> Result<(), String> {
-    if !cfg!(target_os = "linux") {
-        return Err("this system does not kill the children of a process that dies".to_owned());
-    }
     let mut command = Command::new("sleep");
     command.arg("600").process_group(0);
     die_with_parent(&mut command);
     let spawner = Spawner::start().map_err(|e| e.to_string())?;
     let mut child = spawner.spawn(command).await.map_err(|e| format!("cannot run sleep: {e}"))?;
     drop(spawner);
+    if !IS_LINUX {
+        drop(Tripwire::arm(Pid::from_raw(child.id().cast_signed())));
+    }
     let deadline = Instant::now() + SIGNAL_TIMEOUT / 2;
     loop {
         match child.try_wait() {

@@ -8,10 +8,10 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 
-use super::file_patterns::FilePatterns;
 use super::undo::SECTOR;
 use super::volume::Volume;
 use crate::cluster::Corruption;
+use crate::cluster::file_patterns::FilePatterns;
 
 /// The most bits that are flipped.
 const FLIPS: usize = 3;

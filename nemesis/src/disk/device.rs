@@ -17,8 +17,8 @@ use rand::{RngExt, SeedableRng};
 
 use super::backing::BLOCK;
 use super::corruption::corrupt;
-use super::file_patterns::FilePatterns;
 use super::volume::Volume;
+use crate::cluster::file_patterns::FilePatterns;
 use crate::cluster::{Corruption, DiskErrors};
 
 /// A node ID has the inode's number in this many bits, and the epoch above them.

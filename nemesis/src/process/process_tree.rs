@@ -1,18 +1,17 @@
 //! All processes of a node: the one that growler started, its process group, and their descendants.
 //!
-//! A signal to the group misses processes that left it, as PostgreSQL's do, so those are looked up in /proc. One that has also lost
+//! A signal to the group misses processes that left it, as PostgreSQL's do, so those are looked up. One that has also lost
 //! its parent can be found only in a PID namespace ([`super::container`]), where the init adopts it.
 
-use std::fs;
 use std::process::Child;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
-use nix::sys::signal::{Signal, kill, killpg};
+use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::parent_death::Tripwire;
+use crate::platform::{Stat, Tripwire, all_processes, signal_group};
 
 /// How often to look for processes that were forked while their parents were being stopped.
 const MAX_ROUNDS: usize = 16;
@@ -41,7 +40,7 @@ impl ProcessTree {
     /// Signals all of them. The leader must not have been reaped.
     pub(super) fn signal(&mut self, signal: Signal) -> Result<(), Errno> {
         if signal == Signal::SIGCONT {
-            killpg(self.leader, signal)?;
+            signal_group(self.leader, signal)?;
             signal_each(&self.others(), signal);
             return Ok(());
         }
@@ -50,7 +49,7 @@ impl ProcessTree {
         if signal == Signal::SIGKILL {
             signal_each(&stopped, signal);
             self.killed.extend(stopped);
-            killpg(self.leader, signal)?;
+            signal_group(self.leader, signal)?;
         }
         Ok(())
     }
@@ -59,17 +58,16 @@ impl ProcessTree {
     pub(super) fn terminate(&mut self, signal: Signal) -> Result<(), Errno> {
         let others = self.others().into_iter().filter_map(Stat::read);
         self.terminated = others.map(|process| (process.pid, process.started)).collect();
-        killpg(self.leader, signal)
+        signal_group(self.leader, signal)
     }
 
     /// Whether any process but the leader and the init is alive.
-    #[cfg(target_os = "linux")]
     pub(super) fn has_others(&self) -> bool {
         self.others().into_iter().filter_map(Stat::read).any(|process| !process.exited)
     }
 
     fn stop(&self) -> Result<Vec<Pid>, Errno> {
-        killpg(self.leader, Signal::SIGSTOP)?;
+        signal_group(self.leader, Signal::SIGSTOP)?;
         let mut stopped = Vec::new();
         for _ in 0..MAX_ROUNDS {
             let mut found = self.others();
@@ -135,43 +133,5 @@ fn pid(child: &Child) -> Pid {
 fn signal_each(pids: &[Pid], signal: Signal) {
     for pid in pids.iter().rev() {
         let _ = kill(*pid, signal);
-    }
-}
-
-/// None where /proc is missing, or shows the ids of another PID namespace.
-fn all_processes() -> Vec<Stat> {
-    if !fs::read_link("/proc/self").is_ok_and(|own| own.as_os_str() == &*std::process::id().to_string()) {
-        return Vec::new();
-    }
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries.filter_map(|entry| Stat::read(Pid::from_raw(entry.file_name().to_str()?.parse().ok()?))).collect()
-}
-
-/// From `/proc/PID/stat`.
-struct Stat {
-    pid: Pid,
-    parent: Pid,
-    group: Pid,
-    /// Only a zombie is left of all its threads.
-    exited: bool,
-    /// In clock ticks since boot. It tells the process from a later one with its id.
-    started: u64,
-}
-
-impl Stat {
-    fn read(pid: Pid) -> Option<Self> {
-        let line = fs::read(format!("/proc/{pid}/stat")).ok()?;
-        // The program's name comes first, in parentheses, and may contain any byte.
-        let after_name = line.rsplit(|byte| *byte == b')').next()?;
-        let fields: Vec<&str> = str::from_utf8(after_name).ok()?.split_ascii_whitespace().take(20).collect();
-        let [state, parent, group, .., threads, _, started] = fields[..] else { return None };
-        let id = |field: &str| field.parse().ok().map(Pid::from_raw);
-        Some(Self {
-            pid,
-            parent: id(parent)?,
-            group: id(group)?,
-            exited: state == "Z" && threads == "1",
-            started: started.parse().ok()?,
-        })
     }
 }

@@ -17,6 +17,7 @@ use tokio::sync::watch;
 use super::process_tree::ProcessTree;
 use super::{Exit, NodeCommand};
 use crate::cluster::ProcessState;
+use crate::platform::{child_state, wait_for_exit};
 
 /// How a process ended, once it has.
 pub(super) type Ended = watch::Receiver<Option<ExitStatus>>;
@@ -49,8 +50,6 @@ struct Running {
     killed: bool,
     /// Growler asked it to exit.
     terminated: bool,
-    /// Used where the kernel cannot be queried.
-    stopped: bool,
     ended: Ended,
 }
 
@@ -78,7 +77,6 @@ impl Slot {
             up: false,
             killed: false,
             terminated: false,
-            stopped: false,
             ended: has_ended.clone(),
         });
         life.latest = Some(has_ended.clone());
@@ -105,13 +103,8 @@ impl Slot {
     }
 
     /// Waits for the end, and empties the slot.
-    #[cfg(target_os = "linux")]
     fn reap(&self, child: &mut Child, pid: Pid) -> (ExitStatus, Option<Running>) {
-        use nix::sys::wait::{Id, WaitPidFlag, waitid};
-        let end = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
-        while is_alive(pid, waitid(Id::Pid(pid), end)) {
-            thread::sleep(Duration::from_millis(1));
-        }
+        wait_for_exit(pid);
         // A shell dies of the signal at once, while the server that it started is still saving its data.
         while self.life.lock().running.as_ref().is_some_and(|r| r.terminated && r.tree.has_others()) {
             thread::sleep(Duration::from_millis(20));
@@ -122,19 +115,6 @@ impl Slot {
             let _ = running.tree.signal(Signal::SIGKILL);
         }
         (child.wait().unwrap_or_default(), life.running.take())
-    }
-
-    /// The same where one cannot wait without reaping.
-    #[cfg(not(target_os = "linux"))]
-    fn reap(&self, child: &mut Child, _pid: Pid) -> (ExitStatus, Option<Running>) {
-        loop {
-            let mut life = self.life.lock();
-            if let Some(status) = child.try_wait().unwrap_or_else(|_| Some(ExitStatus::default())) {
-                return (status, life.running.take());
-            }
-            drop(life);
-            thread::sleep(Duration::from_millis(10));
-        }
     }
 
     /// Marks the process as listening. From now on its exit is a crash.
@@ -189,12 +169,9 @@ impl Slot {
     pub(super) fn signal(&self, signal: Signal) -> Result<Option<Ended>, Errno> {
         let mut life = self.life.lock();
         let Some(running) = &mut life.running else { return Ok(None) };
-        match signal {
-            // A process that has already exited was not killed by growler.
-            Signal::SIGKILL if !has_ended(running.pid) => running.killed = true,
-            Signal::SIGSTOP => running.stopped = true,
-            Signal::SIGCONT => running.stopped = false,
-            _ => (),
+        // A process that has already exited was not killed by growler.
+        if signal == Signal::SIGKILL && !has_ended(running.pid) {
+            running.killed = true;
         }
         running.tree.signal(signal)?;
         Ok(Some(running.ended.clone()))
@@ -212,7 +189,7 @@ impl Slot {
 
     pub(super) fn state(&self) -> ProcessState {
         match &self.life.lock().running {
-            Some(running) => state(running.pid, running.stopped),
+            Some(running) => child_state(running.pid),
             None => ProcessState::Dead,
         }
     }
@@ -228,47 +205,7 @@ impl Slot {
     }
 }
 
-/// Whether a wait for a child's end returned for another reason. It also returns for the ptrace stops of a clock skew.
-#[cfg(target_os = "linux")]
-fn is_alive(pid: Pid, waited: nix::Result<nix::sys::wait::WaitStatus>) -> bool {
-    match waited {
-        Ok(nix::sys::wait::WaitStatus::PtraceEvent(..)) | Err(Errno::EINTR) => true,
-        // nix cannot represent a real-time signal, whether it stopped the child or killed it.
-        Err(Errno::EINVAL) => std::fs::read_link(format!("/proc/{pid}/exe")).is_ok(),
-        _ => false,
-    }
-}
-
 /// Whether the kernel says that this child has ended. One that was reaped has.
-#[cfg(target_os = "linux")]
 fn has_ended(pid: Pid) -> bool {
-    state(pid, false) == ProcessState::Dead
-}
-
-/// The kernel's state of this child. Uses a system call that needs no resources: with `/proc`, a lack of file descriptors would
-/// look like a crash.
-#[cfg(target_os = "linux")]
-fn state(pid: Pid, _stopped: bool) -> ProcessState {
-    use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
-    let now = WaitPidFlag::WEXITED | WaitPidFlag::WSTOPPED | WaitPidFlag::WNOWAIT | WaitPidFlag::WNOHANG;
-    loop {
-        match waitid(Id::Pid(pid), now) {
-            Ok(WaitStatus::Stopped(..)) => return ProcessState::Stopped,
-            Ok(WaitStatus::Exited(..) | WaitStatus::Signaled(..)) | Err(Errno::ECHILD) => {
-                return ProcessState::Dead;
-            }
-            Err(Errno::EINTR) => (),
-            Ok(_) | Err(_) => return ProcessState::Running,
-        }
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-fn has_ended(_pid: Pid) -> bool {
-    false
-}
-
-#[cfg(not(target_os = "linux"))]
-fn state(_pid: Pid, stopped: bool) -> ProcessState {
-    if stopped { ProcessState::Stopped } else { ProcessState::Running }
+    child_state(pid) == ProcessState::Dead
 }

@@ -1,4 +1,4 @@
-//! The one thread that forks all children; see [`super::parent_death`] for why there is only one. It ends when the
+//! The one thread that forks all children; see [`super::die_with_parent`] for why there is only one. It ends when the
 //! spawner is dropped.
 
 use std::io;

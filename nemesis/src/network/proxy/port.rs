@@ -2,8 +2,8 @@
 //!
 //! While nothing listens, connects must be refused, and yet the port must not become the source port of some
 //! outgoing connection, or it could not be listened on again. So a second socket stays bound to it and never
-//! listens. (Linux allows that with SO_REUSEADDR; on other systems the port is only bound again, which may
-//! fail.)
+//! listens. Linux allows that with SO_REUSEADDR. macOS would drop the connects instead of refusing them, and needs no
+//! reservation: there a connection's source port can still be listened on.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -11,6 +11,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 use nix::sys::socket::{Shutdown, shutdown};
 use std::os::fd::AsRawFd;
 use tokio::net::{TcpListener, TcpSocket};
+
+use crate::platform::IS_LINUX;
 
 /// Connections that may wait to be accepted.
 const BACKLOG: u32 = 1024;
@@ -29,7 +31,7 @@ impl Port {
         socket.set_reuseaddr(true)?;
         socket.bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))?;
         let address = socket.local_addr()?;
-        Ok(Self { address, _reservation: cfg!(target_os = "linux").then_some(socket) })
+        Ok(Self { address, _reservation: IS_LINUX.then_some(socket) })
     }
 
     pub(super) fn address(&self) -> SocketAddr {

@@ -1,25 +1,20 @@
-//! Makes children die with this process, however it dies.
-//!
-//! Linux sends a child its `PR_SET_PDEATHSIG` signal when the *thread* that forked it ends. So one long-lived thread forks all
-//! children ([`super::spawner`]). SIGKILL also ends a stopped process. On other systems, children are killed only when their owner
-//! is dropped.
+//! Processes on Linux: the parent-death signal, and `/proc`.
 
-use std::os::fd::OwnedFd;
+use std::fs;
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::process::CommandExt;
 use std::process::Command;
 
-use nix::unistd::Pid;
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::{prctl, signal::Signal};
+use nix::unistd::{Pid, getpid, getppid};
+
+use super::Stat;
 
 /// Makes the command's process get a SIGKILL once the thread that spawns it is gone. So spawn it on a thread that
-/// lives as long as the process may.
-#[cfg(target_os = "linux")]
-#[allow(unsafe_code)]
+/// lives as long as the process may. SIGKILL also ends a stopped process.
 pub fn die_with_parent(command: &mut Command) {
-    use std::os::unix::process::CommandExt;
-
-    use nix::errno::Errno;
-    use nix::sys::{prctl, signal::Signal};
-    use nix::unistd::{getpid, getppid};
-
     let parent = getpid();
     let hook = move || {
         prctl::set_pdeathsig(Signal::SIGKILL)?;
@@ -33,27 +28,16 @@ pub fn die_with_parent(command: &mut Command) {
     }
 }
 
-/// Nothing: this system has no such signal.
-#[cfg(not(target_os = "linux"))]
-pub fn die_with_parent(_command: &mut Command) {}
-
 /// Kills a process group when it is dropped or this process dies. Unlike [`die_with_parent`], it reaches what a shell has started.
 ///
 /// It is a pipe of which both ends ask for SIGKILL in place of SIGIO. Whichever is closed first, the other signals the group.
 #[derive(Debug)]
-pub(super) struct Tripwire {
+pub(crate) struct Tripwire {
     _ends: [OwnedFd; 2],
 }
 
 impl Tripwire {
-    #[cfg(target_os = "linux")]
-    #[allow(unsafe_code)]
-    pub(super) fn arm(group: Pid) -> Option<Self> {
-        use std::os::fd::AsRawFd;
-
-        use nix::errno::Errno;
-        use nix::libc;
-
+    pub(crate) fn arm(group: Pid) -> Option<Self> {
         const F_SETSIG: libc::c_int = 10;
         let settings =
             [(libc::F_SETOWN, -group.as_raw()), (F_SETSIG, libc::SIGKILL), (libc::F_SETFL, libc::O_ASYNC)];
@@ -70,10 +54,31 @@ impl Tripwire {
         };
         arm().inspect_err(|e| tracing::warn!("the children of process {group} may outlive growler: {e}")).ok()
     }
+}
 
-    /// None: this system cannot choose the signal.
-    #[cfg(not(target_os = "linux"))]
-    pub(super) fn arm(_group: Pid) -> Option<Self> {
-        None
+/// None where /proc is missing, or shows the ids of another PID namespace.
+pub(crate) fn all_processes() -> Vec<Stat> {
+    if !fs::read_link("/proc/self").is_ok_and(|own| own.as_os_str() == &*std::process::id().to_string()) {
+        return Vec::new();
+    }
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| Stat::read(Pid::from_raw(entry.file_name().to_str()?.parse().ok()?))).collect()
+}
+
+impl Stat {
+    pub(crate) fn read(pid: Pid) -> Option<Self> {
+        let line = fs::read(format!("/proc/{pid}/stat")).ok()?;
+        // The program's name comes first, in parentheses, and may contain any byte.
+        let after_name = line.rsplit(|byte| *byte == b')').next()?;
+        let fields: Vec<&str> = str::from_utf8(after_name).ok()?.split_ascii_whitespace().take(20).collect();
+        let [state, parent, group, .., threads, _, started] = fields[..] else { return None };
+        let id = |field: &str| field.parse().ok().map(Pid::from_raw);
+        Some(Self {
+            pid,
+            parent: id(parent)?,
+            group: id(group)?,
+            exited: state == "Z" && threads == "1",
+            started: started.parse().ok()?,
+        })
     }
 }

@@ -38,7 +38,9 @@ impl TryFrom<Vec<String>> for FilePatterns {
 }
 
 impl FilePatterns {
-    pub(super) fn matches(&self, path: &Path) -> bool {
+    /// Whether any pattern matches.
+    #[must_use]
+    pub fn matches(&self, path: &Path) -> bool {
         self.0.iter().any(|pattern| matches(pattern, path.as_os_str().as_bytes()))
     }
 }
