@@ -15,6 +15,8 @@ use std::sync::{Arc, OnceLock};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
+use crate::platform::is_hangup_ignored;
+
 /// How often the user has interrupted. The default ignores signals.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Interrupt {
@@ -94,13 +96,4 @@ impl Interrupt {
         // It cannot fail: the sender is here.
         let _ = self.count.subscribe().wait_for(|n| *n >= level).await;
     }
-}
-
-/// Whether this process was started with SIGHUP ignored. Asking `sigaction` would need `unsafe`.
-fn is_hangup_ignored() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask =
-        status.lines().find_map(|line| u128::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    // SIGHUP is signal 1, the lowest bit.
-    mask.is_some_and(|mask| mask & 1 == 1)
 }

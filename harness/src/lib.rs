@@ -44,6 +44,7 @@ mod linked;
 mod mechanism;
 mod memory;
 mod panics;
+mod platform;
 mod run;
 mod spec;
 mod status_file;

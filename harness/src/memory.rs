@@ -6,8 +6,6 @@
 mod allocator;
 mod available;
 
-use std::fs::File;
-use std::os::unix::fs::FileExt;
 use std::sync::OnceLock;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
@@ -16,6 +14,8 @@ pub use allocator::Allocator;
 pub(crate) use allocator::suit_pages_to;
 pub(crate) use available::bytes as available;
 use parking_lot::Mutex;
+
+use crate::platform::ResidentSize;
 
 /// The interval between checks of the resident size. A process grows by tens of megabytes in that time.
 const POLL: Duration = Duration::from_millis(10);
@@ -26,8 +26,7 @@ const RESERVE: usize = 4 << 20;
 pub(crate) struct MemoryLimit {
     bytes: u64,
     is_given: bool,
-    /// Stays open, so that a check needs no memory.
-    status: Option<File>,
+    resident: ResidentSize,
     reserve: Mutex<Vec<u8>>,
     reason: OnceLock<String>,
 }
@@ -38,7 +37,7 @@ impl MemoryLimit {
         let mut limit = Self {
             bytes: u64::MAX,
             is_given: bytes.is_some(),
-            status: File::open("/proc/self/status").ok(),
+            resident: ResidentSize::open(),
             reserve: Mutex::new(Vec::with_capacity(RESERVE)),
             reason: OnceLock::new(),
         };
@@ -50,10 +49,7 @@ impl MemoryLimit {
 
     /// 0 where the kernel does not say.
     fn resident(&self) -> u64 {
-        let mut text = [0; 16 << 10];
-        let length = self.status.as_ref().and_then(|file| file.read_at(&mut text, 0).ok()).unwrap_or(0);
-        let mut lines = text[..length].split(|&byte| byte == b'\n');
-        lines.find_map(|line| available::field(str::from_utf8(line).ok()?, "VmRSS:")).unwrap_or(0)
+        self.resident.bytes().unwrap_or(0)
     }
 
     /// How much more the process may use.

@@ -72,8 +72,7 @@ fn refused() {
 pub(crate) fn suit_pages_to(input: &Path) {
     const SMALL: u64 = 2 << 20;
     if input.metadata().is_ok_and(|found| found.is_file() && found.len() < SMALL) {
-        // Older kernels refuse it, which costs only that memory.
-        let _ = nix::sys::prctl::set_thp_disable(true);
+        crate::platform::disable_huge_pages();
     }
 }
 

@@ -70,7 +70,7 @@ fn read(file: &Path) -> String {
 }
 
 /// The bytes in a line such as `MemAvailable: 12 kB` or `active_file 12288`.
-pub(super) fn field(text: &str, name: &str) -> Option<u64> {
+fn field(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| {
         let mut words = line.split_ascii_whitespace();
         words.next().filter(|&first| first == name)?;

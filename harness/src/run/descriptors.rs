@@ -34,13 +34,14 @@ const PER_CLIENT_PROCESS: u64 = 6;
 /// A node's `node.times`, and its leader probe: a connection, or a command's output and process.
 const PER_SAMPLED: u64 = 6;
 
-/// Raises the soft limit to the hard limit.
+/// Raises the soft limit as far as the system allows.
 pub(crate) fn raise() {
     if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE)
-        && soft < hard
-        && let Err(e) = setrlimit(Resource::RLIMIT_NOFILE, hard, hard)
+        && let most = crate::platform::most_open_files(hard)
+        && soft != most
+        && let Err(e) = setrlimit(Resource::RLIMIT_NOFILE, most, hard)
     {
-        tracing::warn!("the limit of open files stays at {soft}, although {hard} are allowed: {e}");
+        tracing::warn!("the limit of open files stays at {soft}, although {most} are allowed: {e}");
     }
 }
 

@@ -14,7 +14,7 @@ use nix::errno::Errno;
 use nix::sys::statvfs::statvfs;
 
 /// A disk with less room than this is full: a store writes more than that at once.
-const ROOM: u64 = 64 * 1024;
+const ROOM: u128 = 64 * 1024;
 /// The errors of system calls that mean a shortage.
 const SHORT: [Errno; 4] = [Errno::EMFILE, Errno::ENFILE, Errno::ENOSPC, Errno::EDQUOT];
 
@@ -34,7 +34,8 @@ pub(crate) fn of_descriptors() -> Option<String> {
 /// Whether the disk of this folder is full. Not for a node's own directory, which `disk-full` may make look so.
 pub(crate) fn of_room(folder: &Path) -> Option<String> {
     let disk = statvfs(folder).ok()?;
-    let free = disk.blocks_available().saturating_mul(disk.fragment_size());
+    // The widths of these numbers depend on the system.
+    let free = u128::from(disk.blocks_available()) * u128::from(disk.fragment_size());
     (free < ROOM).then(|| {
         format!(
             "the nodes' data disk is full: {free} bytes are free in {}; free some space, or point TMPDIR \

@@ -16,14 +16,14 @@ use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use crate::platform::KILL_MARKED;
+
 const MARK: &str = "GROWLER_APP_RUN";
 
 /// It survives a script that signals its own group. The second pass catches what was started during the first.
-const WATCHDOG: &str = r#"trap '' HUP INT QUIT TERM; read -r _
-for pass in 1 2; do
-  for file in $(grep -lsF "$1" /proc/[0-9]*/environ); do file=${file%/*}; kill -s KILL "${file##*/}"; done
-done
-kill -s KILL 0"#;
+fn watchdog_script() -> String {
+    format!("trap '' HUP INT QUIT TERM; read -r _\nfor pass in 1 2; do {KILL_MARKED}; done\nkill -s KILL 0")
+}
 
 /// How much of the output is kept.
 const OUTPUT_BYTES: usize = 64 << 10;
@@ -45,7 +45,7 @@ impl Processes {
     pub(super) fn new(is_attached: bool) -> io::Result<Self> {
         let mark = format!("{:032x}", rand::random::<u128>());
         let mut watchdog = Command::new("/bin/sh");
-        watchdog.args(["-c", WATCHDOG, "growler-watchdog", &format!("{MARK}={mark}")]).process_group(0);
+        watchdog.args(["-c", &watchdog_script(), "growler-watchdog", MARK, &mark]).process_group(0);
         let watchdog = watchdog.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
         let (output, mut reader) = (Arc::<Mutex<VecDeque<u8>>>::default(), JoinSet::new());
         let mut writer = None;

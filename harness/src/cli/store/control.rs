@@ -1,9 +1,8 @@
 //! The socket in the data directory at which `growler store` takes requests from its owner: one JSON line each way.
 
-use std::fs::{self, File, Permissions};
+use std::fs::{self, Permissions};
 use std::io;
 use std::net::SocketAddr;
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,6 +14,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::time::timeout;
 
+use crate::platform::with_socket;
 use crate::spec::StoreNode;
 
 const SOCKET: &str = "control.sock";
@@ -41,17 +41,8 @@ pub(super) struct NodeStatus {
     pub(super) is_running: bool,
 }
 
-/// Calls `open` with a path to the socket that fits a socket address, however long the directory's own is.
-fn with_socket<T>(data: &Path, open: impl FnOnce(PathBuf) -> io::Result<T>) -> io::Result<T> {
-    let directory = File::open(data)?;
-    open(match cfg!(target_os = "linux") {
-        true => PathBuf::from(format!("/proc/self/fd/{}/{SOCKET}", directory.as_raw_fd())),
-        false => data.join(SOCKET),
-    })
-}
-
 fn connect(data: &Path) -> io::Result<std::os::unix::net::UnixStream> {
-    with_socket(data, std::os::unix::net::UnixStream::connect)
+    with_socket(data, SOCKET, std::os::unix::net::UnixStream::connect)
 }
 
 /// Whether a store is running in this directory.
@@ -86,7 +77,7 @@ impl Listener {
     pub(super) fn bind(data: &Path) -> io::Result<Self> {
         let socket = data.join(SOCKET);
         let _ = fs::remove_file(&socket);
-        let listener = Self { listener: with_socket(data, UnixListener::bind)?, socket };
+        let listener = Self { listener: with_socket(data, SOCKET, UnixListener::bind)?, socket };
         fs::set_permissions(&listener.socket, Permissions::from_mode(0o600))?;
         Ok(listener)
     }

@@ -3,7 +3,6 @@
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
-use std::os::fd::AsRawFd;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -21,6 +20,7 @@ use tokio::net::UnixListener;
 use tokio::task::JoinHandle;
 
 use crate::clock::RunClock;
+use crate::platform::with_socket;
 
 const SOCKET: &str = "marks.sock";
 
@@ -62,14 +62,6 @@ struct Annotations {
     told: Mutex<Vec<PlannedFault>>,
 }
 
-/// A path to the socket that fits a socket address, however long the directory's own is.
-fn short_path(folder: &File, path: &Path) -> PathBuf {
-    match cfg!(target_os = "linux") {
-        true => PathBuf::from(format!("/proc/self/fd/{}/{SOCKET}", folder.as_raw_fd())),
-        false => path.join(SOCKET),
-    }
-}
-
 impl Marks {
     /// Listens in a run's directory. Annotations get the indexes from `first` on in the plan.
     pub(crate) fn listen(
@@ -78,8 +70,7 @@ impl Marks {
         clock: RunClock,
         first: usize,
     ) -> std::io::Result<Self> {
-        let open = File::open(folder)?;
-        let listener = UnixListener::bind(short_path(&open, folder))?;
+        let listener = with_socket(folder, SOCKET, UnixListener::bind)?;
         let heard = Arc::new(Annotations { recorder, clock, first, told: Mutex::default() });
         let hears = Arc::clone(&heard);
         let listening = tokio::spawn(async move {
@@ -168,8 +159,8 @@ pub(crate) fn tell(folder: &Path, mark: &Mark) -> anyhow::Result<()> {
     if mark.text.trim().is_empty() {
         bail!("the text is empty; for example: growler mark \"failover by hand\"");
     }
-    let open = File::open(folder).with_context(|| format!("cannot open {}", folder.display()))?;
-    let stream = UnixStream::connect(short_path(&open, folder));
+    File::open(folder).with_context(|| format!("cannot open {}", folder.display()))?;
+    let stream = with_socket(folder, SOCKET, UnixStream::connect);
     let stream = stream.map_err(|e| anyhow!("no run is active in {} ({e})", folder.display()))?;
     stream.set_read_timeout(Some(LINE_TIMEOUT))?;
     let line = serde_json::to_string(mark)?;

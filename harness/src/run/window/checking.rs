@@ -113,8 +113,8 @@ impl Unchecked {
 
     /// Has a child check the window and write its report. Dropping the future kills the child.
     pub(crate) async fn check(self) -> anyhow::Result<Results> {
-        // This link still works after an upgrade has replaced the file.
-        let mut command = Command::new("/proc/self/exe");
+        let program = crate::platform::own_executable().context("growler cannot find its own executable")?;
+        let mut command = Command::new(program);
         command
             .arg0("growler")
             .args(std::env::args_os().skip(1))
