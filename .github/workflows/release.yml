@@ -1,14 +1,17 @@
-# A tag `v1.2.3` makes a release with an archive and a wheel that run on any Linux of its architecture.
+# A tag `v1.2.3` makes a release with an archive and a wheel for any Linux of each architecture, and for macOS.
+# A run by hand on a branch only tries macOS, and publishes nothing.
 name: release
 on:
   push:
     tags: ["v*"]
+  workflow_dispatch:
 
 permissions:
   contents: write
 
 jobs:
   package:
+    if: github.ref_type == 'tag'
     strategy:
       matrix:
         include:
@@ -20,10 +23,36 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends musl-tools python3-venv
       - run: rustup target add ${{ matrix.target }}
       - run: .ci/release ${{ matrix.target }}
-      - name: make the release, unless the other job has
+      - name: make the release, unless another job has
         run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes || gh release view "$GITHUB_REF_NAME"
         env:
           GH_TOKEN: ${{ github.token }}
       - run: gh release upload "$GITHUB_REF_NAME" target/growler-*.tar.gz target/growler_harness-*.whl target/growler*.sha256
+        env:
+          GH_TOKEN: ${{ github.token }}
+
+  # No job waits for this one, so a failure here costs only the packages for macOS.
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+      - run: .ci/release aarch64-apple-darwin
+      - name: install the wheel
+        run: |
+          python3 -m venv "$RUNNER_TEMP/venv"
+          "$RUNNER_TEMP/venv/bin/pip" install target/growler_harness-*.whl
+          echo "$RUNNER_TEMP/venv/bin" >> "$GITHUB_PATH"
+      - run: growler doctor
+      - run: growler test
+      - run: growler check runs/latest
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with: { name: macos-runs, path: runs }
+      - name: publish
+        if: github.ref_type == 'tag'
+        run: |
+          gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes || gh release view "$GITHUB_REF_NAME"
+          gh release upload "$GITHUB_REF_NAME" target/growler-*.tar.gz target/growler_harness-*.whl target/growler*.sha256
         env:
           GH_TOKEN: ${{ github.token }}
