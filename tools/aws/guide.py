@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the commands of docs/guides/dynamodb-and-alternator.md against the bundled store behind the test proxy.
+"""Runs the commands of docs/guides/testing-a-server.md for DynamoDB and Alternator against the bundled store behind the test proxy.
 
 Each `growler` command runs as written, with only its addresses replaced, against a store and proxies of its own. For Amazon
 DynamoDB the proxies allow only the actions that the command's `--dry-run` prints; `clean` gets those of a default test. The
@@ -28,7 +28,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-GUIDE = Path(__file__).resolve().parents[2] / "docs/guides/dynamodb-and-alternator.md"
+GUIDE = Path(__file__).resolve().parents[2] / "docs/guides/testing-a-server.md"
 AWS_MODES = "latency,slow-table,slow-index=900,slow-recovery,slow-replica,conflicts,throttle,describe-limit,empty-pages"
 AWS_URL = re.compile(r"https://dynamodb\.([a-z0-9-]+)\.amazonaws\.com")
 URL = re.compile(r"https?://[^\s\"]+")
@@ -45,10 +45,11 @@ COMPLAINTS = ("warning: this run may not", "warning: this audit may", "LEFT BEHI
 
 
 def guide_commands() -> list[str]:
-    """The lines of the guide's shell blocks, without comments and with variables expanded."""
+    """The lines of the shell blocks from the section on Amazon DynamoDB on, without comments and with variables expanded."""
+    _, sections = GUIDE.read_text().split("\n## Amazon DynamoDB\n")
     variables: dict[str, str] = {}
     commands = []
-    for block in re.findall(r"```sh\n(.*?)```", GUIDE.read_text(), re.DOTALL):
+    for block in re.findall(r"```sh\n(.*?)```", sections, re.DOTALL):
         for line in block.replace("\\\n", "").splitlines():
             line = re.sub(r"\$(\w+)", lambda name: variables[name[1]], line)
             if assignment := re.fullmatch(r'(\w+)="(.*)"', line):
