@@ -1,4 +1,4 @@
-//! `--model-command`: a data model that a program of the user's defines (`docs/guides/custom-models.md`).
+//! `--model-command`: a data model that a program of the user's defines (`docs/guides/custom-clients.md#custom-models`).
 //!
 //! The checker's general search runs as for any model, and each of its steps is a question to the program ([`session`]).
 //! A step cannot fail. So after the program has misbehaved, every operation is accepted, which ends the search soon, and the

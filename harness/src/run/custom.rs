@@ -1,5 +1,5 @@
 //! `--workload custom`: the client names the functions and proposes their arguments, and `--model-command` judges the results
-//! (`docs/guides/custom-models.md#the-client`).
+//! (`docs/guides/custom-clients.md#proposing-operations`).
 //!
 //! Together they make a [`CustomModel`], which runs as that of a Rust program does. One more process of the client serves
 //! only proposals, so that none waits for the system under test.

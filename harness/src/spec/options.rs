@@ -148,7 +148,7 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = LOAD)]
     pub(crate) workload: String,
 
-    /// The program that defines the data model of `--workload custom`: see docs/guides/custom-models.md
+    /// The program that defines the data model of `--workload custom`: see docs/guides/custom-clients.md#custom-models
     #[arg(long, value_name = "COMMAND")]
     #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) model_command: Option<String>,

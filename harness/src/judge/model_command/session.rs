@@ -1,4 +1,4 @@
-//! The questions to a model's program (`docs/guides/custom-models.md#the-model`), their memo, and what makes an answer wrong.
+//! The questions to a model's program (`docs/guides/custom-clients.md#the-models-protocol`), their memo, and what makes an answer wrong.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
