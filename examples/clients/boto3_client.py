@@ -1,4 +1,4 @@
-"""A growler client for DynamoDB, for every workload (docs/guides/custom-clients.md).
+"""A growler client for DynamoDB, for registers, sets, counters, accounts and transactions (docs/guides/custom-clients.md).
 
 Replace `perform` with your own data-access code.
 """

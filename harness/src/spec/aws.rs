@@ -6,7 +6,7 @@ use serde::Serialize;
 /// AWS settings of commands that have an `--endpoint`.
 #[derive(Debug, Clone, Default, Args, Serialize)]
 pub(crate) struct AwsOptions {
-    /// Take credentials and settings from this AWS profile: see docs/guides/testing-a-server.md#amazon-dynamodb
+    /// Take credentials and settings from this AWS profile: see docs/guides/testing-a-server.md#credentials
     #[arg(long, value_name = "NAME", requires = "theirs", hide_short_help = true)]
     pub(crate) profile: Option<String>,
 
