@@ -122,6 +122,12 @@ fn lag_lies_between_the_last_miss_and_the_first_hit() {
         (&lag["at_least_ns"]["p50"], &lag["at_most_ns"]["p50"]),
         (&json!(3_000_000), &json!(6_000_000))
     );
+    // The put was acknowledged at 1 ms.
+    let period = (1_000_000 / lag["over_time"]["period_ns"].as_u64().unwrap()) as usize;
+    for (bound, longest) in [("at_least_ns", 3_000_000), ("at_most_ns", 6_000_000)] {
+        let periods = lag["over_time"][bound].as_array().unwrap().iter().enumerate();
+        assert_eq!(Vec::from_iter(periods.filter(|(_, lag)| !lag.is_null())), [(period, &json!(longest))]);
+    }
 }
 
 #[test]

@@ -12,11 +12,15 @@ use crate::verdict::collector::{Findings, distribution};
 /// The number of losses that are listed with a clock fault, and also without one. All are counted.
 const LISTED: usize = 50;
 
+/// The number of equal periods in which the longest lag is recorded.
+const PERIODS: usize = 60;
+
 /// Reads only sample a region, so a write's lag lies between the last read that missed it and the first that showed it.
+/// Each entry is the time of a put's acknowledgement, and a bound of its lag.
 #[derive(Default)]
 struct Lag {
-    at_least: Vec<u64>,
-    at_most: Vec<u64>,
+    at_least: Vec<(u64, u64)>,
+    at_most: Vec<(u64, u64)>,
 }
 
 #[derive(Default)]
@@ -32,13 +36,16 @@ pub(super) struct Figures<'h> {
     lag: BTreeMap<(&'h str, &'h str), Lag>,
     /// The first entry is for losses without a clock fault, and the second for those with one.
     losses: [Losses; 2],
+    period_ns: u64,
 }
 
 impl<'h> Figures<'h> {
     pub(super) fn new(history: &History<'h>) -> Self {
         let clocks = faults(history.events()).into_iter().filter(|fault| !fault.keeps_from_answering());
         let skewed = clocks.map(|fault| (fault.begun, fault.healed.unwrap_or(usize::MAX))).collect();
-        Self { skewed, lag: BTreeMap::new(), losses: Default::default() }
+        let end_ns = history.events().iter().map(|event| event.time).max().unwrap_or(0);
+        let period_ns = end_ns / PERIODS as u64 + 1;
+        Self { skewed, lag: BTreeMap::new(), losses: Default::default(), period_ns }
     }
 
     /// Measures a key without violations.
@@ -59,10 +66,11 @@ impl<'h> Figures<'h> {
         let Some(first) = reads().filter(|read| read.value == put.value).min_by_key(|read| read.ret) else {
             return;
         };
-        let since = |time: u64| time.saturating_sub(put.operation.end_ns().unwrap_or(time));
+        let acknowledged = put.operation.end_ns().unwrap_or(0);
+        let since = |time: u64| (acknowledged, time.saturating_sub(acknowledged));
         let missed = reads().rfind(|read| read.ret < first.call);
         let lag = self.lag.entry((put.region, region)).or_default();
-        lag.at_least.push(missed.map_or(0, |read| since(read.operation.start_ns())));
+        lag.at_least.push(since(missed.map_or(0, |read| read.operation.start_ns())));
         // A final read happens when the load ends, possibly long after the key's last write, so its bound is too loose.
         if !first.is_final() {
             lag.at_most.extend(first.operation.end_ns().map(since));
@@ -90,8 +98,11 @@ impl<'h> Figures<'h> {
 
     pub(super) fn record(self, findings: &mut Findings) {
         let lag = self.lag.into_iter().map(|((from, to), lag)| {
-            let (at_least, at_most) = (distribution(lag.at_least), distribution(lag.at_most));
-            json!({"from": from, "to": to, "at_least_ns": at_least, "at_most_ns": at_most})
+            let bounds = [&lag.at_least, &lag.at_most];
+            let [at_least, at_most] = bounds.map(|puts| longest_by_period(puts, self.period_ns));
+            let over_time = json!({"period_ns": self.period_ns, "at_least_ns": at_least, "at_most_ns": at_most});
+            let [at_least, at_most] = bounds.map(|puts| distribution(puts.iter().map(|put| put.1).collect()));
+            json!({"from": from, "to": to, "at_least_ns": at_least, "at_most_ns": at_most, "over_time": over_time})
         });
         findings.stat("lag", lag.collect::<Value>());
         for (name, losses) in ["conflicts_without_skew", "conflicts_with_skew"].into_iter().zip(self.losses) {
@@ -102,6 +113,15 @@ impl<'h> Figures<'h> {
             );
         }
     }
+}
+
+fn longest_by_period(puts: &[(u64, u64)], period_ns: u64) -> Vec<Option<u64>> {
+    let mut longest = vec![None; PERIODS];
+    for &(acknowledged, lag) in puts {
+        let slot = &mut longest[(acknowledged / period_ns) as usize];
+        *slot = Some(lag).max(*slot);
+    }
+    longest
 }
 
 /// A write of another region that began before this one completed, and that a later read shows in its place.
