@@ -12,10 +12,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use growler_checker::history::EventType;
+use growler_results::test_file::Outage as RecordedOutage;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use self::record::Record;
+use crate::clock::{RunClock, nanoseconds};
 
 /// The load leaves a failing endpoint after this time, even if `--outage-after` is longer.
 const AVOID_AFTER: Duration = Duration::from_secs(3);
@@ -54,7 +56,23 @@ pub(crate) struct Outage {
     /// Whether no request of a kind succeeds. Otherwise most fail.
     pub(crate) is_total: bool,
     pub(crate) began: Instant,
+    /// For its alarm: what had failed for how long when it was noticed.
     pub(crate) explanation: String,
+    /// What failed and where, without a length.
+    symptom: String,
+}
+
+impl Outage {
+    /// Its entry in a window's `test.json`.
+    fn record(&self, clock: RunClock, until: Instant, is_over: bool) -> RecordedOutage {
+        let length = until.saturating_duration_since(self.began);
+        let (seconds, so_far) = (length.as_secs_f64(), if is_over { "" } else { " so far" });
+        let mut recorded = RecordedOutage::default();
+        (recorded.start_ns, recorded.end_ns) = (clock.at_ns(self.began), clock.at_ns(until));
+        (recorded.length_ns, recorded.is_over) = (nanoseconds(length), is_over);
+        recorded.explanation = format!("outage of {seconds:.1} s{so_far}: {}", self.symptom);
+        recorded
+    }
 }
 
 /// Receives a watch's events. No method may block.
@@ -86,8 +104,8 @@ struct State {
     /// By endpoint and [`Access`].
     records: Vec<[Record; 2]>,
     outages: BTreeMap<Scope, Outage>,
-    /// The outages of this window.
-    of_window: BTreeMap<Scope, String>,
+    /// The outages that are over but belong to no window yet, with their ends.
+    ended: Vec<(Outage, Instant)>,
     expects_failures: bool,
 }
 
@@ -143,7 +161,7 @@ impl Health {
         }
         if was_unfit && !record.is_unfit {
             self.steer(&state);
-            scope.into_iter().for_each(|scope| self.leave(&mut state, scope, false));
+            scope.into_iter().for_each(|scope| self.leave(&mut state, now, scope, false));
         }
     }
 
@@ -165,12 +183,11 @@ impl Health {
         if !state.outages.contains_key(&scope) {
             let outage = self.describe(&state, now, (node, access), scope, error);
             self.listener.outage_begins(&outage);
-            state.of_window.insert(scope, outage.explanation.clone());
             state.outages.insert(scope, outage);
         }
         match record.outage {
             None => self.listener.serves(&self.urls[node], access, false),
-            Some(before) => self.leave(&mut state, before, true),
+            Some(before) => self.leave(&mut state, now, before, true),
         }
     }
 
@@ -216,15 +233,17 @@ impl Health {
         let rest = if is_one { "" } else { ", and no other endpoint is known to be healthy" };
         let seconds = (now - began).as_secs_f64();
         let explanation = format!("outage: {what} for {seconds:.1} s at {url}{rest}: {error}");
-        Outage { scope, endpoint: is_one.then(|| url.clone()), is_total, began, explanation }
+        let symptom = format!("{what} at {url}{rest}: {error}");
+        Outage { scope, endpoint: is_one.then(|| url.clone()), is_total, began, explanation, symptom }
     }
 
     /// Ends an outage if nothing belongs to it any more.
-    fn leave(&self, state: &mut State, scope: Scope, is_narrowed: bool) {
+    fn leave(&self, state: &mut State, now: Instant, scope: Scope, is_narrowed: bool) {
         if state.records.iter().flatten().all(|record| record.outage != Some(scope))
             && let Some(outage) = state.outages.remove(&scope)
         {
             self.listener.outage_ends(&outage, is_narrowed);
+            state.ended.push((outage, now));
         }
     }
 
@@ -298,12 +317,10 @@ impl Health {
     }
 
     /// Ends a window, and returns its outages. One that continues counts in the next window too.
-    pub(crate) fn end_window(&self) -> Vec<String> {
+    pub(crate) fn end_window(&self, clock: RunClock, now: Instant) -> Vec<RecordedOutage> {
         let mut state = self.state.lock();
-        let so_far = |Outage { explanation, began, .. }: &Outage| {
-            format!("{explanation}; still not over after {} s", began.elapsed().as_secs())
-        };
-        let going_on = state.outages.iter().map(|(scope, outage)| (*scope, so_far(outage))).collect();
-        std::mem::replace(&mut state.of_window, going_on).into_values().collect()
+        let ended = std::mem::take(&mut state.ended);
+        let ended = ended.iter().map(|(outage, end)| outage.record(clock, *end, true));
+        ended.chain(state.outages.values().map(|outage| outage.record(clock, now, false))).collect()
     }
 }

@@ -109,9 +109,9 @@ impl Session {
         {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        let outages = health.end_window();
-        let had_outage = !outages.is_empty();
-        run.notes.environment.splice(0..0, outages);
+        run.test.outages = health.end_window(run.clock, Instant::now());
+        let had_outage = !run.test.outages.is_empty();
+        run.notes.environment.splice(0..0, run.test.outages.iter().map(|outage| outage.explanation.clone()));
         Ok(Unchecked::of(run, had_outage))
     }
 

@@ -50,6 +50,9 @@ pub struct TestFile {
     pub window: Option<u64>,
     /// The times of the phases and recoveries.
     pub timings: Timings,
+    /// The outages during a window of a watch.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub outages: Vec<Outage>,
     /// Where the replicas were after healing, if a fault changed the cluster's shape.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub placement: Option<FinalPlacement>,
@@ -71,6 +74,26 @@ pub struct TestFile {
     /// The Rust program whose own client carried out the operations.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program: Option<Program>,
+}
+
+/// A time in which all or most requests to an endpoint, or to all endpoints, failed.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Outage {
+    /// Its start, ns since the run began. 0 if it began before this window.
+    #[serde(deserialize_with = "timestamp::read")]
+    pub start_ns: u64,
+    /// Its end, or the window's, ns since the run began.
+    #[serde(deserialize_with = "timestamp::read")]
+    pub end_ns: u64,
+    /// Its whole length up to then, with its part in earlier windows, ns.
+    pub length_ns: u64,
+    /// Whether it had ended by the end of the window.
+    pub is_over: bool,
+    /// What failed, where, and for how long.
+    pub explanation: String,
 }
 
 /// A Rust program that uses growler as a library.

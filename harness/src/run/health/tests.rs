@@ -86,3 +86,34 @@ fn an_outage_is_total_unless_successes_continue() {
     assert!(is_total(|step, _| step == 3));
     assert!(!is_total(|step, node| node == 1 && step % 5 == 2));
 }
+
+#[test]
+fn a_window_records_each_outage_with_its_whole_length() {
+    let health =
+        Health::new(Arc::new(Events::default()), vec!["url".to_owned()], Duration::from_secs(3), true);
+    let window = RunClock::start();
+    let at = |second| window.began() + Duration::from_secs(second);
+    for second in 0..100 {
+        if [10..30, 50..55, 90..100].iter().any(|outage| outage.contains(&second)) {
+            health.failed_at(at(second), 0, Access::Write, at(second), "no");
+        } else {
+            (0..10).for_each(|_| health.served_at(at(second), 0, Access::Write));
+        }
+    }
+    let recorded = |until| {
+        let outages = health.end_window(window, at(until)).into_iter();
+        let second = |ns| ns / 1_000_000_000;
+        outages
+            .map(|one| format!("{}-{} {}", second(one.start_ns), second(one.end_ns), one.explanation))
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(
+        recorded(100),
+        [
+            "10-30 outage of 20.0 s: no write succeeded at url: no",
+            "50-55 outage of 5.0 s: no write succeeded at url: no",
+            "90-100 outage of 10.0 s so far: no write succeeded at url: no",
+        ]
+    );
+    assert_eq!(recorded(200), ["90-200 outage of 110.0 s so far: no write succeeded at url: no"]);
+}
