@@ -1,8 +1,8 @@
 //! The HTML report of a run: one file that opens from disk, needs no network and contains no secrets.
 //!
 //! Rust computes the numbers, texts and positions. The templates under `page/` draw them, and escape every value, because
-//! values come from the system under test. Charts and counterexamples are inline SVG and need no script. The scripts add
-//! zoom, tooltips and the timeline of operations. The output depends only on the run's files.
+//! values come from the system under test. Charts and counterexamples are inline SVG and need no script. The scripts show
+//! one view at a time, and add zoom, search and the timeline of operations. The output depends only on the run's files.
 
 mod axis;
 mod cause;
@@ -13,6 +13,7 @@ mod diagram;
 mod exchanges;
 mod findings;
 mod meaning;
+mod objectives;
 mod overview;
 mod performance;
 mod picture;
@@ -22,6 +23,7 @@ mod sensitivity;
 mod tables;
 mod timeline;
 mod tracks;
+mod wall_clock;
 
 use std::path::{Path, PathBuf};
 
@@ -37,30 +39,38 @@ use crate::files::run::{RunFolder, replace_file};
 use crate::files::test_file::Timings;
 use crate::series::{bucket_for, series};
 use crate::text::visible::visible;
+use crate::text::words::seconds;
 use crate::verdict::Results;
 
 /// The report's templates, by the names under which they include one another. The first is the page.
-const TEMPLATES: [(&str, &str); 15] = [
+const TEMPLATES: [(&str, &str); 21] = [
     ("page.html", include_str!("report/page/page.html")),
+    ("navigator.html", include_str!("report/page/navigator.html")),
     ("findings.html", include_str!("report/page/findings.html")),
     ("finding.html", include_str!("report/page/finding.html")),
     ("cause.html", include_str!("report/page/cause.html")),
     ("exchanges.html", include_str!("report/page/exchanges.html")),
     ("picture.html", include_str!("report/page/picture.html")),
     ("replicas.html", include_str!("report/page/replicas.html")),
-    ("again.html", include_str!("report/page/again.html")),
-    ("figures.html", include_str!("report/page/figures.html")),
-    ("sensitivity.html", include_str!("report/page/sensitivity.html")),
     ("convergence.html", include_str!("report/page/convergence.html")),
     ("copies.html", include_str!("report/page/copies.html")),
+    ("checks.html", include_str!("report/page/checks.html")),
+    ("performance.html", include_str!("report/page/performance.html")),
+    ("faults.html", include_str!("report/page/faults.html")),
+    ("run.html", include_str!("report/page/run.html")),
     ("tracks.html", include_str!("report/page/tracks.html")),
     ("explorer.html", include_str!("report/page/explorer/explorer.html")),
-    ("tables.html", include_str!("report/page/tables.html")),
+    ("axis.html", include_str!("report/page/axis.html")),
+    ("bands.html", include_str!("report/page/bands.html")),
+    ("chart.html", include_str!("report/page/chart.html")),
+    ("charts.html", include_str!("report/page/charts.html")),
+    ("macros.html", include_str!("report/page/macros.html")),
 ];
 
 pub(crate) const STYLE: &str = include_str!("report/page/style.css");
 /// Styles that only the report of an eventually consistent store needs.
 const CONVERGENCE_STYLE: &str = include_str!("report/page/convergence.css");
+const VIEWS_STYLE: &str = include_str!("report/page/views.css");
 const EXPLORER_STYLE: &str = include_str!("report/page/explorer/explorer.css");
 
 /// Builds `index.html` from the run's other files, and returns its path. All but the history may be missing.
@@ -101,14 +111,15 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
     let availability = availability(operations, &disturbed, axis.run_ns);
     let measured = crate::analysis::performance::shown(contents);
 
-    let anomalies: Vec<_> = findings::shown(contents).map(|(_, anomaly)| anomaly).collect();
+    let anomalies: Vec<_> = findings::numbered(contents).map(|(_, anomaly)| anomaly).collect();
     let (data, shown) = timeline::data(operations, &anomalies, &series, axis.run_ns);
-    let findings = findings::findings(contents, folder, axis.run_ns);
+    let findings = findings::findings(contents, folder, axis);
     let convergence = convergence::section(contents);
     let needs_style = convergence.is_some() || findings.show_replicas();
     let style = [
         STYLE,
         EXPLORER_STYLE,
+        VIEWS_STYLE,
         diagram::STYLE,
         cause::STYLE,
         if needs_style { CONVERGENCE_STYLE } else { "" },
@@ -121,14 +132,16 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
         shown => Serde(shown),
         overview => Serde(overview::overview(contents, folder, measured.as_deref())),
         objectives => Serde(contents.results.as_ref().map(|results| &results.objectives)),
+        objective_charts => Serde(objectives::charts(contents, axis)),
         performance => measured.as_deref().map(performance::table),
         placement => Serde(contents.test.as_ref().map(|test| &test.placement)),
-        findings => Serde(findings),
         convergence => Serde(convergence),
-        copies => Serde(copies::sections(contents)),
+        copies => Serde(copies::sections(contents, axis)),
         exposure => contents.results.as_ref().and_then(|results| Some(results.exposure.as_ref()?.words())).filter(|_| !meaning::is_sequential(contents)),
         sensitivity => sensitivity::rows(contents),
-        tracks => tracks::tracks(contents, &series, &availability, axis),
+        tracks => tracks::tracks(contents, &findings, &series, &availability, axis),
+        findings => Serde(findings),
+        wall_clock => wall_clock::wall_clock(contents),
         tables => tables::tables(contents, &availability),
         node_logs => Serde(cause::node_logs(contents)),
         notes => contents.all_notes(),
@@ -148,6 +161,7 @@ pub(crate) fn render_template(
     environment
         .set_syntax(SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).build().map_err(failed)?);
     environment.add_filter("visible", |text: &str| visible(text).into_owned());
+    environment.add_filter("seconds", seconds);
     for (name, source) in templates {
         environment.add_template(name, source).map_err(failed)?;
     }

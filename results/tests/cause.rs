@@ -57,12 +57,13 @@ fn page(run: &RunFolder) -> String {
     fs::read_to_string(report::build(run).unwrap()).unwrap().replace("&#x2f;", "/")
 }
 
-/// The first finding's section, as text without tags.
+/// The first finding's section, as text without tags and wall-clock times.
 fn cause(run: &RunFolder) -> String {
     let page = page(run);
     let section = page.split("<div class=\"cause\">").nth(1).unwrap();
     let section = section.split("</article>").next().unwrap().split("</section>").next().unwrap();
-    let words = section.split('<').flat_map(|piece| piece.rsplit('>').next().unwrap().split_whitespace());
+    let pieces = section.split('<').filter(|piece| !piece.starts_with("td class=\"clock"));
+    let words = pieces.flat_map(|piece| piece.rsplit('>').next().unwrap().split_whitespace());
     words.collect::<Vec<_>>().join(" ")
 }
 
@@ -97,7 +98,10 @@ fn lines_of_all_nodes_are_merged_with_operations_and_faults() {
         ],
     );
     assert!(!text.contains("too ") && !text.contains("left out"), "{text}");
-    assert!(page(&run).contains("data-key=\"k7-17\""));
+    assert_in_order(
+        &page(&run),
+        &["data-key=\"k7-17\"", "<td>5.300 s</td><td class=\"clock\">03:04:10.300</td>"],
+    );
 }
 
 #[test]
@@ -210,11 +214,11 @@ fn only_regular_files_inside_the_run_directory_are_read() {
     let page = page(&run);
     assert!(!page.contains("private") && !page.contains("href=\"nodes/n1"));
     let notes = [
-        "capture times of n4: it is not a regular file",
         "n1/node.log: it is a link out of the run directory",
         "n2/node.log: it is a link out of the run directory",
         "n3/node.log: it is not a regular file",
         "leaders.jsonl: it is not a regular file",
+        "capture times of n4: it is not a regular file",
     ];
     assert_in_order(&page, &notes);
 }

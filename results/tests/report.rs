@@ -51,7 +51,7 @@ fn the_first_screen_of_a_violation_answers_what_how_and_again() {
     assert_eq!(finding.matches("<g class=\"bar").count(), 6 + 2, "two anomalies are drawn");
     let again = "growler test --workload register --store leader --seed 1 --time 30s";
     assert!(section(&page, "again").contains(again));
-    let order = ["id=\"verdict\"", "id=\"findings\"", "id=\"again\"", "id=\"over-time\"", "id=\"checks\""];
+    let order = ["id=\"verdict\"", "id=\"findings\"", "id=\"over-time\"", "id=\"checks\"", "id=\"again\""];
     assert!(order.map(|id| page.find(id).unwrap()).is_sorted());
 }
 

@@ -112,7 +112,7 @@ pub(crate) fn title(fault: &FaultEntry) -> String {
 }
 
 /// `kill n1, pause n2 and 3 more faults`.
-fn titles(faults: &[&FaultEntry]) -> String {
+pub(crate) fn titles(faults: &[&FaultEntry]) -> String {
     let named = if faults.len() > 3 { 2 } else { faults.len() };
     let mut titles: Vec<String> = faults[..named].iter().map(|fault| title(fault)).collect();
     titles.extend((faults.len() > named).then(|| format!("{} more faults", faults.len() - named)));

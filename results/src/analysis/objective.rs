@@ -211,6 +211,11 @@ impl Objective {
         &self.figure
     }
 
+    /// In the figure's unit.
+    pub(crate) fn limit(&self) -> f64 {
+        self.limit
+    }
+
     /// The samples that it takes to meet it.
     #[doc(hidden)]
     #[must_use]

@@ -12,6 +12,7 @@ mod requests;
 mod surge;
 
 use std::borrow::Cow;
+use std::ops::Range;
 
 use growler_checker::history::Operation;
 
@@ -38,7 +39,7 @@ pub fn measure(
     let load = Load::of(operations, test, plan)?;
     let mut performance = measure::period(&load, load.period.clone());
     if let Some(tables) = test.and_then(|test| test.neighbours.as_ref()) {
-        neighbours::add_noise(&mut performance, &load, tables);
+        neighbours::add_noise(&mut performance, &load, tables, &load.period);
         if let Some(plan) = plan {
             neighbours::add_survivor(&mut performance, operations, &load, tables, plan);
         }
@@ -67,10 +68,28 @@ pub fn slices(run: &RunFolder, count: usize) -> Result<Vec<Performance>, ReportE
         let Some(load) = Load::of(contents.operations, contents.test.as_ref(), contents.plan.as_ref()) else {
             return Ok(Vec::new());
         };
-        let length = u128::from(load.period.end - load.period.start);
-        let edge = |nth: usize| load.period.start + (length * nth as u128 / count as u128) as u64;
-        Ok((0..count).map(|nth| measure::period(&load, edge(nth)..edge(nth + 1))).collect())
+        Ok(periods(&load, count).map(|period| measure::period(&load, period)).collect())
     })
+}
+
+/// Like [`slices`], with each period and the figures of a noisy neighbour in it.
+pub(crate) fn over_time(contents: &Contents<'_>, count: usize) -> Vec<(Range<u64>, Performance)> {
+    let test = contents.test.as_ref();
+    let Some(load) = Load::of(contents.operations, test, contents.plan.as_ref()) else { return Vec::new() };
+    let measured = |period: Range<u64>| {
+        let mut performance = measure::period(&load, period.clone());
+        if let Some(tables) = test.and_then(|test| test.neighbours.as_ref()) {
+            neighbours::add_noise(&mut performance, &load, tables, &period);
+        }
+        (period, performance)
+    };
+    periods(&load, count).map(measured).collect()
+}
+
+fn periods(load: &Load<'_>, count: usize) -> impl Iterator<Item = Range<u64>> {
+    let length = u128::from(load.period.end - load.period.start);
+    let edge = move |nth: usize| load.period.start + (length * nth as u128 / count as u128) as u64;
+    (0..count).map(move |nth| edge(nth)..edge(nth + 1))
 }
 
 /// The figures that a report shows: the stored ones, or else computed from the history.

@@ -18,6 +18,26 @@ pub(super) struct Tick {
     pub(super) label: String,
 }
 
+/// A labelled time on an axis.
+#[derive(Debug, Serialize)]
+pub(super) struct TimeTick {
+    /// Per cent from the left, or in a picture pixels.
+    pub(super) at: f64,
+    pub(super) label: String,
+    /// The time and the decimals of the wall-clock time beside it. A run does not begin on a whole second, so it has one
+    /// at least.
+    pub(super) ns: u64,
+    pub(super) digits: usize,
+}
+
+impl TimeTick {
+    pub(super) fn new(at: f64, ns: u64, digits: usize) -> Self {
+        // Cut off, not rounded, like the wall-clock time.
+        let shown_ns = ns - ns % 10_u64.pow(9_u32.saturating_sub(digits as u32));
+        Self { at, label: format!("{:.digits$} s", shown_ns as f64 / 1e9), ns, digits: digits.max(1) }
+    }
+}
+
 /// An interval of the axis: in per cent of the run, and in microseconds for the zoom script.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub(super) struct Interval {
@@ -43,29 +63,22 @@ impl Axis {
         Interval { at, width: rounded((self.at(to_ns) - at).max(0.0)), from_us, to_us }
     }
 
-    pub(super) fn ticks(self) -> Vec<Tick> {
-        let moments = round_times(0, self.run_ns, TICKS).into_iter();
-        moments.map(|(ns, label)| Tick { at: self.at(ns), label }).collect()
+    pub(super) fn ticks(self) -> Vec<TimeTick> {
+        round_times(0, self.run_ns, TICKS, |ns| self.at(ns))
     }
 }
 
-/// At most `most + 1` round times in an interval, with their labels.
-pub(super) fn round_times(from_ns: u64, to_ns: u64, most: u64) -> Vec<(u64, String)> {
+/// At most `most + 1` round times in an interval. `place` gives a time's position.
+pub(super) fn round_times(from_ns: u64, to_ns: u64, most: u64, place: impl Fn(u64) -> f64) -> Vec<TimeTick> {
     const MS: u64 = 1_000_000;
     let length = to_ns.saturating_sub(from_ns).max(1);
     let steps = [1, 2, 5].into_iter();
     let powers = (0..14).map(|power| 10_u64.pow(power));
     let steps = powers.flat_map(|power| steps.clone().map(move |step| step * power * MS));
     let step = steps.into_iter().find(|step| length / step <= most).unwrap_or(length);
-    let digits = if step < 10 * MS {
-        3
-    } else if step < 1_000 * MS {
-        1
-    } else {
-        0
-    };
+    let digits = 9_usize.saturating_sub(step.ilog10() as usize);
     let moments = (from_ns.div_ceil(step)..=to_ns / step).map(|n| n * step);
-    moments.map(|ns| (ns, format!("{:.digits$} s", ns as f64 / 1e9))).collect()
+    moments.map(|ns| TimeTick::new(place(ns), ns, digits)).collect()
 }
 
 /// Rounds to three decimals, so that pages are small and equal on all platforms.
@@ -82,7 +95,7 @@ mod tests {
         let labels = |run_ns| Axis::new(run_ns).ticks().into_iter().map(|t| t.label).collect::<Vec<_>>();
         let seconds = 1_000_000_000;
         assert_eq!(labels(30 * seconds), ["0 s", "5 s", "10 s", "15 s", "20 s", "25 s", "30 s"]);
-        assert_eq!(labels(seconds / 2)[1], "0.1 s");
+        assert_eq!(labels(seconds / 2)[1], "0.05 s");
         assert!((2..=12).contains(&labels(86_400 * 7 * seconds).len()));
         assert_eq!(labels(0).len(), 1);
     }

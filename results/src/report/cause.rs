@@ -5,7 +5,6 @@ mod links;
 mod markers;
 mod table;
 
-use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
 use crate::analysis::finding_context::{Leadership, Situation};
@@ -28,8 +27,6 @@ const SENTENCE_CHARS_MAX: usize = 240;
 /// The section "At that moment" of one finding.
 #[derive(Debug, Serialize)]
 pub(super) struct Cause {
-    /// One line for the first screen, without a full stop. Empty if neither faults nor leaders are known.
-    summary: String,
     when: String,
     has_plan: bool,
     active: Vec<String>,
@@ -41,10 +38,6 @@ pub(super) struct Cause {
     more_partitions: usize,
     log: Table,
     links: Vec<Link>,
-    /// The key and period that the timeline should show.
-    key: Option<String>,
-    from_us: u64,
-    to_us: u64,
 }
 
 #[derive(Debug, Serialize)]
@@ -54,9 +47,7 @@ struct Leader {
     tenures: Vec<String>,
 }
 
-/// `since_ns` extends the period back to an earlier operation that the finding shows. `None` if the finding has no time.
-pub(super) fn cause(contents: &Contents<'_>, anomaly: &Anomaly, since_ns: Option<u64>) -> Option<Cause> {
-    let situation = Situation::of(contents, anomaly, since_ns)?;
+pub(super) fn cause(contents: &Contents<'_>, situation: &Situation<'_>) -> Cause {
     let (from, to) = situation.span;
     let sentence = |fault: &FaultEntry| {
         let sentence = displayed(&fault_sentence(fault, situation.end_ns), SENTENCE_CHARS_MAX);
@@ -66,8 +57,7 @@ pub(super) fn cause(contents: &Contents<'_>, anomaly: &Anomaly, since_ns: Option
     let healed = |(fault, ns): &(&FaultEntry, u64)| format!("{} earlier: {}", duration(*ns), sentence(fault));
     let crashes: Vec<_> = contents.crashes().filter(|crash| crash.at_ns <= to).collect();
     let crash = |crash: &&Crash| format!("{} at {}", visible(&clipped(&crash.node)), seconds(crash.at_ns));
-    Some(Cause {
-        summary: situation.summary(),
+    Cause {
         when: if from == to { seconds(from) } else { format!("{} to {}", seconds(from), seconds(to)) },
         has_plan: contents.plan.is_some(),
         active: listed(situation.active.iter().map(|fault| sentence(fault))),
@@ -75,12 +65,9 @@ pub(super) fn cause(contents: &Contents<'_>, anomaly: &Anomaly, since_ns: Option
         crashes: listed(crashes.iter().map(crash)),
         leaders: situation.leadership.iter().take(LISTED_MAX).map(leader).collect(),
         more_partitions: situation.leadership.len().saturating_sub(LISTED_MAX),
-        log: table::table(contents, &situation),
+        log: table::table(contents, situation),
         links: links::of_finding(&contents.logs),
-        key: anomaly.key.as_ref().map(ToString::to_string),
-        from_us: from / 1000,
-        to_us: to / 1000,
-    })
+    }
 }
 
 fn leader(leadership: &Leadership<'_>) -> Leader {

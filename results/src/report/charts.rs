@@ -1,4 +1,4 @@
-//! Rate and latency over time, as paths for inline SVG.
+//! Charts over the run's time, as paths for inline SVG, and those of rate and latency.
 //!
 //! A chart is 1000 units wide and 100 high, and is stretched to fit. Labels and ticks must not stretch, so they are separate
 //! text, placed in per cent. Charts therefore need no script, and print well.
@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 
 use serde::Serialize;
 
-use super::axis::{Tick, rounded};
+use super::axis::{Axis, Tick, rounded};
 use crate::series::{Bucket, Series};
 use crate::text::words::{count, duration};
 
@@ -16,8 +16,8 @@ const HEIGHT: f64 = 100.0;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Chart {
-    pub(super) title: &'static str,
-    pub(super) unit: &'static str,
+    pub(super) title: String,
+    pub(super) unit: String,
     /// Alternative text.
     pub(super) about: String,
     pub(super) curves: Vec<Curve>,
@@ -33,74 +33,129 @@ pub(super) struct Curve {
     pub(super) path: String,
 }
 
-pub(super) fn charts(series: &Series, run_ns: u64) -> Vec<Chart> {
-    vec![served(series, run_ns), not_ok(series, run_ns), latency(series, run_ns)]
+impl Curve {
+    /// A stepped line through periods, which breaks at one without a value. `edge` gives the start of a period, and with the
+    /// number of periods the end of the last. Heights are per cent.
+    pub(super) fn line(
+        name: &'static str,
+        axis: Axis,
+        edge: impl Fn(usize) -> u64,
+        heights: impl Iterator<Item = Option<f64>>,
+    ) -> Self {
+        let x = |slot| rounded(edge(slot).min(axis.run_ns) as f64 / axis.run_ns as f64 * WIDTH);
+        let (mut path, mut last) = (String::new(), None);
+        for (slot, height) in heights.enumerate() {
+            let y = height.map(|height| rounded(HEIGHT - height));
+            // Formatting into a string cannot fail.
+            let _ = match (last, y) {
+                (_, None) => Ok(()),
+                (None, Some(y)) => write!(path, "M{} {y}H{}", x(slot), x(slot + 1)),
+                _ if last == y => write!(path, "H{}", x(slot + 1)),
+                (_, Some(y)) => write!(path, "V{y}H{}", x(slot + 1)),
+            };
+            last = y;
+        }
+        Self { name, shape: "line", path }
+    }
+
+    /// The area under an unbroken line that starts at time 0.
+    fn filled(self) -> Self {
+        Self {
+            shape: "area",
+            path: format!("M0 {HEIGHT}L{}V{HEIGHT}Z", self.path.trim_start_matches('M')),
+            ..self
+        }
+    }
 }
 
-fn served(series: &Series, run_ns: u64) -> Chart {
+/// A logarithmic scale of durations, in whole decades from 1 µs up.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct LogScale {
+    low: u32,
+    high: u32,
+}
+
+impl LogScale {
+    /// The smallest scale that holds these durations.
+    pub(super) fn of(all_ns: impl Iterator<Item = u64> + Clone) -> Self {
+        let powers = all_ns.map(|ns| ns.clamp(1_000, 10_u64.pow(17)).ilog10());
+        Self { low: powers.clone().min().unwrap_or(5), high: powers.max().unwrap_or(6) + 1 }
+    }
+
+    /// With one more decade at the top.
+    pub(super) fn extended(self) -> Self {
+        Self { high: self.high + 1, ..self }
+    }
+
+    /// In per cent. A duration outside the scale is at its edge.
+    pub(super) fn height(self, ns: u64) -> f64 {
+        let decades = f64::from(self.high - self.low);
+        ((ns.max(1) as f64).log10() - f64::from(self.low)).clamp(0.0, decades) / decades * HEIGHT
+    }
+
+    /// The top, and as many decades below it as have room.
+    pub(super) fn ticks(self) -> Vec<Tick> {
+        let powers = (self.low..=self.high).rev().step_by((self.high - self.low).div_ceil(5) as usize);
+        let tick = |ns| Tick { at: rounded(self.height(ns)), label: round_duration(ns) };
+        let mut ticks: Vec<_> = powers.map(|power| tick(10_u64.pow(power))).collect();
+        ticks.reverse();
+        ticks
+    }
+}
+
+pub(super) fn charts(series: &Series, axis: Axis) -> Vec<Chart> {
+    vec![served(series, axis), not_ok(series, axis), latency(series, axis)]
+}
+
+fn served(series: &Series, axis: Axis) -> Chart {
     let rates = rates(series, |b| b.ok);
     let top = nice(rates.iter().copied().fold(1.0, f64::max));
-    let average = series.buckets.iter().map(|b| b.ok).sum::<u64>() as f64 / (run_ns as f64 / 1e9);
+    let average = series.buckets.iter().map(|b| b.ok).sum::<u64>() as f64 / (axis.run_ns as f64 / 1e9);
     Chart {
-        title: "ok",
-        unit: "per second",
+        title: "ok".to_owned(),
+        unit: "per second".to_owned(),
         about: format!("ok operations per second: {average:.0} on average"),
-        curves: vec![Curve {
-            name: "ok",
-            shape: "area",
-            path: steps(series, run_ns, &heights(&rates, top), true),
-        }],
+        curves: vec![Curve::line("ok", axis, edges(series), heights(&rates, top)).filled()],
         ticks: linear_ticks(top),
     }
 }
 
-fn not_ok(series: &Series, run_ns: u64) -> Chart {
+fn not_ok(series: &Series, axis: Axis) -> Chart {
     let (fail, info) = (rates(series, |b| b.fail), rates(series, |b| b.info));
     let top = nice(fail.iter().chain(&info).copied().fold(1.0, f64::max));
     let total = |of: fn(&Bucket) -> u64| count(series.buckets.iter().map(of).sum());
-    let curve = |name, rates: &[f64]| Curve {
-        name,
-        shape: "line",
-        path: steps(series, run_ns, &heights(rates, top), false),
-    };
+    let curve = |name, rates: &[f64]| Curve::line(name, axis, edges(series), heights(rates, top));
     Chart {
-        title: "fail, info",
-        unit: "per second",
+        title: "fail, info".to_owned(),
+        unit: "per second".to_owned(),
         about: format!("failed ({}) and indeterminate ({}) operations", total(|b| b.fail), total(|b| b.info)),
         curves: vec![curve("fail", &fail), curve("info", &info)],
         ticks: linear_ticks(top),
     }
 }
 
-/// Latency on a logarithmic scale of whole decades.
-fn latency(series: &Series, run_ns: u64) -> Chart {
+fn latency(series: &Series, axis: Axis) -> Chart {
     let known = || series.buckets.iter().filter_map(|b| b.latency);
-    let low = known().map(|l| l.p50_ns.max(1_000)).min().unwrap_or(100_000).ilog10();
-    let high = known().map(|l| l.p99_ns.max(1_000)).max().unwrap_or(1_000_000).ilog10() + 1;
-    let height = |ns: u64| {
-        let decades = f64::from(high - low);
-        rounded(((ns.max(1) as f64).log10() - f64::from(low)).clamp(0.0, decades) / decades * HEIGHT)
-    };
+    let scale = LogScale::of(known().flat_map(|l| [l.p50_ns, l.p99_ns]));
     let curve = |name, of: fn(&crate::series::Latency) -> u64| {
-        let heights: Vec<_> = series.buckets.iter().map(|b| b.latency.map(|l| height(of(&l)))).collect();
-        Curve { name, shape: "line", path: steps(series, run_ns, &heights, false) }
+        let heights = series.buckets.iter().map(|b| b.latency.map(|l| scale.height(of(&l))));
+        Curve::line(name, axis, edges(series), heights)
     };
     let worst = known().map(|l| l.max_ns).max().unwrap_or(0);
     Chart {
-        title: "served latency",
-        unit: "log scale",
+        title: "served latency".to_owned(),
+        unit: "log scale".to_owned(),
         about: format!(
             "latency of served operations, median and 99th percentile; the longest took {}",
             duration(worst)
         ),
         curves: vec![curve("p99", |l| l.p99_ns), curve("p50", |l| l.p50_ns)],
-        ticks: (low..=high)
-            .map(|power| {
-                let at = rounded(f64::from(power - low) / f64::from(high - low) * 100.0);
-                Tick { at, label: round_duration(10_u64.pow(power)) }
-            })
-            .collect(),
+        ticks: scale.ticks(),
     }
+}
+
+fn edges(series: &Series) -> impl Fn(usize) -> u64 {
+    |slot| (slot as u64).saturating_mul(series.bucket_ns)
 }
 
 /// `100 µs`, `1 ms`, `10 s`: a power of ten.
@@ -117,8 +172,8 @@ fn rates(series: &Series, of: fn(&Bucket) -> u64) -> Vec<f64> {
     series.buckets.iter().map(|b| of(b) as f64 * per_second).collect()
 }
 
-fn heights(values: &[f64], top: f64) -> Vec<Option<f64>> {
-    values.iter().map(|v| Some(rounded(v / top * HEIGHT))).collect()
+fn heights(values: &[f64], top: f64) -> impl Iterator<Item = Option<f64>> {
+    values.iter().map(move |v| Some(v / top * HEIGHT))
 }
 
 /// Rounds up to 1, 2 or 5 times a power of ten.
@@ -136,40 +191,6 @@ pub(super) fn linear_ticks_of(top: f64, label: impl Fn(f64) -> String) -> Vec<Ti
     [0.0, 0.5, 1.0].map(|part| Tick { at: part * 100.0, label: label(part * top) }).into()
 }
 
-/// A stepped curve through the buckets. A line breaks at a bucket without a value. An area is closed along the bottom.
-fn steps(series: &Series, run_ns: u64, heights: &[Option<f64>], area: bool) -> String {
-    let x = |slot: usize| {
-        let ns = (slot as u64).saturating_mul(series.bucket_ns).min(run_ns);
-        rounded(ns as f64 / run_ns as f64 * WIDTH)
-    };
-    let mut path = String::new();
-    let mut down = None;
-    for (slot, height) in heights.iter().enumerate() {
-        // Formatting into a string cannot fail.
-        match height {
-            Some(height) => {
-                let y = rounded(HEIGHT - height);
-                let start = if area {
-                    format!("M{0} {HEIGHT}L{0} {y}", x(slot))
-                } else {
-                    format!("M{} {y}", x(slot))
-                };
-                let _ = match down {
-                    None => write!(path, "{start}H{}", x(slot + 1)),
-                    Some(before) if before == y => write!(path, "H{}", x(slot + 1)),
-                    Some(_) => write!(path, "V{y}H{}", x(slot + 1)),
-                };
-                down = Some(y);
-            }
-            None => down = None,
-        }
-    }
-    if area && down.is_some() {
-        let _ = write!(path, "V{HEIGHT}Z");
-    }
-    path
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -184,7 +205,7 @@ mod tests {
 
     #[test]
     fn curves_step_through_the_slices_and_break_where_nothing_is_known() {
-        let charts = charts(&series(), 3_500_000_000);
+        let charts = charts(&series(), Axis::new(3_500_000_000));
         assert_eq!(charts[0].curves[0].path, "M0 100L0 0H285.714H571.429V100H857.143V0H1000V100Z");
         let p50 = charts[2].curves.iter().find(|c| c.name == "p50").unwrap();
         assert_eq!(p50.path, "M0 100H285.714H571.429M857.143 100H1000");
@@ -195,7 +216,7 @@ mod tests {
     #[test]
     fn an_empty_run_has_charts() {
         let empty = Series { bucket_ns: 1, buckets: vec![Bucket::default()] };
-        assert_eq!(charts(&empty, 1)[2].curves[0].path, "");
+        assert_eq!(charts(&empty, Axis::new(1))[2].curves[0].path, "");
     }
 
     #[test]

@@ -4,16 +4,19 @@ use growler_checker::dynamodb::{global_table, restore};
 use serde::Serialize;
 use serde_json::Value;
 
+use super::axis::Axis;
+use super::charts::{Chart, Curve, LogScale};
 use crate::files::contents::Contents;
 use crate::text::visible::visible;
 use crate::text::words::{clipped, count, duration, seconds, unquoted};
 
-/// A table with its heading.
+/// A table with its heading, and charts above it.
 #[derive(Debug, Serialize)]
 pub(super) struct Section {
     id: &'static str,
     title: &'static str,
     about: String,
+    charts: Vec<Chart>,
     columns: &'static [&'static str],
     rows: Vec<Vec<Cell>>,
 }
@@ -42,12 +45,12 @@ pub(super) fn shows_stats(check: &str) -> bool {
     [global_table::NAME, restore::NAME].contains(&check)
 }
 
-pub(super) fn sections(contents: &Contents<'_>) -> Vec<Section> {
+pub(super) fn sections(contents: &Contents<'_>, axis: Axis) -> Vec<Section> {
     let stat = |check: &str, name: &str| contents.results.as_ref()?.checks.get(check)?.stats.get(name);
     let conflicts = CONFLICTS
         .iter()
         .filter_map(|&(name, id, title)| Some(conflicts(stat(global_table::NAME, name)?, id, title)));
-    let lag = stat(global_table::NAME, "lag").map(lag);
+    let lag = stat(global_table::NAME, "lag").map(|pairs| lag(pairs, axis));
     lag.into_iter().chain(conflicts).chain(stat(restore::NAME, "restores").map(restores)).collect()
 }
 
@@ -63,7 +66,7 @@ fn number(value: &Value, write: fn(u64) -> String) -> String {
     value.as_u64().map_or_else(|| "–".to_owned(), write)
 }
 
-fn lag(pairs: &Value) -> Section {
+fn lag(pairs: &Value, axis: Axis) -> Section {
     let row = |pair: &Value| {
         let (least, most) = (&pair["at_least_ns"], &pair["at_most_ns"]);
         let points = [least, most]
@@ -81,9 +84,40 @@ fn lag(pairs: &Value) -> Section {
         about: "From a put's acknowledgement until another region has it. Reads only sample a region, so the lag lies between \
                 the last read there that missed the put and the first that showed it. Puts that no read there showed are left out."
             .to_owned(),
+        charts: lag_charts(pairs, axis),
         columns: &["from", "to", "puts", "missed until: median", "p99", "max", "shown by: median", "p99", "max"],
         rows: rows(pairs, row),
     }
+}
+
+/// For each pair of regions, the longest lag in each period. The charts share one scale.
+fn lag_charts(pairs: &Value, axis: Axis) -> Vec<Chart> {
+    const BOUNDS: [(&str, &str); 2] = [("shown by", "at_most_ns"), ("missed until", "at_least_ns")];
+    // A lower bound is 0 if no read missed the put, and the scale need not reach down to that.
+    const FLOOR_NS: u64 = 1_000_000;
+    fn lags<'v>(pair: &'v Value, bound: &str) -> impl Iterator<Item = Option<u64>> + Clone + use<'v> {
+        pair["over_time"][bound].as_array().into_iter().flatten().map(Value::as_u64)
+    }
+
+    let pairs = pairs.as_array().into_iter().flatten();
+    let all = pairs.clone().flat_map(|pair| BOUNDS.map(|(_, bound)| lags(pair, bound))).flatten().flatten();
+    let scale = LogScale::of(all.map(|ns| ns.max(FLOOR_NS)));
+    let chart = |pair: &Value| {
+        let period_ns = pair["over_time"]["period_ns"].as_u64()?;
+        let curve = |(name, bound)| {
+            let heights = lags(pair, bound).map(|lag| Some(scale.height(lag?)));
+            Curve::line(name, axis, |slot| period_ns.saturating_mul(slot as u64), heights)
+        };
+        let title = format!("{}\n→ {}", text(&pair["from"]), text(&pair["to"]));
+        Some(Chart {
+            about: format!("the longest lag of the puts in each period, {title}"),
+            title,
+            unit: format!("longest in {}", duration(period_ns)),
+            curves: BOUNDS.map(curve).into(),
+            ticks: scale.ticks(),
+        })
+    };
+    pairs.filter_map(chart).collect()
 }
 
 fn conflicts(losses: &Value, id: &'static str, title: &'static str) -> Section {
@@ -110,7 +144,7 @@ fn conflicts(losses: &Value, id: &'static str, title: &'static str) -> Section {
         count(earlier),
         if is_cut { format!(" The table lists {}.", rows.len()) } else { String::new() },
     );
-    Section { id, title, about, columns: &["key", "lost", "won", "the winner was"], rows }
+    Section { id, title, about, charts: Vec::new(), columns: &["key", "lost", "won", "the winner was"], rows }
 }
 
 fn restores(list: &Value) -> Section {
@@ -140,6 +174,7 @@ fn restores(list: &Value) -> Section {
         about: "Each restored item must have been current at some instant of the window. A restore is inconclusive unless a \
                 write was acknowledged before its window, and another began after it."
             .to_owned(),
+        charts: Vec::new(),
         columns: &["source", "window", "items", "index entries", "whole transactions", "result"],
         rows: rows(list, row),
     }

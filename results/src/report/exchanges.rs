@@ -18,8 +18,6 @@ pub(super) struct Section {
     /// Other pages, and nearby writes.
     secondary: Vec<Row>,
     missing: Vec<String>,
-    /// The `growler repro` command for this finding.
-    command: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -31,18 +29,25 @@ struct Row {
     open: bool,
 }
 
-/// None for a history that is not a run's, or an external client's. `unfolds`: the first exchanges start unfolded.
+/// Whether the run's requests went through growler's own client.
+fn has_exchanges(contents: &Contents<'_>) -> bool {
+    contents.test.as_ref().is_some_and(|test| !test.has_external_client())
+}
+
+/// The `growler repro` command for a finding, which needs the exchanges.
+pub(super) fn command(contents: &Contents<'_>, folder: &str, number: usize) -> Option<String> {
+    has_exchanges(contents).then(|| format!("growler repro {} --finding {number}", shell_quoted(folder)))
+}
+
+/// `unfolds`: the first exchanges start unfolded.
 pub(super) fn section(
     contents: &Contents<'_>,
-    folder: &str,
     number: usize,
     anomaly: &Anomaly,
     unfolds: bool,
 ) -> Option<Section> {
-    let results =
-        contents.test.as_ref().filter(|test| !test.has_external_client()).and(contents.results.as_ref())?;
-    let command = format!("growler repro {} --finding {number}", shell_quoted(folder));
-    let mut section = Section { command, ..Section::default() };
+    let results = contents.results.as_ref().filter(|_| has_exchanges(contents))?;
+    let mut section = Section::default();
     match of_finding(contents.exchanges.as_ref(), results, number, anomaly) {
         Ok(finding) => {
             section.missing.clone_from(&finding.missing);

@@ -1,7 +1,8 @@
 //! The findings: each one's name, its meaning, why it is forbidden, and its counterexample as text and diagrams.
 //!
 //! Each finding has an anchor by its number (`#finding-3`), and each operation by its index (`#op-46397`). The sentences of
-//! a counterexample are not shortened. Allowed findings come last.
+//! a counterexample are not shortened. Allowed findings come last. The first findings are shown in full, and the others
+//! briefly, since a run can have thousands.
 
 use std::collections::BTreeSet;
 
@@ -9,35 +10,56 @@ use growler_checker::verdict::{Anomaly, Dropped, Facet, Precedence};
 use serde::Serialize;
 use serde_json::Value;
 
+use super::axis::{Axis, Interval};
 use super::cause::{Cause, cause};
 use super::diagram::{self, Diagram, Subject};
 use super::picture::{Picture, draw};
 use super::replicas::{Replicas, replicas};
 use super::{exchanges, meaning};
+use crate::analysis::finding_context::Situation;
 use crate::files::contents::Contents;
-use crate::narrative::api::{ApiStory, counterexample};
+use crate::narrative::api::ApiStory;
 use crate::narrative::{STEPS_MAX, Step, Story, tell};
 use crate::text::words::{grouped, join_and};
 use crate::verdict::Results;
 
-/// The most findings that are shown, unless there are more kinds. The others are counted.
-const LISTED_MAX: usize = 12;
+/// How many findings are shown in full. The first of each kind comes before the second of any.
+const DETAILED_MAX: usize = 40;
 
-/// The most kinds whose first finding is shown.
-const KINDS_MAX: usize = 40;
+/// How many have at least a picture of their operations, which takes about 5 kB.
+const PICTURED_MAX: usize = 300;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Findings {
     groups: Vec<Group>,
-    /// Findings of kinds that have no group.
-    untold: usize,
+    detailed_max: usize,
 }
 
 impl Findings {
+    fn all(&self) -> impl Iterator<Item = &Finding> {
+        self.groups.iter().flat_map(|group| &group.told)
+    }
+
     /// Whether any finding shows the replicas of its key.
     pub(super) fn show_replicas(&self) -> bool {
-        self.groups.iter().flat_map(|group| &group.told).any(|finding| finding.replicas.is_some())
+        self.all().any(|finding| finding.replicas.is_some())
     }
+
+    /// The number, kind and period of each finding that has a time, in the order of their numbers.
+    pub(super) fn periods(&self) -> Vec<(usize, &str, Period)> {
+        let timed = self.all().filter_map(|one| Some((one.number, one.kind.as_str(), one.period?)));
+        let mut periods: Vec<_> = timed.collect();
+        periods.sort_by_key(|(number, ..)| *number);
+        periods
+    }
+}
+
+/// When a finding happened: the operations of its proof, or else its crash or recovery.
+#[derive(Debug, Clone, Copy, Serialize)]
+pub(super) struct Period {
+    pub(super) from_ns: u64,
+    pub(super) to_ns: u64,
+    pub(super) place: Interval,
 }
 
 /// The findings of one kind.
@@ -45,19 +67,28 @@ impl Findings {
 struct Group {
     /// How many the checks counted.
     count: usize,
-    /// How many of them `results.json` lists.
+    /// How many of them `results.json` lists, and so the page.
     listed: usize,
     /// The simplest first; never empty.
     told: Vec<Finding>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 struct Finding {
     /// Its number on the page, from 1, which is also its anchor.
     number: usize,
     kind: String,
-    key: String,
+    key: Option<String>,
     explanation: String,
+    period: Option<Period>,
+    /// The period with the operations that are shown for context.
+    surroundings: Option<Interval>,
+    /// The faults and leaders of its time in one line, without a full stop.
+    situation: String,
+    /// The indexes of its proof.
+    operations: Vec<u64>,
+    /// The `growler repro` command for it.
+    command: Option<String>,
     /// The headline of a counterexample that its diagram shows in full.
     headline: Option<String>,
     /// How many wrong responses it explains.
@@ -94,24 +125,17 @@ struct StepRow {
     /// Whether this is the page's first row for the operation, which gets its anchor.
     first: bool,
     time: String,
+    start_ns: u64,
     sentence: String,
     /// Why it is shown, if it is not part of the proof.
     purpose: Option<String>,
     outcome: &'static str,
 }
 
-/// The anomalies that are shown, in the order of their numbers, with their checks' names. Those of one name that name no
-/// operations count as one.
-pub(super) fn shown<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
-    let kinds: BTreeSet<&str> = anomalies(contents).map(|(_, anomaly)| anomaly.kind.as_str()).collect();
-    // Each finding with a counterexample of its own has another cause.
-    let findings = contents.results.iter().flat_map(|results| &results.findings);
-    let causes = findings.filter(|finding| counterexample(&finding.facts).is_some()).count();
-    contents
-        .results
-        .iter()
-        .flat_map(Results::numbered)
-        .take((kinds.len() + causes).clamp(LISTED_MAX, KINDS_MAX))
+/// The anomalies in the order of their numbers, with their checks' names. Those of one name that name no operations count
+/// as one.
+pub(super) fn numbered<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
+    contents.results.iter().flat_map(Results::numbered)
 }
 
 /// All anomalies, in display order.
@@ -119,19 +143,24 @@ pub(super) fn anomalies<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = 
     contents.results.iter().flat_map(|results| results.all_worth_telling())
 }
 
-pub(super) fn findings(contents: &Contents<'_>, folder: &str, run_ns: u64) -> Findings {
+pub(super) fn findings(contents: &Contents<'_>, folder: &str, axis: Axis) -> Findings {
     let mut seen = BTreeSet::new();
-    let all = shown(contents).zip(1..).map(|((check, anomaly), number)| {
-        let subject = Subject { check, anomaly, facts: contents.facts(check, anomaly), contents };
-        (anomaly.kind.as_str(), finding(subject, number, folder, run_ns, &mut seen))
+    let all = numbered(contents).zip(1..).map(|((check, anomaly), number)| {
+        let mut finding = brief(contents, check, anomaly, number, axis);
+        finding.command = exchanges::command(contents, folder, number);
+        let subject = || Subject { check, anomaly, facts: contents.facts(check, anomaly), contents };
+        if number <= DETAILED_MAX {
+            finding = detailed(finding, subject(), axis, &mut seen);
+        } else if number <= PICTURED_MAX {
+            finding.picture = picture(subject(), axis);
+        }
+        (anomaly.kind.as_str(), finding)
     });
     let group = |(kind, told): (&str, Vec<Finding>)| {
         let (count, listed) = counts(contents, kind);
         Group { count, listed, told }
     };
-    let groups: Vec<Group> = grouped(all).into_iter().map(group).collect();
-    let in_groups: usize = groups.iter().map(|group| group.listed).sum();
-    Findings { untold: anomalies(contents).count() - in_groups, groups }
+    Findings { groups: grouped(all).into_iter().map(group).collect(), detailed_max: DETAILED_MAX }
 }
 
 /// How many findings have this name, and how many of them `results.json` lists.
@@ -141,49 +170,73 @@ fn counts(contents: &Contents<'_>, kind: &str) -> (usize, usize) {
     (total.unwrap_or(usize::MAX), anomalies(contents).filter(|(_, anomaly)| anomaly.kind == kind).count())
 }
 
-/// Builds one finding. `seen` holds the operations that already have a row on the page.
-fn finding(
-    subject: Subject<'_>,
-    number: usize,
-    folder: &str,
-    run_ns: u64,
-    seen: &mut BTreeSet<u64>,
-) -> Finding {
-    let Subject { check, anomaly, facts, contents } = subject;
-    let stored = contents.finding(check, anomaly);
-    let story = tell(anomaly, contents.operations, contents.plan.as_ref(), run_ns);
-    let replicas = replicas(subject, run_ns);
-    let needs_steps = replicas.as_ref().is_none_or(|replicas| !replicas.tells_all);
-    let steps = story.iter().filter(|_| needs_steps);
-    let steps = steps.flat_map(|story| story.steps.iter().map(move |step| (story, step)));
-    let alike = |other: &&(&str, &Anomaly)| other.1.ops.is_empty() && other.1.kind == anomaly.kind;
-    let others = anomalies(contents).filter(|_| anomaly.ops.is_empty()).filter(|other| alike(&other)).skip(1);
-    let headline = ApiStory::of(facts).map(|story| story.headline);
-    let is_drawable =
-        |story: &&Story<'_>| headline.is_none() && replicas.is_none() && story.steps.len() <= STEPS_MAX;
+/// What every finding shows.
+fn brief(contents: &Contents<'_>, check: &str, anomaly: &Anomaly, number: usize, axis: Axis) -> Finding {
+    let situation = Situation::of(contents, anomaly, None);
+    let proof = contents.proof(anomaly);
+    let times = || proof.iter().flat_map(|op| [Some(op.start_ns()), op.end_ns()]).flatten();
+    let span = times().min().zip(times().max()).or(situation.as_ref().map(|situation| situation.span));
+    let alike = anomaly.ops.is_empty().then(|| anomalies(contents)).into_iter().flatten();
+    let others = alike.filter(|(_, other)| other.ops.is_empty() && other.kind == anomaly.kind).skip(1);
     Finding {
         number,
-        diagram: diagram::draw(subject),
-        exchanges: exchanges::section(contents, folder, number, anomaly, headline.is_none()),
         kind: anomaly.kind.clone(),
-        key: anomaly.key.as_ref().map(ToString::to_string).unwrap_or_default(),
+        key: anomaly.key.as_ref().map(ToString::to_string),
         explanation: anomaly.explanation.clone(),
-        count: stored.map_or(1, |finding| finding.count),
-        also_fits: stored.map(|finding| join_and(&finding.also_fits, "or")).unwrap_or_default(),
+        // A history without times has only zeros.
+        period: span.filter(|_| axis.run_ns > 1).map(|(from_ns, to_ns)| Period {
+            from_ns,
+            to_ns,
+            place: axis.interval(from_ns, to_ns),
+        }),
+        surroundings: situation.as_ref().map(|situation| axis.interval(situation.span.0, situation.span.1)),
+        situation: situation.as_ref().map(Situation::summary).unwrap_or_default(),
+        operations: anomaly.ops.clone(),
         others: others.map(|(_, other)| other.explanation.clone()).collect(),
         title: meaning::of(&anomaly.kind).split([':', ';']).next().unwrap_or_default(),
         meaning: meaning::of(&anomaly.kind),
         forbidden: meaning::forbidden(check, contents.promise()),
         allowed: contents.results.iter().any(|results| results.allowed.contains(&anomaly.kind)),
+        ..Finding::default()
+    }
+}
+
+/// Adds the diagrams, operations, logs and exchanges. `seen` holds the operations that already have a row on the page.
+fn detailed(brief: Finding, subject: Subject<'_>, axis: Axis, seen: &mut BTreeSet<u64>) -> Finding {
+    let Subject { check, anomaly, facts, contents } = subject;
+    let stored = contents.finding(check, anomaly);
+    let story = tell(anomaly, contents.operations, contents.plan.as_ref(), axis.run_ns);
+    let replicas = replicas(subject, axis.run_ns);
+    let situation = Situation::of(contents, anomaly, replicas.as_ref().map(|replicas| replicas.since_ns));
+    let needs_steps = replicas.as_ref().is_none_or(|replicas| !replicas.tells_all);
+    let steps = story.iter().filter(|_| needs_steps);
+    let steps = steps.flat_map(|story| story.steps.iter().map(move |step| (story, step)));
+    let headline = ApiStory::of(facts).map(|story| story.headline);
+    Finding {
+        diagram: diagram::draw(subject),
+        exchanges: exchanges::section(contents, brief.number, anomaly, headline.is_none()),
+        count: stored.map_or(1, |finding| finding.count),
+        also_fits: stored.map(|finding| join_and(&finding.also_fits, "or")).unwrap_or_default(),
         circle: anomaly.cycle.iter().map(precedence).collect(),
         steps: steps.map(|(story, step)| step_row(story, step, seen)).collect(),
         untold: story.as_ref().map_or(0, |story| story.untold),
         dropped: all_set_aside(&anomaly.dropped),
-        cause: cause(contents, anomaly, replicas.as_ref().map(|replicas| replicas.since_ns)),
-        picture: story.as_ref().filter(is_drawable).map(|story| draw(story, anomaly, facts, run_ns)),
+        surroundings: situation.as_ref().map(|situation| axis.interval(situation.span.0, situation.span.1)),
+        situation: situation.as_ref().map(Situation::summary).unwrap_or_default(),
+        cause: situation.as_ref().map(|situation| cause(contents, situation)),
+        picture: replicas.is_none().then(|| picture(subject, axis)).flatten(),
         replicas,
         headline,
+        ..brief
     }
+}
+
+/// None for too many operations, and for one client's requests, which need no lanes.
+fn picture(subject: Subject<'_>, axis: Axis) -> Option<Picture> {
+    let Subject { anomaly, facts, contents, .. } = subject;
+    let story = tell(anomaly, contents.operations, contents.plan.as_ref(), axis.run_ns)?;
+    (ApiStory::of(facts).is_none() && story.steps.len() <= STEPS_MAX)
+        .then(|| draw(&story, anomaly, facts, axis.run_ns))
 }
 
 fn step_row(story: &Story<'_>, step: &Step<'_>, seen: &mut BTreeSet<u64>) -> StepRow {
@@ -192,6 +245,7 @@ fn step_row(story: &Story<'_>, step: &Step<'_>, seen: &mut BTreeSet<u64>) -> Ste
         index,
         first: seen.insert(index),
         time: step.time(),
+        start_ns: step.op.start_ns(),
         sentence: step.sentence(),
         purpose: story.purpose(step),
         outcome: step.op.outcome().name(),

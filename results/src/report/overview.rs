@@ -157,7 +157,7 @@ fn figures(contents: &Contents<'_>, performance: Option<&Performance>) -> Vec<Fi
         let note = format!("{} valid, {broken} invalid{unknown}{rest}", held.saturating_sub(unchecked));
         figures.push(Figure { name: "checks", value: count(results.checks.len() as u64), note });
     }
-    if let Some(plan) = &contents.plan {
+    if let Some(plan) = contents.plan.as_ref().filter(|plan| !plan.faults.is_empty()) {
         let (installed, made, kinds) = plan.took_effect();
         let note = if kinds.is_empty() { "none took effect".to_owned() } else { kinds.join(", ") };
         let value = format!("{installed} of {made}");

@@ -13,7 +13,7 @@ use growler_checker::finding::Facts;
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
-use super::axis::rounded;
+use super::axis::{TimeTick, rounded};
 use crate::narrative::{Step, Story};
 use crate::text::visible::visible;
 use contradiction::Contradiction;
@@ -26,7 +26,7 @@ const CALLOUT: f64 = 30.0;
 /// The least length of an arrow.
 const ARROW: f64 = 36.0;
 const BAND_ROW: f64 = 20.0;
-const FOOT: f64 = 28.0;
+const FOOT: f64 = 38.0;
 /// The width that a picture fills if it can.
 const WIDTH: f64 = 1040.0;
 /// The width beyond which context is left out. The page scales a picture down a little before it scrolls.
@@ -36,7 +36,7 @@ const LETTER: f64 = 7.3;
 /// Room in a bar beside its label: padding and the sign of its outcome.
 const PADDING: f64 = 34.0;
 /// The least distance between two tick labels.
-const TICK: f64 = 84.0;
+const TICK: f64 = 108.0;
 
 /// What the template draws. Everything in pixels.
 #[derive(Debug, Serialize)]
@@ -112,8 +112,7 @@ struct Band {
 
 #[derive(Debug, Serialize)]
 struct Tick {
-    x: f64,
-    label: String,
+    time: TimeTick,
     /// Whether its label has no room on its right.
     last: bool,
 }
@@ -347,8 +346,7 @@ fn ticks(story: &Story<'_>, places: &[(Mark, u64, f64)], stretch: f64, end: f64)
         let last = x + TICK > end;
         let from = if last { x - TICK } else { x };
         if from >= free_from {
-            let label = format!("{:.digits$} s", *ns as f64 / 1e9);
-            ticks.push(Tick { x: rounded(GUTTER + x), label, last });
+            ticks.push(Tick { time: TimeTick::new(rounded(GUTTER + x), *ns, digits), last });
             free_from = from + TICK;
         }
     }
@@ -396,7 +394,11 @@ mod tests {
         assert!(bar(1).1 <= picture.width);
         for pair in picture.ticks.windows(2) {
             let room = if pair[1].last { 2.0 * TICK } else { TICK };
-            assert!(pair[0].last || pair[1].x - pair[0].x >= room, "{} is legible", pair[1].label);
+            assert!(
+                pair[0].last || pair[1].time.at - pair[0].time.at >= room,
+                "{} is legible",
+                pair[1].time.label
+            );
         }
         for bar in &picture.bars {
             assert!(bar.width >= bar.label.chars().count() as f64 * LETTER, "{} fits", bar.label);

@@ -4,13 +4,14 @@
 //! declaration, and no two modules declare the same name.
 
 /// Each module comes after those that it imports.
-const MODULES: [&str; 17] = [
+const MODULES: [&str; 18] = [
     include_str!("page/history.js"),
     include_str!("page/explorer/dom.js"),
     include_str!("page/explorer/format.js"),
     include_str!("page/explorer/range.js"),
     include_str!("page/explorer/address.js"),
-    include_str!("page/explorer/links.js"),
+    include_str!("page/explorer/navigation.js"),
+    include_str!("page/explorer/findings.js"),
     include_str!("page/explorer/tracks.js"),
     include_str!("page/explorer/charts.js"),
     include_str!("page/explorer/layout.js"),

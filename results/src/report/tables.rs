@@ -73,6 +73,7 @@ fn fault(fault: &FaultEntry) -> Value {
         detail => in_words(&fault.detail),
         planned => fault.planned.map_or_else(|| "–".to_owned(), |(from, to)| window(from, Some(to))),
         actual => fault.actual.map_or_else(|| "–".to_owned(), |(from, to)| window(from, to)),
+        start_ns => fault.actual.map(|(from, _)| from),
         outcome => outcome_name(fault),
         reason => fault.reason.as_deref(),
         evidence => in_words(&fault.evidence),
@@ -117,6 +118,7 @@ fn recovery(recovery: &Recovery) -> Value {
     let slowest = slowest.map(|part| format!("{} of {} through {}", part.asked, part.partition, part.node));
     context! {
         healed => seconds(recovery.healed_ns),
+        healed_ns => recovery.healed_ns,
         took => recovery.recovered_ns.map_or_else(|| "–".to_owned(), |ns| duration(after(ns))),
         allowed => duration(after(recovery.deadline_ns)),
         slowest => slowest.unwrap_or_default(),

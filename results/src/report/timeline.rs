@@ -15,6 +15,7 @@ use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
 use crate::series::Series;
+use crate::text::visible::visible;
 use crate::text::words::count;
 use priority::{Ranking, citations};
 
@@ -32,6 +33,8 @@ pub(super) struct Data {
     info: Vec<u64>,
     p50: Vec<Option<u64>>,
     p99: Vec<Option<u64>>,
+    /// The name of each finding, in the order of their numbers.
+    anomalies: Vec<String>,
     /// See [`columns`].
     history: String,
 }
@@ -53,6 +56,7 @@ pub(super) fn data(
         info: buckets.iter().map(|b| b.info).collect(),
         p50: buckets.iter().map(|b| b.latency.map(|l| l.p50_ns / 1000)).collect(),
         p99: buckets.iter().map(|b| b.latency.map(|l| l.p99_ns / 1000)).collect(),
+        anomalies: anomalies.iter().map(|anomaly| visible(&anomaly.kind).into_owned()).collect(),
         history,
     };
     (data, sentence)

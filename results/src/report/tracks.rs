@@ -1,4 +1,4 @@
-//! The run over time: phases, faults, recoveries, leaders, charts and availability, stacked on one axis.
+//! The run over time: phases, findings, faults, outages, recoveries, leaders, charts and availability, stacked on one axis.
 
 use std::collections::BTreeMap;
 
@@ -7,11 +7,12 @@ use minijinja::{Value, context};
 
 use super::axis::Axis;
 use super::charts::charts;
-use super::findings;
+use super::findings::Findings;
 use crate::analysis::availability::{Availability, Part, Second};
+use crate::analysis::finding_context::{title, titles};
 use crate::files::contents::Contents;
 use crate::files::leaders::Tenure;
-use crate::files::test_file::Phase;
+use crate::files::test_file::{Outage, Phase};
 use crate::narrative::fault_sentence;
 use crate::plan::{FaultEntry, FaultOutcome};
 use crate::series::Series;
@@ -24,21 +25,26 @@ const LEADER_ROWS_MAX: usize = 4;
 /// The data of `tracks.html`. Each bar has its `place` on the axis, and `about` is its tooltip.
 pub(super) fn tracks(
     contents: &Contents<'_>,
+    findings: &Findings,
     series: &Series,
     availability: &Availability,
     axis: Axis,
 ) -> Value {
-    let windows = contents.faults().filter_map(|fault| fault.window(axis.run_ns));
+    let mut windows: Vec<_> =
+        contents.faults().filter_map(|fault| Some((fault.window(axis.run_ns)?, fault))).collect();
+    windows.sort_by_key(|(window, _)| *window);
+    let outages = contents.test.iter().flat_map(|test| &test.outages);
     context! {
         ticks => Serde(axis.ticks()),
         phases => phases(contents, axis),
-        anomalies => anomalies(contents, axis),
-        // The shading behind the charts, while any fault was active.
-        shades => windows.map(|(from, to)| Serde(axis.interval(from, to))).collect::<Value>(),
+        anomalies => anomalies(findings),
+        bands => windows.iter().map(|&((from, to), _)| Serde(axis.interval(from, to))).collect::<Value>(),
+        band_labels => band_labels(&windows, axis),
+        outages => outages.map(|one| outage(one, axis)).collect::<Value>(),
         faults => fault_tracks(contents, axis),
         recoveries => recoveries(contents, axis),
         leaders => leader_tracks(&contents.leaders, axis),
-        charts => Serde(charts(series, axis.run_ns)),
+        charts => Serde(charts(series, axis)),
         availability => availability.in_order().map(|part| strip(part, axis)).collect::<Value>(),
     }
 }
@@ -52,21 +58,44 @@ fn phases(contents: &Contents<'_>, axis: Axis) -> Value {
     contents.phases().iter().filter(|phase| phase.end_ns > phase.start_ns).map(bar).collect()
 }
 
-/// The anomalies in reverse order, so that the most important are drawn on top. Those that the page shows have the number of
-/// their `finding`.
-fn anomalies(contents: &Contents<'_>, axis: Axis) -> Value {
-    let shown: Vec<_> = findings::shown(contents).map(|(_, anomaly)| anomaly).collect();
-    let number = |anomaly| shown.iter().position(|shown| std::ptr::eq(*shown, anomaly)).map(|at| at + 1);
-    let marks = findings::anomalies(contents).filter_map(|(_, anomaly)| {
-        let ops = contents.proof(anomaly);
-        let from = ops.iter().map(|op| op.start_ns()).min()?;
-        let to = ops.iter().filter_map(|op| op.end_ns()).max().unwrap_or(from);
-        let about = format!("{}: {} to {}", visible(&anomaly.kind), seconds(from), seconds(to));
-        Some(context! { place => Serde(axis.interval(from, to)), about, finding => number(anomaly) })
+/// The findings in reverse order, so that the most important are drawn on top.
+fn anomalies(findings: &Findings) -> Value {
+    let marks = findings.periods().into_iter().rev().map(|(finding, kind, period)| {
+        let (from, to) = (seconds(period.from_ns), seconds(period.to_ns));
+        let about = format!("{finding}. {}: {from} to {to}", visible(kind));
+        context! { place => Serde(period.place), about, finding }
     });
-    let mut marks: Vec<_> = marks.collect();
-    marks.reverse();
-    marks.into()
+    marks.collect()
+}
+
+/// A label for each stretch of overlapping faults, given in order of their starts: one fault's title, or the kinds of several.
+fn band_labels(windows: &[((u64, u64), &FaultEntry)], axis: Axis) -> Value {
+    let mut stretches: Vec<(u64, u64, Vec<&FaultEntry>)> = Vec::new();
+    for &((from, to), fault) in windows {
+        match stretches.last_mut() {
+            Some((_, end, faults)) if from < *end => {
+                *end = to.max(*end);
+                faults.push(fault);
+            }
+            _ => stretches.push((from, to, vec![fault])),
+        }
+    }
+    let label = |(from, to, faults): (u64, u64, Vec<&FaultEntry>)| {
+        let kinds = grouped(faults.iter().map(|fault| (visible(&fault.fault), ())));
+        let kinds: Vec<_> = kinds.into_iter().map(|(kind, _)| kind).collect();
+        let label = if let [fault] = faults[..] { title(fault) } else { kinds.join(", ") };
+        let about = format!("{}: {} to {}", titles(&faults), seconds(from), seconds(to));
+        context! { place => Serde(axis.interval(from, to)), label, about }
+    };
+    stretches.into_iter().map(label).collect()
+}
+
+/// Its label has its whole length, also if it began in an earlier window.
+fn outage(outage: &Outage, axis: Axis) -> Value {
+    let place = axis.interval(outage.start_ns, outage.end_ns);
+    let label =
+        format!("outage of {}{}", duration(outage.length_ns), if outage.is_over { "" } else { " so far" });
+    context! { place => Serde(place), label, about => visible(&outage.explanation) }
 }
 
 /// A track for each kind of fault, in the order of their first windows. A fault that was only planned is not `active`.
@@ -154,7 +183,11 @@ fn strip((what, name, part): (&str, &String, &Part), axis: Axis) -> Value {
         match chunk[0] {
             Second::Unasked => {}
             Second::Served => runs.push(context! { place, state => "served" }),
-            Second::Refused => runs.push(context! { place, state => "refused" }),
+            Second::Refused => {
+                let about =
+                    format!("{} s with failed requests", (to - from) * (part.second_ns / 1_000_000_000));
+                runs.push(context! { place, state => "refused", about });
+            }
         }
         from = to;
     }

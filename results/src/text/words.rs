@@ -4,9 +4,9 @@ use serde_json::Value;
 
 use super::visible::visible;
 
-/// A time or duration in seconds, to the millisecond: `12.031 s`.
+/// A time or duration in seconds, cut off at the millisecond like a clock's time: `12.031 s`.
 pub(crate) fn seconds(ns: u64) -> String {
-    let ms = ns.saturating_add(500_000) / 1_000_000;
+    let ms = ns / 1_000_000;
     format!("{}.{:03} s", ms / 1000, ms % 1000)
 }
 
@@ -130,7 +130,7 @@ mod tests {
 
     #[test]
     fn numbers_read_well() {
-        assert_eq!(seconds(12_031_499_999), "12.031 s");
+        assert_eq!(seconds(12_031_999_999), "12.031 s");
         let lengths = [0, 340_000, 3_412_000, 99_960_000, 12_000_000_000].map(duration);
         assert_eq!(lengths, ["0 s", "340 µs", "3.41 ms", "100 ms", "12.0 s"]);
         assert_eq!(count(1_061_233), "1\u{202f}061\u{202f}233");

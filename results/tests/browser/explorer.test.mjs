@@ -22,6 +22,8 @@ const run = buildRun({
 });
 const stale = run.indexes[2501];
 
+const openTimeline = (t, report, options) => openReport(t, report, { fragment: "#view-timeline", ...options });
+
 /** Expects the count, and the table's first page, of the operations that pass a test. */
 async function matches(page, passes) {
   const indexes = run.indexes.filter((_, n) => passes(operations[n])).map(String);
@@ -38,14 +40,17 @@ const paints = (page, variable) => page.locator("#timeline").evaluate((canvas, v
   return data.some((red, at) => at % 4 === 0 && (red << 16 | data[at + 1] << 8 | data[at + 2]) === colour);
 }, variable);
 
-test("search finds keys, values, errors and indexes", async t => {
-  const page = await openReport(t, run);
+test("search finds keys, values, errors, indexes and anomalies", async t => {
+  const page = await openTimeline(t, run);
   await shows(page, "#matches", "4\u202f000 of 4\u202f000 operations match");
   for (const [text, passes] of [
     ["k17", op => op.key === "k17"],
     ["51999", op => op.key === "k1999"],
     ["thrott n2", op => op.error === "throttled" && op.node === "n2"],
     [`#${stale}`, op => op === operations[2501]],
+    ["stale-read", op => op.key === "k1250"],
+    ["STALE n2", op => op.key === "k1250" && op.node === "n2"],
+    ["read", op => op.f === "read"],
     ["no such thing", () => false],
   ]) {
     await page.fill("#search", text);
@@ -55,7 +60,7 @@ test("search finds keys, values, errors and indexes", async t => {
 });
 
 test("each filter narrows the matches, and they combine", async t => {
-  const page = await openReport(t, run);
+  const page = await openTimeline(t, run);
   for (const [name, value, passes] of [
     ["key", "k12", op => op.key === "k12"],
     ["value", "50300", op => op.key === "k300"],
@@ -84,7 +89,7 @@ test("each filter narrows the matches, and they combine", async t => {
 });
 
 test("everything shares the zoom, from the whole run down to one operation", async t => {
-  const page = await openReport(t, run);
+  const page = await openTimeline(t, run);
   await page.locator("#lanes").scrollIntoViewIfNeeded();
   const box = await page.locator("#timeline").boundingBox(), y = box.y + 10;
   await page.mouse.move(box.x + box.width * 0.55, y);
@@ -119,7 +124,7 @@ test("everything shares the zoom, from the whole run down to one operation", asy
 });
 
 test("lanes are clients, nodes or keys, and only those with matches", async t => {
-  const page = await openReport(t, run);
+  const page = await openTimeline(t, run);
   assert.deepEqual(await laneNames(page), ["client 0", "client 1", "client 2", "client 3"]);
   await page.check("[name=lanes][value=node]");
   await eventually(() => laneNames(page), ["n1", "n2", "n3"]);
@@ -135,7 +140,7 @@ test("a link shows an operation with its finding, faults and leader", async t =>
   const page = await openReport(t, run, { fragment: `#op-${stale}` });
   assert.ok(await isOnScreen(page, "#detail h3") && await isOnScreen(page, "#lanes"));
   const detail = await page.locator("#detail").textContent();
-  for (const text of ["finding 1", "client 1", "GetItem", "k1250", "pause of n1", "n2 led p0 from 4.500 s"]) assert.ok(detail.includes(text), text);
+  for (const text of ["finding 1: stale-read", "client 1", "GetItem", "k1250", "pause of n1", "n2 led p0 from 4.500 s"]) assert.ok(detail.includes(text), text);
   for (const text of ["kill", "n1 led"]) assert.ok(!detail.includes(text), text);
   assert.ok(await paints(page, "--bad"));
   await page.click("text=Only this key");
@@ -192,7 +197,7 @@ test("a malformed fragment does no harm", async t => {
 });
 
 test("the keyboard alone searches, steps and zooms", async t => {
-  const page = await openReport(t, run), { keyboard } = page;
+  const page = await openTimeline(t, run), { keyboard } = page;
   const isInExplorer = () => page.evaluate(() => document.activeElement.closest(".over-time") !== null);
   for (let tabs = 0; !await isInExplorer(); tabs++) {
     assert.ok(tabs < 200, "Tab reaches the explorer");
@@ -255,9 +260,11 @@ test("data that cannot be decoded is reported", async t => {
   const file = `${run.file}.damaged.html`;
   writeFileSync(file, readFileSync(run.file, "utf8").replace('"history":"', '"history":"!'));
   const page = await openReport(t, { file }, { fragment: "#finding-1" });
+  assert.ok(await isOnScreen(page, "#finding-1"));
+  await page.click("[data-view=view-timeline]");
+  await eventually(() => isOnScreen(page, "#explorer-error"), true);
   assert.match(await page.locator("#explorer-error").innerText(), /^This browser cannot decode the operations/);
   assert.equal(await page.locator("#search").isVisible(), false);
-  assert.ok(await isOnScreen(page, "#finding-1"));
 });
 
 test("it fits 390 px, and follows the colour scheme", async t => {
@@ -274,6 +281,7 @@ test("it fits 390 px, and follows the colour scheme", async t => {
 
 test("the overview and Shift pan, and two fingers zoom", async t => {
   const page = await openReport(t, run, { hasTouch: true, fragment: "#view=1,2" });
+  await page.locator("#lanes").scrollIntoViewIfNeeded();
   const [overview, lanes] = await Promise.all(["#explorer-overview .plot", "#timeline"].map(part => page.locator(part).boundingBox()));
   const point = (box, fraction) => ({ x: box.x + box.width * fraction, y: box.y + 10 });
   const drag = async (box, from, to) => {

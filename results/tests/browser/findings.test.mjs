@@ -64,9 +64,3 @@ test("a finding shows the fault, the leaders and the log lines of its moment, in
   assert.ok(log.includes(HOSTILE) && !log.includes("long afterwards"));
   await page.locator('#finding-1 a[href="nodes/n2/node.log"]').first().waitFor();
 });
-
-test("a link to a later finding of a kind unfolds it", async t => {
-  const page = await openReport(t, stale, { fragment: "#finding-2" });
-  await shows(page, ".kinds a", "stale-read × 2");
-  await eventually(() => page.locator("#finding-2 .picture").isVisible(), true);
-});

@@ -53,11 +53,13 @@ const lines = records => records.map(record => `${JSON.stringify(record)}\n`).jo
  * - faults: {fault, targets, from, to}
  * - leaders: {at, leaders: [{partition, node}]}
  * - logs: {NODE: [[at, line], ...]}
- * - model, promise: as in test.json
+ * - model, promise, started, outages: as in test.json
+ * - options: more arguments for `growler check`
  *
  * Returns the page's path, the results, and `indexes`: each operation's history index.
  */
-export function buildRun({ operations, faults = [], leaders = [], logs = {}, model = "register", promise = "linearizable" }) {
+export function buildRun({ operations, faults = [], leaders = [], logs = {}, options = [], ...test }) {
+  const { model = "register", promise = "linearizable", started = "", outages = [] } = test;
   const directory = mkdtempSync(join(scratch, "run-")), events = [], retired = new Map();
   const write = (name, text) => {
     mkdirSync(dirname(join(directory, name)), { recursive: true });
@@ -75,8 +77,8 @@ export function buildRun({ operations, faults = [], leaders = [], logs = {}, mod
   write("history.jsonl", lines(events));
 
   const nodes = [...new Set([...operations.map(op => op.node), ...Object.keys(logs)])].filter(Boolean);
-  const timings = { phases: [{ name: "main", start_ns: 0, end_ns: events.at(-1)?.time ?? 0 }] };
-  write("test.json", JSON.stringify({ schema: 1, name: "browser", workload: model, model, promise, nodes, timings, end: {} }));
+  const timings = { started, phases: [{ name: "main", start_ns: 0, end_ns: events.at(-1)?.time ?? 0 }] };
+  write("test.json", JSON.stringify({ schema: 1, name: "browser", workload: model, model, promise, nodes, timings, outages, end: {} }));
   write("plan.json", JSON.stringify({ schema: 1, faults: faults.map(({ from, to, ...fault }) =>
     ({ planned: [ns(from), ns(to)], actual: [ns(from), ns(to)], outcome: "installed", ...fault })) }));
   if (leaders.length) write("leaders.jsonl", lines(leaders.map(({ at, leaders }) => ({ time: ns(at), leaders }))));
@@ -86,7 +88,7 @@ export function buildRun({ operations, faults = [], leaders = [], logs = {}, mod
     write(`nodes/${node}/node.times`, log.map(([at, line]) => `${ns(at)} ${bytes += Buffer.byteLength(line) + 1}\n`).join(""));
   }
   // Pass, violation, unknown or vacuous.
-  const results = growler(["check", directory, "--json"], [0, 1, 2, 3]);
+  const results = growler(["check", directory, "--json", ...options], [0, 1, 2, 3]);
   write("results.json", results);
   growler(["report", directory], [0]);
   return { file: join(directory, "index.html"), results: JSON.parse(results), indexes: invocations.map(event => event.index) };
@@ -141,6 +143,11 @@ export function isOnScreen(page, selector) {
     const { top, height } = element.getBoundingClientRect();
     return height > 0 && top > -1 && top < window.innerHeight;
   });
+}
+
+/** The ids of the visible views and findings. */
+export function visibleParts(page) {
+  return page.locator(".view:visible, article.finding:visible").evaluateAll(all => all.map(part => part.id).join(" "));
 }
 
 export function scrollsSideways(page) {

@@ -41,6 +41,11 @@ fn a_global_table_shows_findings_lag_and_conflicts_as_text() {
     assert!(page.contains("On key diverged, process 0 wrote 2"));
     assert!(section(&page, "lag").contains("<td>east</td><td>&lt;i&gt;west</td><td>1</td><td>0 s</td>"));
     assert!(section(&page, "lag").contains("<td>4.00 ms</td>"));
+    for chart in
+        ["east\n→ &lt;i&gt;west", "class=\"line shown-by\" d=\"M", "class=\"line missed-until\" d=\"M"]
+    {
+        assert!(section(&page, "lag").contains(chart), "{chart}");
+    }
     let conflicts = section(&page, "conflicts");
     assert!(
         conflicts.contains("<a href=\"#op-0\">put 1 in east at 0.000 s</a></td><td>earlier"),

@@ -156,7 +156,7 @@ pub(super) fn run(out: &Path, evil: bool) -> RunFolder {
 fn finding<'a>(page: &'a str, heading: &str) -> &'a str {
     let from = page.find(heading).unwrap_or_else(|| panic!("no {heading}"));
     let rest = &page[from..];
-    &rest[..rest.find("</details>").or_else(|| rest.find("</article>")).unwrap()]
+    &rest[..rest.find("</article>").unwrap()]
 }
 
 #[test]
@@ -177,7 +177,7 @@ fn a_diverged_key_is_shown_replica_by_replica() {
         // The picture.
         "<g class=\"mark ok missing\"><title>0.002 s: write &quot;v2&quot;: ok (index 2)</title>",
         "<text class=\"held differs\"",
-        "partition of n3, from 0.002 s to 0.004 s",
+        "partition of n3, from 0.001 s to 0.003 s",
     ] {
         assert!(told.contains(words), "{words}\n{told}");
     }

@@ -26,12 +26,11 @@ fn a_kind_is_counted_and_its_simplest_finding_comes_first() {
     let order = [
         "stale-read <span class=\"count\">× 3<",
         "lost-write <span class=\"count\">× 300<",
+        "results.json lists 1 of the 300.",
         "stale-read of 2 operations",
-        "2 more of the type stale-read",
         "stale-read of 3 operations",
         "stale-read of 4 operations",
         "lost-write of 1 operations",
-        "results.json lists 1 of the 300.",
     ];
     assert!(order.map(|text| findings.find(text).unwrap_or_else(|| panic!("no {text}"))).is_sorted());
 }

@@ -117,7 +117,7 @@ impl BusyTime {
             *request = Request { sent_ns: at, end_ns: at, is_served: true, origin, ..*request };
         }
         let mut performance = Performance::default();
-        neighbours::add_noise(&mut performance, &load, tables);
+        neighbours::add_noise(&mut performance, &load, tables, &load.period);
         performance
     }
 }

@@ -17,10 +17,16 @@ use crate::verdict::figures::{
 /// The fault that kills all nodes of a cell.
 const CELL: &str = "cell";
 
-/// Adds the figures `baseline.*`, `quiet.*` and `noisy.*`. They exclude requests that overlap a fault.
-pub(super) fn add_noise(performance: &mut Performance, load: &Load<'_>, neighbours: &Neighbours) {
+/// Adds the figures `baseline.*`, `quiet.*` and `noisy.*`. They exclude requests that overlap a fault, and the noise outside
+/// `period`.
+pub(super) fn add_noise(
+    performance: &mut Performance,
+    load: &Load<'_>,
+    neighbours: &Neighbours,
+    period: &Range<u64>,
+) {
     let [from, to] = neighbours.noise_ns.map(|at| at.clamp(load.period.start, load.period.end));
-    let noise = from..to.max(from);
+    let noise = from.clamp(period.start, period.end)..to.max(from).clamp(period.start, period.end);
     let is_quiet = |request: &Request| request.origin != Origin::Extra;
     let baseline = Sample::of(load, &(load.period.start..from), is_quiet);
     let quiet = Sample::of(load, &noise, is_quiet);

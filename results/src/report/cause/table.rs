@@ -35,7 +35,6 @@ pub(super) struct Table {
 
 #[derive(Debug, Clone, Default, Serialize)]
 struct Row {
-    #[serde(skip)]
     ns: Option<u64>,
     /// `line`, `fatal`, `gap`, or a marker's kind.
     kind: &'static str,

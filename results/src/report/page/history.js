@@ -8,7 +8,8 @@
  * @typedef {object} OperationFilter
  * @property {string} [text] Words that must all match. `#17` is a history index. A word with a digit matches whole
  *   tokens (17 finds neither 170 nor k17), any other word part of a token, in any case. Looks at keys, values, node,
- *   API call, function, outcome, error, via and partition.
+ *   API call, function, outcome, error, via and partition. An anomaly's name matches the operations of its findings, and
+ *   so does part of it, if that matches nothing else.
  * @property {string} [key] Exact. Any key of the operation: also in a transaction, transfer, page or poll.
  * @property {string} [value] Exact. Any number, string or null in the argument, result or old image.
  * @property {string} [client] `3` or `client 3`.
@@ -66,6 +67,7 @@
  * @property {Record<"client"|"node"|"key"|"api"|"f"|"outcome", string[]>} names In natural order (k2 before k10),
  *   except for outcomes. "" stands for none, and is listed only if some operation has none.
  * @property {Map<number, number[]>} findings The numbers of the findings that cite an operation, by its position.
+ * @property {string[]} anomalies The name of each finding, in the order of their numbers.
  * @property {{count: number, all: number, sentence: string}} omitted How many operations were left out, of how many.
  * @property {RunSeries} series
  * @property {(position: number) => number[]} keysOf All its keys, as indexes into `names.key`.
@@ -114,7 +116,7 @@ const SORTED_NAMES_MAX = 20000;
  * @returns {Promise<Operations>}
  */
 export async function loadHistory(json = document.getElementById("data")?.textContent ?? "") {
-  const { history: packed, ...series } = JSON.parse(json);
+  const { history: packed, anomalies, ...series } = JSON.parse(json);
   const { header, columns } = await inflateHistory(packed);
   const { count, forms } = header;
   const [indexes, completions, starts, lengths, formIds, clients, nodes, keyCodes, atomCodes, edits] = columns;
@@ -155,7 +157,7 @@ export async function loadHistory(json = document.getElementById("data")?.textCo
 
   /** @type {Operations} */
   const operations = {
-    count, index, completion, start, end, outcome, client, node, key, api, f, names, findings, series,
+    count, index, completion, start, end, outcome, client, node, key, api, f, names, findings, anomalies, series,
     omitted: { count: header.all - count, all: header.all, sentence: header.sentence },
     keysOf: p => [...new Set(keys.subarray(keyStart[p], keyStart[p + 1]))].map(id => keyOrder.rank[id]),
     label: p => operationLabel(forms[form[p]], fillSlots(header, slots, forms[form[p]], p, true)),
@@ -477,6 +479,9 @@ function selectOperations(operations, filter, { form, forms, slots, keyNames, wo
       hitColumn(hits, operations.node, markEntries(names.node, test));
       hitKeys(hits, slots, markEntries(keyNames, test));
       hitValues(hits, slots, term, markEntries(words, test));
+      // Otherwise `read` would find the writes of a stale-read.
+      const isName = hits.includes(1) ? exactly(term) : test;
+      for (const [p, numbers] of operations.findings) if (numbers.some(n => isName(operations.anomalies[n - 1] ?? ""))) hits[p] = 1;
     }
     narrow();
   }

@@ -12,7 +12,7 @@ use super::cells::ReplicaValue;
 use super::missing::{Missing, writes};
 use crate::narrative::{fault_sentence, label};
 use crate::plan::FaultEntry;
-use crate::report::axis::{round_times, rounded};
+use crate::report::axis::{TimeTick, round_times, rounded};
 use crate::text::words::seconds;
 
 const WIDTH: f64 = 1040.0;
@@ -21,7 +21,7 @@ const GUTTER: f64 = 92.0;
 const HELD: f64 = 200.0;
 const LANE: f64 = 46.0;
 const BAND_ROW: f64 = 20.0;
-const FOOT: f64 = 28.0;
+const FOOT: f64 = 38.0;
 /// The height of an ordinary write's mark, and of a listed write's.
 const MARK: f64 = 10.0;
 const TALL: f64 = 18.0;
@@ -46,7 +46,7 @@ pub(super) struct KeyPicture {
     bands: Vec<Band>,
     marks: Vec<Mark>,
     reads: Vec<Read>,
-    ticks: Vec<Tick>,
+    ticks: Vec<TimeTick>,
 }
 
 #[derive(Debug, Serialize)]
@@ -88,12 +88,6 @@ struct Read {
     x: f64,
     y: f64,
     about: String,
-}
-
-#[derive(Debug, Serialize)]
-struct Tick {
-    x: f64,
-    label: String,
 }
 
 /// Maps times to pixels.
@@ -158,10 +152,7 @@ pub(super) fn draw(
                 Read { x: scale.x(op.start_ns()), y: y_of(op), about }
             })
             .collect(),
-        ticks: round_times(scale.from_ns, scale.to_ns, TICKS)
-            .into_iter()
-            .map(|(ns, label)| Tick { x: scale.x(ns), label })
-            .collect(),
+        ticks: round_times(scale.from_ns, scale.to_ns, TICKS, |ns| scale.x(ns)),
         bands,
     }
 }

@@ -39,7 +39,7 @@ export function parseState(fragment) {
 }
 
 /** @param {ExplorerState} state @returns {string} */
-function formatState({ view, lanes, filter, op }) {
+export function formatState({ view, lanes, filter, op }) {
   const fields = new URLSearchParams();
   if (view) fields.set("view", [view.from, view.to].map(us => Math.round(us) / 1e6).join(","));
   // Always present: an empty fragment would name the top of the page.

@@ -13,7 +13,7 @@ const DOTS_MAX = 1500;
 
 export class Charts {
   #operations;
-  #charts = elements(".track.chart").map(track => {
+  #charts = elements("#tracks .chart").map(track => {
     const levels = required(".levels", HTMLElement, track), grid = required(".explorer-grid", HTMLElement, track);
     const paths = [...track.querySelectorAll("path")];
     const original = { levels: [...levels.children], grid: [...grid.children], paths: paths.map(p => p.getAttribute("d")) };

@@ -2,8 +2,9 @@
 
 import { parseState } from "./address.js";
 import { elements, required, setText, targetOf } from "./dom.js";
-import { formatDuration, formatTime } from "./format.js";
+import { formatDuration, formatMoment } from "./format.js";
 import { enableGestures, plotFraction } from "./gestures.js";
+import { goTo, isCurrentView, reveal } from "./navigation.js";
 import { padRange, panRange, zoomRange } from "./range.js";
 
 /** The command of each key. @type {Record<string, string>} */
@@ -14,7 +15,9 @@ const SHORTCUTS = {
 
 /** Brings the filters, lanes and detail panel onto the screen. */
 export function showOperations() {
-  required("#explorer", HTMLElement).scrollIntoView();
+  const part = required("#explorer", HTMLElement);
+  reveal(part);
+  part.scrollIntoView();
   required("#lanes", HTMLElement).focus({ preventScroll: true });
 }
 
@@ -22,6 +25,7 @@ export function showOperations() {
 export function enableControls(explorer) {
   enableCommands(explorer);
   enablePointer(explorer);
+  enableOverview(explorer);
   for (const radio of elements("[name=lanes]")) {
     radio.addEventListener("change", () => explorer.change({ lanes: parseState(`lanes=${radio.getAttribute("value")}`).lanes }));
   }
@@ -68,8 +72,8 @@ function enableCommands(explorer) {
     },
   };
   for (const button of elements("[data-command]")) button.addEventListener("click", commands[button.dataset.command ?? ""]);
-  required(".over-time", HTMLElement).addEventListener("keydown", event => {
-    if (event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
+  document.addEventListener("keydown", event => {
+    if (!isCurrentView("timeline") || event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
     let command = SHORTCUTS[event.key];
     if (targetOf(event, "select, input:not([type=radio])")) {
       command = event.key !== "Enter" || targetOf(event, "select") ? "" : event.shiftKey ? "previous" : "next";
@@ -88,9 +92,10 @@ function enablePointer(explorer) {
   const cursors = elements(".explorer-cursor");
   /** @param {MouseEvent} event */
   const pointedAt = event => targetOf(event, "#timeline") ? lanes.operationAt(event) : -1;
+  const tracks = required("#tracks", HTMLElement);
   /** @param {PointerEvent} event */
   const describe = event => {
-    const fraction = plotFraction(event.clientX), { from, to } = explorer.range, us = from + fraction * (to - from);
+    const fraction = plotFraction(tracks, event.clientX), { from, to } = explorer.range, us = from + fraction * (to - from);
     const isInside = event.type !== "pointerleave" && fraction >= 0 && fraction <= 1;
     for (const cursor of cursors) {
       cursor.hidden = !isInside;
@@ -106,7 +111,7 @@ function enablePointer(explorer) {
       const took = operations.completion[p] < 0 ? "no response" : formatDuration(operations.end[p] - operations.start[p]);
       text = [client, operations.label(p), key, node, outcome, took].filter(part => part).join(" · ");
     }
-    setText(readout, `${formatTime(us, (to - from) / 1000)}: ${text}`);
+    setText(readout, `${formatMoment(us, (to - from) / 1000)}: ${text}`);
   };
   for (const surface of elements("#tracks, #explorer-lanes")) {
     enableGestures(surface, explorer, false, event => {
@@ -117,8 +122,25 @@ function enablePointer(explorer) {
     surface.addEventListener("pointerleave", describe);
   }
   required("#timeline", HTMLElement).addEventListener("dblclick", event => explorer.zoomTo(pointedAt(event)));
-  enableGestures(required("#explorer-overview", HTMLElement), explorer, true, event => {
-    const { from, to } = explorer.range, centre = plotFraction(event.clientX) * explorer.runUs;
-    explorer.setRange({ from: centre - (to - from) / 2, to: centre + (to - from) / 2 });
+}
+
+/** From any view, a range that is chosen on the whole run opens the timeline. @param {import("./explorer.js").Explorer} explorer */
+function enableOverview(explorer) {
+  const surface = required("#explorer-overview", HTMLElement);
+  const viewport = {
+    runUs: explorer.runUs,
+    get range() { return explorer.range; },
+    /** @param {import("./range.js").TimeRange} range @param {string} [gesture] */
+    setRange(range, gesture) {
+      explorer.setRange(range, gesture);
+      if (!isCurrentView("timeline")) goTo(required("#view-timeline", HTMLElement));
+    },
+  };
+  enableGestures(surface, viewport, true, event => {
+    if (targetOf(event, "a")) return;
+    const { from, to } = explorer.range, centre = plotFraction(surface, event.clientX) * explorer.runUs;
+    viewport.setRange({ from: centre - (to - from) / 2, to: centre + (to - from) / 2 });
   });
+  // A drag that begins on a finding's mark must select a range, not drag the link.
+  surface.addEventListener("dragstart", event => event.preventDefault());
 }

@@ -1,7 +1,7 @@
 // The panel about the selected operation.
 
 import { create, required } from "./dom.js";
-import { OUTCOME_SIGNS, formatDuration, formatTime } from "./format.js";
+import { OUTCOME_SIGNS, formatDuration, formatMoment } from "./format.js";
 
 /** @type {Record<string, string>} */
 const OUTCOME_MEANINGS = { ok: "ok", fail: "fail: not applied", info: "info: may or may not have been applied" };
@@ -30,7 +30,7 @@ export function drawDetail(operations, index, tracks) {
   const leaders = (hasTrack ? claims.filter(isOwn) : claims).map(claim => claim.title);
   /** @type {[string, ...(string|Node)[]][]} */
   const fields = [
-    ["findings", ...op.findings.map(number => link(`#finding-${number}`, `finding ${number}`))],
+    ["findings", ...op.findings.map(number => link(`#finding-${number}`, `finding ${number}: ${operations.anomalies[number - 1]}`))],
     ["outcome", create("span", `explorer-${op.outcome}`, `${OUTCOME_SIGNS[op.outcome]} ${OUTCOME_MEANINGS[op.outcome]}`)],
     ["error", op.error],
     ["client", op.client],
@@ -42,8 +42,8 @@ export function drawDetail(operations, index, tracks) {
     ["argument", op.argument],
     ["result", op.result],
     ["old image", op.observed],
-    ["invoked", `${formatTime(op.start)}, index ${op.index}`],
-    ["completed", isOpen ? "no response" : `${formatTime(op.end)}, index ${op.completion}, after ${formatDuration(op.end - op.start)}`],
+    ["invoked", `${formatMoment(op.start)}, index ${op.index}`],
+    ["completed", isOpen ? "no response" : `${formatMoment(op.end)}, index ${op.completion}, after ${formatDuration(op.end - op.start)}`],
     ["faults", ...faults.length || !document.querySelector(".track.faults") ? faults : ["none active"]],
     ["leader", ...leaders.length || !document.querySelector(".track.leaders") ? leaders : ["none known"]],
   ];

@@ -1,6 +1,6 @@
 // The explorer's state (range, lanes, filters, selection), and the drawing of everything that depends on it.
 
-import { AddressBar, parseState } from "./address.js";
+import { AddressBar, formatState, parseState } from "./address.js";
 import { Charts } from "./charts.js";
 import { drawDetail } from "./detail.js";
 import { required, setText } from "./dom.js";
@@ -8,6 +8,7 @@ import { FilterForm, toOperationFilter } from "./filters.js";
 import { formatCount } from "./format.js";
 import { Lanes } from "./lanes.js";
 import { MatchTable, rankOf } from "./matches.js";
+import { isCurrentView } from "./navigation.js";
 import { clampRange, padRange } from "./range.js";
 import { Tracks } from "./tracks.js";
 
@@ -55,6 +56,9 @@ export class Explorer {
     this.state = { ...state, view: view && view.to - view.from < this.runUs ? view : null };
     this.#form.show(state.filter);
     required(`[name=lanes][value=${state.lanes}]`, HTMLInputElement).checked = true;
+    // The tab leads back to this state from other views.
+    const fragment = formatState(this.state), isInitial = fragment === formatState(parseState(""));
+    required("[data-view=view-timeline]", HTMLElement).setAttribute("href", isInitial ? "#view-timeline" : fragment);
     this.redraw();
   }
 
@@ -98,8 +102,10 @@ export class Explorer {
   draw() {
     cancelAnimationFrame(this.#frame);
     this.#frame = 0;
+    this.#tracks.drawWindow(this.range, this.runUs);
+    if (!isCurrentView("timeline")) return;
     const { matches, range, selected, state: { lanes, op } } = this, before = this.#drawn;
-    const width = Math.max(required(".axis .plot", HTMLElement).clientWidth, 1), focused = document.activeElement;
+    const width = Math.max(required(".explorer-head .plot", HTMLElement).clientWidth, 1), focused = document.activeElement;
     const now = this.#drawn = { view: `${range.from} ${range.to} ${width}`, filter: this.#query.filter, lanes, op };
     if (now.view !== before.view) {
       this.#tracks.draw(range, this.runUs, width);

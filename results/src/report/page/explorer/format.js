@@ -8,10 +8,28 @@ export function formatCount(n) {
   return String(Math.round(n)).replace(/\B(?=(\d{3})+$)/g, "\u202f");
 }
 
-/** A moment, with enough digits to tell it from one `resolution` later. @param {number} us @param {number} [resolution] */
+/** The decimals of seconds that tell a moment from one `resolution` later. @param {number} resolution */
+function decimals(resolution) {
+  return Math.min(6, Math.max(0, 6 - Math.floor(Math.log10(resolution))));
+}
+
+/** A moment since the run began. @param {number} us @param {number} [resolution] */
 export function formatTime(us, resolution = 1) {
-  const digits = Math.min(6, Math.max(0, 6 - Math.floor(Math.log10(resolution))));
-  return `${(us / 1e6).toFixed(digits)} s`;
+  return `${(us / 1e6).toFixed(decimals(resolution))} s`;
+}
+
+/** A moment's time of day in UTC. Empty if the run's beginning is unknown. @param {number} us @param {number} [resolution] */
+export function formatClock(us, resolution = 1) {
+  const at = Number(document.body.dataset.started) + Math.round(us), seconds = Math.floor(at / 1e6);
+  if (Number.isNaN(at)) return "";
+  const fraction = String(at - seconds * 1e6).padStart(6, "0").slice(0, decimals(resolution));
+  return new Date(seconds * 1000).toISOString().slice(-13, -5) + (fraction && `.${fraction}`);
+}
+
+/** `12.031 s (03:04:17.031 UTC)`. @param {number} us @param {number} [resolution] */
+export function formatMoment(us, resolution = 1) {
+  const clock = formatClock(us, resolution);
+  return formatTime(us, resolution) + (clock && ` (${clock} UTC)`);
 }
 
 /** @param {number} us @returns {string} */

@@ -13,9 +13,9 @@ import { panRange, zoomRange } from "./range.js";
 /** Pixels that a pointer may move in a click. */
 const CLICK_SLOP = 4;
 
-/** Where a pixel of the window lies in the plots, from 0 to 1. @param {number} clientX */
-export function plotFraction(clientX) {
-  const { left, width } = required(".axis .plot", HTMLElement).getBoundingClientRect();
+/** Where a pixel of the window lies in a surface's plots, from 0 to 1. @param {HTMLElement} surface @param {number} clientX */
+export function plotFraction(surface, clientX) {
+  const { left, width } = required(".explorer-overlay", HTMLElement, surface).getBoundingClientRect();
   return (clientX - left) / width;
 }
 
@@ -39,7 +39,7 @@ export function enableGestures(surface, viewport, isOverview, onClick) {
   };
 
   surface.addEventListener("pointerdown", event => {
-    const start = plotFraction(event.clientX), { from, to } = viewport.range;
+    const start = plotFraction(surface, event.clientX), { from, to } = viewport.range;
     if (event.button !== 0 || start < 0 || start > 1) return;
     pointers.set(event.pointerId, start);
     // A window of a few pixels must still be easy to grab.
@@ -50,7 +50,7 @@ export function enableGestures(surface, viewport, isOverview, onClick) {
   });
 
   window.addEventListener("pointermove", event => {
-    const before = pointers.get(event.pointerId), now = plotFraction(event.clientX);
+    const before = pointers.get(event.pointerId), now = plotFraction(surface, event.clientX);
     if (!drag || before === undefined) return;
     drag.moved ||= Math.abs(event.clientX - drag.clientX) > CLICK_SLOP;
     if (!drag.moved) return;
@@ -71,7 +71,7 @@ export function enableGestures(surface, viewport, isOverview, onClick) {
   /** @param {PointerEvent} event */
   const release = event => {
     if (!pointers.delete(event.pointerId) || !drag || pointers.size > 0) return;
-    const { start, pans, moved } = drag, ends = [moment(start), moment(plotFraction(event.clientX))];
+    const { start, pans, moved } = drag, ends = [moment(start), moment(plotFraction(surface, event.clientX))];
     drag = null;
     brush.hidden = true;
     if (event.type === "pointercancel") return;
@@ -86,7 +86,7 @@ export function enableGestures(surface, viewport, isOverview, onClick) {
     const unit = event.deltaMode === WheelEvent.DOM_DELTA_PIXEL ? 1 : 30;
     const sideways = event.shiftKey || Math.abs(event.deltaX) > Math.abs(event.deltaY);
     if (event.ctrlKey || event.metaKey) {
-      const anchor = isOverview ? 0.5 : within(plotFraction(event.clientX));
+      const anchor = isOverview ? 0.5 : within(plotFraction(surface, event.clientX));
       viewport.setRange(zoomRange(viewport.range, Math.exp(-Math.max(-400, Math.min(event.deltaY * unit, 400)) / 200), anchor), "zoom");
     } else if (sideways) {
       viewport.setRange(panRange(viewport.range, (event.deltaX || event.deltaY) * unit / surface.clientWidth), "pan");

@@ -5,7 +5,8 @@ import { parseState } from "./address.js";
 import { enableControls, showOperations } from "./controls.js";
 import { elements, required, targetOf } from "./dom.js";
 import { Explorer } from "./explorer.js";
-import { enableCopyButtons, revealTarget } from "./links.js";
+import { enableCopyButtons, enableFindingList } from "./findings.js";
+import { goTo, isCurrentView, revealTarget } from "./navigation.js";
 
 /** Shows what the fragment names: an operation, an element such as a finding, or a state. @param {Explorer} explorer */
 function followAddress(explorer) {
@@ -15,10 +16,14 @@ function followAddress(explorer) {
     const position = explorer.operations.positionOf(Number(index));
     explorer.restore({ ...parseState(`op=${index}`), view: position < 0 ? null : explorer.rangeAround(position) });
     showOperations();
-  } else if (!revealTarget()) {
-    explorer.restore(parseState(fragment));
-    const { top, bottom } = required(".over-time", HTMLElement).getBoundingClientRect();
-    if (fragment.includes("=") && (top > window.innerHeight / 2 || bottom < 0)) showOperations();
+  } else if (fragment.includes("=")) {
+    const state = parseState(fragment);
+    explorer.restore(state);
+    if (isCurrentView("timeline")) return;
+    if (state.op !== null || Object.keys(state.filter).length) showOperations(); else goTo(required("#view-timeline", HTMLElement));
+  } else {
+    revealTarget();
+    if (fragment === "" || fragment === "view-timeline") explorer.restore(parseState(""));
   }
 }
 
@@ -39,6 +44,7 @@ async function startExplorer() {
     if (href === location.hash) followAddress(explorer);
   });
   followAddress(explorer);
+  if (explorer.state.op !== null) showOperations();
   explorer.draw();
 }
 
@@ -52,9 +58,13 @@ function reportFailure(error) {
   return "failed";
 }
 
-enableCopyButtons();
-window.addEventListener("hashchange", revealTarget);
-revealTarget();
-startExplorer().then(() => "true", reportFailure).then(ready => {
+// The script comes first in the page, so that the browser never lays out the views that are hidden.
+document.documentElement.classList.add("scripted");
+document.addEventListener("DOMContentLoaded", async () => {
+  enableCopyButtons();
+  enableFindingList();
+  window.addEventListener("hashchange", revealTarget);
+  revealTarget();
+  const ready = await startExplorer().then(() => "true", reportFailure);
   requestAnimationFrame(() => setTimeout(() => { document.documentElement.dataset.ready = ready; }));
 });

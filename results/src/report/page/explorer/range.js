@@ -32,8 +32,9 @@ export function roundUp(least) {
   return power * ([1, 2, 5].find(step => step * power >= least) ?? 10);
 }
 
-/** Round moments at least 80 pixels apart. @param {TimeRange} range @param {number} width */
+/** Round moments, far enough apart for their labels, which take `room` pixels. @param {TimeRange} range @param {number} width */
 export function rangeTicks({ from, to }, width) {
-  const step = roundUp((to - from) / Math.max(width / 80, 1)), first = Math.ceil(from / step);
-  return { step, moments: Array.from({ length: Math.floor(to / step) - first + 1 }, (_, n) => (first + n) * step) };
+  const room = to - from > 1e6 ? 80 : 110;
+  const step = roundUp((to - from) / Math.max(width / room, 1)), first = Math.ceil(from / step);
+  return { step, room, moments: Array.from({ length: Math.floor(to / step) - first + 1 }, (_, n) => (first + n) * step) };
 }

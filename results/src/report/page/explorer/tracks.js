@@ -1,13 +1,13 @@
 // Moves what tracks.html drew for the whole run (phases, findings, faults, leaders, availability) to the range in view.
 
 import { create, elements, required, setText } from "./dom.js";
-import { formatDuration, formatTime } from "./format.js";
+import { formatClock, formatDuration, formatTime } from "./format.js";
 import { rangeTicks } from "./range.js";
 
 export class Tracks {
-  #spans = elements("#tracks [data-from]").map(element =>
+  #spans = elements(".over-time [data-from]").map(element =>
     ({ element, from: Number(element.dataset.from), to: Number(element.dataset.to) }));
-  #axis = required(".axis .plot", HTMLElement);
+  #axis = required(".explorer-head .plot", HTMLElement);
   #window = required("#explorer-window", HTMLElement);
   #label = required("#explorer-range", HTMLElement);
 
@@ -24,16 +24,22 @@ export class Tracks {
       element.style.left = `${percent(from)}%`;
       element.style.width = `${percent(to) - percent(from)}%`;
     }
-    const { step, moments } = rangeTicks(range, width);
-    this.#axis.replaceChildren(...moments.map(us => {
-      const tick = create("span", "", formatTime(us, step));
+    const { step, room, moments } = rangeTicks(range, width);
+    /** A label that is cut off would read as another time. @param {number} us */
+    const fits = us => (range.to - us) / span * width > room - 8;
+    this.#axis.replaceChildren(...moments.filter(fits).map(us => {
+      const tick = create("span", "", create("span", "", formatTime(us, step)), " ", create("span", "", formatClock(us, Math.min(step, 1e5))));
       tick.style.left = `${percent(us)}%`;
       return tick;
     }));
-    this.#window.style.left = `${range.from / runUs * 100}%`;
-    this.#window.style.width = `${span / runUs * 100}%`;
     const [from, to] = [range.from, range.to].map(us => formatTime(us, span / 100));
     setText(this.#label, `${from} to ${to} (${span < runUs ? formatDuration(span) : "the whole run"})`);
+  }
+
+  /** Marks the range on the whole run. @param {import("./range.js").TimeRange} range @param {number} runUs */
+  drawWindow({ from, to }, runUs) {
+    this.#window.hidden = to - from >= runUs;
+    Object.assign(this.#window.style, { left: `${from / runUs * 100}%`, width: `${(to - from) / runUs * 100}%` });
   }
 
   /** The elements of a kind that overlap an interval. @param {string} selector @param {number} from @param {number} to */
