@@ -6,6 +6,7 @@ mod audit;
 mod check;
 mod clean;
 mod doctor;
+mod help;
 pub(crate) mod inspect;
 mod list;
 mod mark;
@@ -19,7 +20,7 @@ mod suite;
 mod test;
 mod watch;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use growler_results::formats::Format;
 use growler_results::verdict::Verdict;
 use growler_results::visible::without_secrets;
@@ -71,7 +72,7 @@ enum Command {
     Watch(Box<watch::WatchCommand>),
     /// Compare the anomalies and performance of two runs, suites or audits
     Compare(compare::CompareCommand),
-    /// Repeat a run with the same settings, seed and faults, or a finding of an application
+    /// Repeat a run with the same settings, seed and faults, or an application's finding
     Replay(replay::ReplayCommand),
     /// Reduce a failing run to fewer faults, less time, and fewer clients and keys
     Shrink(shrink::ShrinkCommand),
@@ -83,7 +84,9 @@ enum Command {
     Report(report::ReportCommand),
     /// List past runs and write an index page of their reports
     Runs(runs::RunsCommand),
-    /// Write a bug report and a standalone boto3 script for a finding, or for each of an audit or suite
+    /// Write a bug report and a standalone boto3 script for a finding
+    ///
+    /// For an audit or a suite, it does so for each type of finding.
     Repro(repro::ReproCommand),
     /// Annotate a running test; the note appears in its report
     Mark(mark::MarkCommand),
@@ -102,6 +105,13 @@ enum Command {
     /// Run the alarm commands of `growler watch`
     #[command(hide = true)]
     AlarmRunner,
+}
+
+/// Parses the process's arguments.
+pub(crate) fn parse() -> Result<Cli, clap::Error> {
+    let mut command = help::grouped(Cli::command());
+    let matches = command.try_get_matches_from_mut(std::env::args_os())?;
+    Cli::from_arg_matches(&matches).map_err(|e| e.format(&mut command))
 }
 
 pub(crate) fn run(cli: Cli) -> Result<Verdict, CommandError> {

@@ -54,8 +54,6 @@ mod terminal;
 
 use std::process::ExitCode;
 
-use clap::Parser;
-
 pub use growler_checker::finding::Finding;
 pub use growler_results::verdict::{Results, Verdict};
 pub use library::{Error, Outcome, Test};
@@ -75,7 +73,7 @@ pub use {
 /// Runs the `growler` command with the process's own arguments.
 #[must_use]
 pub fn main() -> ExitCode {
-    let arguments = match cli::Cli::try_parse() {
+    let arguments = match cli::parse() {
         Ok(arguments) => arguments,
         Err(e) => {
             cli::tell(&e);

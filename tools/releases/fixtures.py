@@ -80,7 +80,9 @@ def commands(binary: Path, command: str = "") -> dict[str, list[str]]:
     text = growler(binary, *command.split(), "--help").stdout
     flags = re.findall(r"^  (?:(-\w), |    )(--[\w-]+)( <)?", text, re.MULTILINE)
     found = {command: [name + ("=" if value else "") for *names, value in flags for name in names if name]}
-    section = text.partition("\nCommands:\n")[2].partition("\n\n")[0]
+    # The top-level help lists its commands under several headings.
+    start, end = ("\nCommands:\n", "\n\n") if command else ("\nUsage:", "\nOptions:")
+    section = text.partition(start)[2].partition(end)[0]
     for name in re.findall(r"^  (\w+)", section, re.MULTILINE):
         if name != "help":
             found |= commands(binary, f"{command} {name}".strip())
