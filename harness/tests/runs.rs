@@ -30,6 +30,7 @@ mod hostile;
 mod hostile_files;
 mod listing;
 mod main_job;
+mod manual;
 mod membership;
 mod memory_limit;
 mod mutated_responses;

@@ -282,9 +282,18 @@ fn the_example_has_one_bug_of_each_default_kind_and_its_fix_has_none() {
     {
         return skip("boto3", "the example needs boto3");
     }
-    let example = |name: &str| format!("{ROOT}/../examples/applications/{name}.py");
-    project.test(&["--time", "1h"], &["python3", "-B", &example("careful")], 0);
-    let (file, _) = project.test(&["--time", "1h"], &["python3", "-B", &example("naive")], 1);
+    let tutorial =
+        std::fs::read_to_string(format!("{ROOT}/../docs/guides/testing-an-application.md")).unwrap();
+    for script in ["careful.py", "naive.py", "scenario.py"] {
+        std::fs::copy(format!("{ROOT}/../examples/applications/{script}"), project.path().join(script))
+            .unwrap();
+    }
+    let as_in_the_tutorial = |script: &str, expected| {
+        assert!(tutorial.contains(&format!("\ngrowler app -- python3 {script}")));
+        project.test(&["--time", "1h"], &["python3", script], expected).0
+    };
+    as_in_the_tutorial("careful.py", 0);
+    let file = as_in_the_tutorial("naive.py", 1);
     let expected = [
         "ambiguous-write PutItem",
         "late-ttl UpdateTimeToLive",

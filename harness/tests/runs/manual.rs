@@ -1,0 +1,73 @@
+//! The commands of the README and the tutorial, taken from the pages and run in a shell. `applications.rs` runs those of the
+//! other tutorial.
+
+use std::fmt::Write as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use crate::support::store::free_ports;
+use crate::support::{stderr, stdout};
+
+/// Stops at the first unexpected exit code, and then ends the servers. A busy machine does less and answers later, so a test
+/// gets lower floors and more patience than the page gives it.
+const PRELUDE: &str = r#"set -eu
+trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT
+growler() {
+  case $1 in
+    store) exec "$GROWLER" "$@" ;;
+    test) "$GROWLER" "$@" --min-ok 1 --min-exposure 0 --min-sensitivity 0 $patience ;;
+    *) "$GROWLER" "$@" ;;
+  esac
+}
+exits_with() { local code=0; "${@:2}" || code=$?; [ "$code" = "$1" ]; }
+"#;
+
+/// The page's `sh` blocks without their `cargo` commands. A comment may give a command's exit code.
+fn script(page: &str) -> String {
+    let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page)).unwrap();
+    let blocks = text.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap());
+    let mut script = String::new();
+    for line in blocks.flat_map(str::lines).filter(|line| !line.starts_with("cargo ")) {
+        match line.split_once("exits with ") {
+            Some((_, code)) => writeln!(script, "exits_with {code} {line}").unwrap(),
+            None => writeln!(script, "{line}").unwrap(),
+        }
+    }
+    script
+}
+
+/// Runs a script in an empty directory, and returns that.
+fn run(script: &str, patience: &str) -> tempfile::TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    let output = Command::new("bash")
+        .args(["-xc", &format!("{PRELUDE}{script}")])
+        .env("GROWLER", env!("CARGO_BIN_EXE_growler"))
+        .env("patience", patience)
+        .env_remove("GITHUB_STEP_SUMMARY")
+        .current_dir(directory.path())
+        .stdin(Stdio::null())
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}{}", stdout(&output), stderr(&output));
+    directory
+}
+
+#[test]
+fn the_commands_of_the_readme_do_what_it_says() {
+    let directory = run(&script("README.md"), "--seed 1");
+    let report = std::fs::read_to_string(directory.path().join("runs/latest/index.html")).unwrap();
+    assert!(report.contains("id=\"finding-1\""));
+}
+
+#[test]
+fn the_commands_of_the_tutorial_do_what_it_says() {
+    let mut script = script("docs/guides/tutorial.md");
+    let suite = "time = \"3s\"\nmin-ok = 1\nmin-exposure = 0\nmin-sensitivity = 0\ntimeout = \"30s\"";
+    let [healthy, broken] = [(); 2].map(|()| free_ports(3).to_string());
+    for (written, replacement) in [("8000", healthy.as_str()), ("8100", &broken), ("time = \"20s\"", suite)] {
+        assert!(script.contains(written), "the tutorial no longer has `{written}`");
+        script = script.replace(written, replacement);
+    }
+    let directory = run(&script, "--timeout 30s");
+    assert!(directory.path().join("runs/latest/suite.json").exists());
+}
