@@ -1,5 +1,5 @@
 //! How long the checker takes from parsed operations to a verdict, on one core, and how much memory: the
-//! table of `docs/reference/benchmarks.md`, which a whole run rewrites.
+//! table of `bench/README.md`, which a whole run rewrites.
 //!
 //! Times are processor times of the one thread that works, so that a busy machine does not count. Memory is
 //! measured apart, each case in a process of its own (the program `linearize`), from the kernel's high-water
@@ -281,7 +281,7 @@ fn main() {
     growth.extend(of_row("1 M, one key").map(|median_s| (1_000_000, median_s)));
     growth.extend(of_row("10 M, one key").map(|median_s| (10_000_000, median_s)));
     if is_test || measured.len() < rows().len() || growth.len() < 5 {
-        eprintln!("not everything was measured: docs/reference/benchmarks.md is left as it is");
+        eprintln!("not everything was measured: bench/README.md is left as it is");
         return;
     }
     let content =

@@ -1,5 +1,5 @@
 //! What checks cost from recorded events to a verdict, on one core: time and memory, as a table of
-//! `docs/reference/benchmarks.md` that a whole run rewrites.
+//! `bench/README.md` that a whole run rewrites.
 //!
 //! Times are processor times of the one thread that works, so that a busy machine does not count. Memory is the
 //! kernel's high-water mark during one check, less what was there before: the events themselves, which the
@@ -121,7 +121,7 @@ pub fn measure_each(section: &str, cases: &[(Bounds, &Case)]) {
     eprintln!("{content}");
     measured.iter().for_each(warn_if_slow);
     if is_test || measured.len() < cases.iter().map(|(_, case)| case.checks.len()).sum() {
-        eprintln!("not everything was measured: docs/reference/benchmarks.md is left as it is");
+        eprintln!("not everything was measured: bench/README.md is left as it is");
         return;
     }
     report::replace_section(&report::page(), section, &content).expect("the page can be written");

@@ -3,7 +3,7 @@
 //!
 //! `benches/worker_loop.rs` and `benches/recorder.rs` measure the harness's own cost,
 //! `benches/linearizability.rs` and `benches/convergence*.rs` the checker: their tables are in
-//! `docs/reference/benchmarks.md`. The programs `histories` and `linearize` are for comparisons with other checkers
+//! `bench/README.md`. The programs `histories` and `linearize` are for comparisons with other checkers
 //! (`tools/peers`).
 
 /// The one that the program uses.

@@ -1,4 +1,4 @@
-//! The page of results, `docs/reference/benchmarks.md`: each measuring program rewrites its own section, and what is
+//! The page of results, `bench/README.md`: each measuring program rewrites its own section, and what is
 //! between the sections is written by people.
 //!
 //! A section lies between `<!-- NAME: measured, do not edit -->` and `<!-- NAME: end -->`.
@@ -9,7 +9,7 @@ use std::{fs, io};
 /// The page.
 #[must_use]
 pub fn page() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/benchmarks.md")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md")
 }
 
 /// Replaces a section of a page.
