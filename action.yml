@@ -10,7 +10,7 @@ inputs:
       `install` only puts growler on the PATH.
     required: true
   package:
-    description: Path or URL of a growler binary or release package. By default, growler is built once and cached.
+    description: Path or URL of a growler binary or release archive. By default, growler is built once and cached.
     default: ""
   sha256:
     description: The checksum that `package` must have.
