@@ -1,10 +1,14 @@
 //! Short and empty pages. The store cuts a page itself when the proxy lowers the `Limit`, so the cursor is a real one.
 //!
 //! The exception is an empty first page of a filtered search, which stands for items that do not exist. Its cursor is the
-//! key of such an item, just before the first real one.
+//! key of such an item, just before the first real one. A scan orders partition keys by their hashes, so such a key may be
+//! hard to guess. The proxy then remembers the cursor, and starts the next page at the beginning.
+
+use std::collections::VecDeque;
 
 use bytes::Bytes;
 use http::{Response, StatusCode};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::catalogue::Effect;
@@ -16,8 +20,14 @@ use crate::relay::{Broken, json, response};
 const START: &str = "ExclusiveStartKey";
 const CURSOR: &str = "LastEvaluatedKey";
 
-/// How many keys are tried as an invented cursor. A scan orders partition keys by their hashes, so most guesses fail there.
+/// How many keys are tried as an invented cursor.
 const GUESSES: i64 = 32;
+
+/// How many invented cursors are remembered.
+const CURSORS_MAX: usize = 10_000;
+
+/// How far a remembered cursor lies from a real key, so that no item has it.
+const FAR: i64 = 1_000_000_007;
 
 /// An item has at most 400 KB, so a page with this `Limit` or less never ends early.
 const ITEMS_IN_A_MEGABYTE: u64 = 3;
@@ -59,24 +69,54 @@ pub(super) fn limit_for(effect: Effect, request: &ApiRequest, table: &Table, who
     }
 }
 
-/// The short or empty page in place of the `whole` one, and the identity of the next page.
-pub(super) async fn cut(
-    node: &Node,
-    effect: Effect,
-    (request, table): (&ApiRequest, &Table),
-    whole: &Value,
-) -> Result<Option<(Response<Bytes>, u64)>, Broken> {
-    let Some(limit) = limit_for(effect, request, table, whole) else { return Ok(None) };
-    let limited = request.setting("Limit", limit.into());
-    let mut page = json(&node.send(&limited).await?);
-    if effect == Effect::EmptyFirstPage && page["Count"] != 0 {
-        let Some(cursor) = cursor_before(node, &limited, table, &page[CURSOR]).await? else {
-            return Ok(None);
-        };
-        (page["Count"], page["ScannedCount"], page[CURSOR]) = (json!(0), json!(0), cursor);
-        page.get_mut("Items").into_iter().for_each(|items| *items = json!([]));
+/// The pages of scans that follow a remembered cursor.
+#[derive(Default)]
+pub(super) struct Cursors(Mutex<VecDeque<u64>>);
+
+impl Cursors {
+    /// The scan to send for one that has a remembered cursor.
+    pub(super) fn resolve(&self, request: &ApiRequest) -> Option<ApiRequest> {
+        let page = page_after(request, request.body.get(START).filter(|_| is_scan(request))?);
+        self.0.lock().contains(&page).then(|| request.setting(START, Value::Null))
     }
-    Ok(page.get(CURSOR).map(|cursor| (response(StatusCode::OK, &page), page_after(request, cursor))))
+
+    /// The short or empty page in place of the `whole` one, and the identity of the next page.
+    pub(super) async fn cut(
+        &self,
+        node: &Node,
+        effect: Effect,
+        (request, table): (&ApiRequest, &Table),
+        whole: &Value,
+    ) -> Result<Option<(Response<Bytes>, u64)>, Broken> {
+        let Some(limit) = limit_for(effect, request, table, whole) else { return Ok(None) };
+        let limited = self.resolve(request).as_ref().unwrap_or(request).setting("Limit", limit.into());
+        let mut page = json(&node.send(&limited).await?);
+        if effect == Effect::EmptyFirstPage && page["Count"] != 0 {
+            let guessed = cursor_before(node, &limited, table, &page[CURSOR]).await?;
+            let Some(cursor) = guessed.or_else(|| self.invent(request, table, &page[CURSOR])) else {
+                return Ok(None);
+            };
+            (page["Count"], page["ScannedCount"], page[CURSOR]) = (json!(0), json!(0), cursor);
+            page.get_mut("Items").into_iter().for_each(|items| *items = json!([]));
+        }
+        Ok(page.get(CURSOR).map(|cursor| (response(StatusCode::OK, &page), page_after(request, cursor))))
+    }
+
+    /// A cursor that stands for the beginning of a scan. A query gets none: its order is known, so a key outside its
+    /// condition is one that DynamoDB would never return.
+    fn invent(&self, request: &ApiRequest, table: &Table, first: &Value) -> Option<Value> {
+        let name = table.keys.last().filter(|_| is_scan(request))?;
+        let mut cursor = first.clone();
+        cursor[name] = preceding(&first[name], true, FAR)?;
+        let mut pages = self.0.lock();
+        pages.truncate(CURSORS_MAX);
+        pages.push_front(page_after(request, &cursor));
+        Some(cursor)
+    }
+}
+
+fn is_scan(request: &ApiRequest) -> bool {
+    request.operation == "Scan"
 }
 
 /// A key that the store accepts as a cursor, and from which this search for one item still finds the `first`.

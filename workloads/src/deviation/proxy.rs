@@ -15,7 +15,7 @@ use super::catalogue::Effect;
 use super::context::{Context, is_failed_condition};
 use super::journal::{Applied, Deviation, Exchange, Journal, Precedent, Recorder};
 use super::node::Node;
-use super::pagination::{cut, limit_for};
+use super::pagination::{Cursors, limit_for};
 use super::replica::Replica;
 use super::request::{ApiRequest, Call};
 use super::responses;
@@ -99,6 +99,7 @@ impl DeviationProxy {
             roll_over: options.roll_over,
             policy: options.policy,
             tables: Tables::default(),
+            cursors: Cursors::default(),
             recorder: Mutex::new(Recorder::new(options.precedent)),
         });
         let mut tasks = JoinSet::new();
@@ -145,6 +146,7 @@ struct Service {
     roll_over: RollOver,
     policy: Policy,
     tables: Tables,
+    cursors: Cursors,
     recorder: Mutex<Recorder>,
 }
 
@@ -220,6 +222,8 @@ impl Service {
     }
 
     async fn send(&self, request: &ApiRequest) -> Reply {
+        let resolved = self.cursors.resolve(request);
+        let request = resolved.as_ref().unwrap_or(request);
         match &self.replica {
             Some(replica) => replica.send(&self.store, request).await,
             None => self.store.send(request).await,
@@ -278,7 +282,7 @@ impl Service {
         fresh: &Response<Bytes>,
     ) -> Result<Option<Response<Bytes>>, Broken> {
         let Some(replica) = &self.replica else { return Ok(None) };
-        replica.stale(request, fresh).await
+        replica.stale(self.cursors.resolve(request).as_ref().unwrap_or(request), fresh).await
     }
 
     async fn apply(&self, effect: Effect, context: &Context<'_>) -> Result<Outcome, Broken> {
@@ -305,7 +309,8 @@ impl Service {
             Effect::LastUnprocessed => self.leave_unprocessed(context, context.subjects.len() - 1).await?,
             Effect::EarlyEnd | Effect::EmptyFirstPage | Effect::EmptyLastPage => {
                 let usual = self.send(request).await?;
-                match cut(&self.store, effect, (request, &context.actions[0].1), &json(&usual)).await? {
+                let search = (request, &*context.actions[0].1);
+                match self.cursors.cut(&self.store, effect, search, &json(&usual)).await? {
                     Some((page, next)) => Outcome::Deviated(Some(page), vec![next]),
                     None => Outcome::Usual(usual),
                 }

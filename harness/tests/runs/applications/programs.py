@@ -181,6 +181,30 @@ def follows_one_shard():
     assert len(call("GetRecords", ShardIterator=iterator)["Records"]) == 1, "the record is in another shard"
 
 
+def create_by_hash():
+    """A table without a sort key, and with so many items that no key before the first is easy to guess."""
+    call("CreateTable", TableName="users", KeySchema=[{"AttributeName": "pk", "KeyType": "HASH"}],
+         AttributeDefinitions=[{"AttributeName": "pk", "AttributeType": "S"}], BillingMode="PAY_PER_REQUEST")
+    for first in range(0, 500, 25):
+        puts = [{"PutRequest": {"Item": {"pk": {"S": f"u{n}"}}}} for n in range(first, first + 25)]
+        call("BatchWriteItem", RequestItems={"users": puts})
+
+
+def scans_to_the_end(stops_at_an_empty_page=False):
+    body, found = {"TableName": "users", "FilterExpression": "attribute_exists(pk)"}, 0
+    while True:
+        page = call("Scan", **body)
+        found += page["Count"]
+        if "LastEvaluatedKey" not in page or (stops_at_an_empty_page and not page["Count"]):
+            break
+        body["ExclusiveStartKey"] = page["LastEvaluatedKey"]
+    assert found == 500, found
+
+
+def scans_to_an_empty_page():
+    scans_to_the_end(stops_at_an_empty_page=True)
+
+
 def trusts_ttl():
     call("PutItem", TableName="items", Item={**item(1), "expires": {"N": str(int(time.time()) - 60)}})
     # The store deletes within a second, unless the machine is very busy.
