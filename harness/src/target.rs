@@ -108,8 +108,8 @@ impl System {
             Self::Cluster(cluster) => (cluster.exits(), cluster.alarms()),
             Self::Endpoints(_) => return Vec::new(),
         };
-        let alarm = |(node, line): (String, String)| Crash {
-            at_ns: clock.now_ns(),
+        let alarm = |(node, line, at_ns): (String, String, Option<u64>)| Crash {
+            at_ns: at_ns.unwrap_or_else(|| clock.now_ns()),
             reason: format!("its log contains `{line}`: see nodes/{node}/node.log"),
             node,
         };

@@ -75,6 +75,7 @@ pub mod internal {
         AppFile, AppFinding, AppFolder, Baseline, CommandResult, Coverage, DeviationRecord, ExchangeRecord,
         FindingStatus, Tally, failed_tests,
     };
+    pub use crate::files::node_log::capture_time;
     pub use crate::formats::broadcast::broadcast_as_set;
     pub use crate::repro::suite::SuiteRepro;
     pub use crate::text::values;

@@ -178,13 +178,11 @@ impl OwnCluster {
         exits.into_iter().filter(|exit| !self.nodes.excuses.covers(exit) && !changes.excuses(exit)).collect()
     }
 
-    /// Each node's first alarm line that no disk fault excuses.
-    pub(crate) fn alarms(&self) -> Vec<(NodeName, String)> {
+    /// Each node's first alarm line that no disk fault excuses, and when it was captured.
+    pub(crate) fn alarms(&self) -> Vec<(NodeName, String, Option<u64>)> {
         let Nodes { file, excuses, .. } = &*self.nodes;
-        let nodes = file.nodes.iter();
-        nodes
-            .filter_map(|(name, node)| Some((name.clone(), excuses.alarms(name, &node.alarms).unexcused?)))
-            .collect()
+        let all = file.nodes.iter().map(|(name, node)| (name, excuses.alarms(name, &node.alarms)));
+        all.filter_map(|(name, alarms)| Some((name.clone(), alarms.unexcused?, alarms.at_ns))).collect()
     }
 
     pub(crate) fn excuses(&self) -> Arc<Excuses> {

@@ -41,6 +41,8 @@ impl Record {
 pub(crate) struct Alarms {
     pub(crate) excused: Option<String>,
     pub(crate) unexcused: Option<String>,
+    /// When the unexcused line was captured, ns since the run began.
+    pub(crate) at_ns: Option<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -91,12 +93,15 @@ impl Excuses {
 
     /// Searches the node's log for lines that contain one of these texts.
     pub(crate) fn alarms(&self, node: &str, texts: &[String]) -> Alarms {
-        let log = self.logs.get(node).filter(|_| !texts.is_empty()).and_then(|log| std::fs::read(log).ok());
+        let Some(path) = self.logs.get(node).filter(|_| !texts.is_empty()) else { return Alarms::default() };
         let (mut alarms, mut offset) = (Alarms::default(), 0);
-        for bytes in log.unwrap_or_default().split_inclusive(|byte| *byte == b'\n') {
+        for bytes in std::fs::read(path).unwrap_or_default().split_inclusive(|byte| *byte == b'\n') {
             let line = String::from_utf8_lossy(bytes);
             if texts.iter().any(|text| line.contains(text)) {
                 let excused = self.any_period(node, |period| period.log.contains(&offset));
+                if !excused && alarms.unexcused.is_none() {
+                    alarms.at_ns = growler_results::internal::capture_time(path, offset);
+                }
                 let first = if excused { &mut alarms.excused } else { &mut alarms.unexcused };
                 first.get_or_insert_with(|| line.trim().chars().take(300).collect());
             }
@@ -144,6 +149,16 @@ mod tests {
 
     fn exit(node: &str, time: Instant) -> Exit {
         Exit { node: node.to_owned(), status: ExitStatus::from_raw(1 << 8), time }
+    }
+
+    #[test]
+    fn an_alarm_has_the_time_at_which_its_line_was_captured() {
+        let folder = tempfile::tempdir().unwrap();
+        let log = folder.path().join("node.log");
+        std::fs::write(&log, "started\npanic: one\npanic: two\n").unwrap();
+        std::fs::write(folder.path().join("node.times"), "100 8\n200 19\n300 30\n").unwrap();
+        let alarms = Excuses::new([("n1".to_owned(), log)].into()).alarms("n1", &["panic".to_owned()]);
+        assert_eq!((alarms.unexcused.as_deref(), alarms.at_ns), (Some("panic: one"), Some(200)));
     }
 
     #[test]

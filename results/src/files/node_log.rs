@@ -248,6 +248,13 @@ impl Times {
     }
 }
 
+/// When the byte at this offset of a node's log was captured, while the run is still writing both files.
+#[must_use]
+pub fn capture_time(log: &Path, offset: u64) -> Option<u64> {
+    let file = std::fs::File::open(log.with_extension("times")).ok()?;
+    Times::read(file.take(TIMES_BYTES_MAX), u64::MAX).ok()?.time_of(offset)
+}
+
 fn parse_time(line: &[u8]) -> Option<(u64, u64)> {
     let mut words = std::str::from_utf8(line).ok()?.split_ascii_whitespace();
     let (ns, length) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
