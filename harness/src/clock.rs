@@ -21,6 +21,11 @@ impl RunClock {
         Self { began: now.checked_sub(ago).unwrap_or(now) }
     }
 
+    #[cfg(test)]
+    pub(crate) fn since(began: Instant) -> Self {
+        Self { began }
+    }
+
     pub(crate) fn began(&self) -> Instant {
         self.began
     }

@@ -58,7 +58,7 @@ pub(crate) struct Outage {
     pub(crate) began: Instant,
     /// For its alarm: what had failed for how long when it was noticed.
     pub(crate) explanation: String,
-    /// What failed and where, without a length.
+    /// What failed and where, when it was noticed.
     symptom: String,
 }
 
@@ -70,7 +70,12 @@ impl Outage {
         let mut recorded = RecordedOutage::default();
         (recorded.start_ns, recorded.end_ns) = (clock.at_ns(self.began), clock.at_ns(until));
         (recorded.length_ns, recorded.is_over) = (nanoseconds(length), is_over);
-        recorded.explanation = format!("outage of {seconds:.1} s{so_far}: {}", self.symptom);
+        let earlier = match clock.began().checked_duration_since(self.began).filter(|time| !time.is_zero()) {
+            Some(time) => format!(", which began {:.1} s before this window", time.as_secs_f64()),
+            None => String::new(),
+        };
+        recorded.explanation =
+            format!("outage of {seconds:.1} s{so_far}{earlier}: at first {}", self.symptom);
         recorded
     }
 }

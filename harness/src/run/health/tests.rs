@@ -100,7 +100,7 @@ fn a_window_records_each_outage_with_its_whole_length() {
             (0..10).for_each(|_| health.served_at(at(second), 0, Access::Write));
         }
     }
-    let recorded = |until| {
+    let recorded = |window, until| {
         let outages = health.end_window(window, at(until)).into_iter();
         let second = |ns| ns / 1_000_000_000;
         outages
@@ -108,12 +108,13 @@ fn a_window_records_each_outage_with_its_whole_length() {
             .collect::<Vec<_>>()
     };
     assert_eq!(
-        recorded(100),
+        recorded(window, 100),
         [
-            "10-30 outage of 20.0 s: no write succeeded at url: no",
-            "50-55 outage of 5.0 s: no write succeeded at url: no",
-            "90-100 outage of 10.0 s so far: no write succeeded at url: no",
+            "10-30 outage of 20.0 s: at first no write succeeded at url: no",
+            "50-55 outage of 5.0 s: at first no write succeeded at url: no",
+            "90-100 outage of 10.0 s so far: at first no write succeeded at url: no",
         ]
     );
-    assert_eq!(recorded(200), ["90-200 outage of 110.0 s so far: no write succeeded at url: no"]);
+    let next = "0-100 outage of 110.0 s so far, which began 10.0 s before this window: at first no write succeeded at url: no";
+    assert_eq!(recorded(RunClock::since(at(100)), 200), [next]);
 }
