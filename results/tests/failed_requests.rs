@@ -26,6 +26,7 @@ impl Run {
                 index: 2 * nth,
                 time: nth * 10 * MS,
                 client: Number::new(0),
+                node: Some(if nth < failed { "n1" } else { "n2" }.into()),
                 ..Event::new(Process::Client(0), EventType::Invoke, "read", Value::Null)
             };
             let error = (nth < failed).then(|| error.clone().into());
@@ -121,4 +122,15 @@ fn faults_and_a_requested_capacity_explain_failures() {
     assert_eq!(set("50").with(190, &throttled).failed_requests, None);
     assert_eq!(set("50").with(190, &timeout).verdict, Verdict::Vacuous);
     assert_eq!(set("off").with(190, &throttled).verdict, Verdict::Vacuous);
+}
+
+#[test]
+fn a_corruption_explains_all_later_failures_of_its_node() {
+    let verdict = |fault: &str, node: &str| {
+        let plan = json!({"faults": [{"fault": fault, "targets": [node], "actual": [0, MS], "outcome": "installed"}]});
+        let run = Run { plan: serde_json::from_value(plan).unwrap(), ..Run::default() };
+        run.with(150, &json!("connection-refused")).verdict
+    };
+    assert_eq!(verdict("corrupt", "n1"), Verdict::Pass);
+    assert_eq!([verdict("corrupt", "n2"), verdict("kill", "n1")], [Verdict::Vacuous; 2]);
 }

@@ -1,5 +1,6 @@
 //! The requests that failed although no fault was active.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -28,6 +29,7 @@ pub(crate) fn failed_requests(
     if !end.coverage.faults.is_empty() && plan.is_none() {
         return None;
     }
+    let operations = &*without_corrupted_nodes(operations, plan);
     let load = Load::of(operations, Some(test), plan)?;
     // A fault explains everything after a recovery that failed.
     let unrecovered = load.recoveries.iter().filter(|heal| heal.missed()).map(|heal| heal.healed_ns).min();
@@ -65,6 +67,24 @@ pub(crate) fn failed_requests(
     let protocol_errors = errors.iter().filter(|(error, _)| is_breach(error)).map(|(_, n)| n).sum();
     let (error, with_error) = errors.into_iter().min_by_key(|&(_, count)| Reverse(count))?;
     Some(FailedRequests { requests, failed, error: clipped(error), with_error, protocol_errors })
+}
+
+/// A corrupted node may refuse to serve for the rest of the run, so that fault explains whatever is sent to it from then on.
+fn without_corrupted_nodes<'o, 'h>(
+    operations: &'o [Operation<'h>],
+    plan: Option<&PlanFile>,
+) -> Cow<'o, [Operation<'h>]> {
+    let faults = plan.iter().flat_map(|plan| &plan.faults).filter(|fault| fault.fault == "corrupt");
+    let corruptions: Vec<_> =
+        faults.filter_map(|fault| Some((fault.window(u64::MAX)?.0, &fault.targets))).collect();
+    if corruptions.is_empty() {
+        return Cow::Borrowed(operations);
+    }
+    let is_explained = |op: &Operation<'_>| {
+        let mut earlier = corruptions.iter().filter(|(since, _)| *since <= op.start_ns());
+        earlier.any(|(_, nodes)| nodes.iter().any(|node| op.node() == Some(node)))
+    };
+    operations.iter().filter(|op| !is_explained(op)).copied().collect()
 }
 
 /// The error's name, or for a throttled transaction its reason: conflicts are cancelled under the same name.
