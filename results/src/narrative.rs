@@ -247,8 +247,12 @@ impl Phrases {
         let Some(end) = op.completion else {
             return "no response, so it may have been applied".to_owned();
         };
-        let after =
-            op.end_ns().map(|ns| format!(" after {}", duration(ns - op.start_ns()))).unwrap_or_default();
+        // A history without times has only zeros.
+        let after = op
+            .end_ns()
+            .filter(|ns| *ns > 0)
+            .map(|ns| format!(" after {}", duration(ns - op.start_ns())))
+            .unwrap_or_default();
         let error =
             end.error_name().map(|name| format!(" ({})", clip(name, self.chars_max))).unwrap_or_default();
         match op.outcome() {

@@ -5,6 +5,7 @@
 //! one view at a time, and add zoom, search and the timeline of operations. The output depends only on the run's files.
 
 mod axis;
+mod bare_history;
 mod cause;
 mod charts;
 mod convergence;
@@ -83,7 +84,8 @@ pub fn build(run: &RunFolder) -> Result<PathBuf, ReportError> {
 
 /// Like [`build`], from contents that were already read.
 pub(crate) fn build_from(contents: &Contents<'_>, run: &RunFolder) -> Result<PathBuf, ReportError> {
-    let page = render(contents, &run.path().to_string_lossy())?;
+    let started = contents.test.as_ref().and_then(|test| test.timings.started.parse().ok());
+    let page = render(contents, &run.path().to_string_lossy(), started)?;
     run.write_bytes(&run.index_html(), page.as_bytes())?;
     Ok(run.index_html())
 }
@@ -93,14 +95,37 @@ pub(crate) fn build_from(contents: &Contents<'_>, run: &RunFolder) -> Result<Pat
 /// # Errors
 /// [`ReportError`] when the page cannot be written.
 pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path) -> Result<(), ReportError> {
-    let (events, operations) = (history.events(), history.operations());
-    let contents = Contents { results: Some(results.clone()), events, operations, ..Contents::default() };
-    let page = render(&contents, &file.to_string_lossy())?;
+    let shifted = bare_history::Shifted::of(history.events());
+    let paired = shifted.as_ref().and_then(|shifted| History::new(&shifted.events).ok());
+    let (events, operations) = match &paired {
+        Some(paired) => (paired.events(), paired.operations()),
+        None => (history.events(), history.operations()),
+    };
+    let origin = |shifted: &bare_history::Shifted| {
+        format!(
+            "times count from the first event, at {}; sentences of the checks keep the history's own",
+            seconds(shifted.origin_ns)
+        )
+    };
+    let contents = Contents {
+        results: Some(results.clone()),
+        plan: bare_history::faults(events),
+        notes: shifted.iter().map(origin).collect(),
+        events,
+        operations,
+        ..Contents::default()
+    };
+    let started = shifted.as_ref().and_then(bare_history::Shifted::started);
+    let page = render(&contents, &file.to_string_lossy(), started)?;
     Ok(replace_file(to, page.as_bytes())?)
 }
 
-/// Renders the page. `folder` is the run's path, for the commands that it shows.
-fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> {
+/// Renders the page. `folder` is the run's path, for the commands that it shows. `started` is the wall-clock time at 0 s.
+fn render(
+    contents: &Contents<'_>,
+    folder: &str,
+    started: Option<jiff::Timestamp>,
+) -> Result<String, ReportError> {
     let operations = contents.operations;
     let axis = axis::Axis::new(contents.end_ns());
     let series = series(operations, bucket_for(axis.run_ns), axis.run_ns);
@@ -141,7 +166,9 @@ fn render(contents: &Contents<'_>, folder: &str) -> Result<String, ReportError> 
         sensitivity => sensitivity::rows(contents),
         tracks => tracks::tracks(contents, &findings, &series, &availability, axis),
         findings => Serde(findings),
-        wall_clock => wall_clock::wall_clock(contents),
+        wall_clock => started.map(wall_clock::wall_clock),
+        has_times => contents.end_ns() > 0,
+        is_run => contents.test.is_some(),
         tables => tables::tables(contents, &availability),
         node_logs => Serde(cause::node_logs(contents)),
         notes => contents.all_notes(),

@@ -58,6 +58,8 @@ pub(crate) struct Contents<'h> {
     pub(crate) notes: Vec<String>,
     /// The findings from checking the history again. Computed when a finding without facts needs them.
     pub(crate) rechecked: OnceLock<Vec<Finding>>,
+    /// The time of the last event, which each finding asks for.
+    pub(crate) last_event_ns: OnceLock<Option<u64>>,
 }
 
 impl<'h> Contents<'h> {
@@ -147,7 +149,7 @@ impl<'h> Contents<'h> {
 
     /// The time of the last event or phase, ns since the run began.
     pub(crate) fn end_ns(&self) -> u64 {
-        let history = self.events.iter().map(|e| e.time).max();
+        let history = *self.last_event_ns.get_or_init(|| self.events.iter().map(|e| e.time).max());
         let phases = self.phases().iter().map(|phase| phase.end_ns).max();
         history.max(phases).unwrap_or(0)
     }

@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 
-/// The approximate number of ticks before zooming.
-const TICKS: u64 = 10;
+/// The most ticks before zooming, apart from that at 0.
+const TICKS: u64 = 8;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Axis {
@@ -95,7 +95,8 @@ mod tests {
         let labels = |run_ns| Axis::new(run_ns).ticks().into_iter().map(|t| t.label).collect::<Vec<_>>();
         let seconds = 1_000_000_000;
         assert_eq!(labels(30 * seconds), ["0 s", "5 s", "10 s", "15 s", "20 s", "25 s", "30 s"]);
-        assert_eq!(labels(seconds / 2)[1], "0.05 s");
+        assert_eq!(labels(seconds / 2)[1], "0.1 s");
+        assert_eq!(labels(seconds / 10)[1], "0.02 s");
         assert!((2..=12).contains(&labels(86_400 * 7 * seconds).len()));
         assert_eq!(labels(0).len(), 1);
     }

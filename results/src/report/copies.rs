@@ -109,12 +109,16 @@ fn lag_charts(pairs: &Value, axis: Axis) -> Vec<Chart> {
             Curve::line(name, axis, |slot| period_ns.saturating_mul(slot as u64), heights)
         };
         let title = format!("{}\n→ {}", text(&pair["from"]), text(&pair["to"]));
+        let mut ticks = scale.ticks();
+        if let Some(floor) = ticks.first_mut().filter(|tick| tick.at == 0.0) {
+            floor.label.insert(0, '≤');
+        }
         Some(Chart {
             about: format!("the longest lag of the puts in each period, {title}"),
             title,
             unit: format!("longest in {}", duration(period_ns)),
             curves: BOUNDS.map(curve).into(),
-            ticks: scale.ticks(),
+            ticks,
         })
     };
     pairs.filter_map(chart).collect()

@@ -20,6 +20,7 @@ use crate::analysis::finding_context::Situation;
 use crate::files::contents::Contents;
 use crate::narrative::api::ApiStory;
 use crate::narrative::{STEPS_MAX, Step, Story, tell};
+use crate::text::visible::visible;
 use crate::text::words::{grouped, join_and};
 use crate::verdict::Results;
 
@@ -29,10 +30,15 @@ const DETAILED_MAX: usize = 40;
 /// How many have at least a picture of their operations, which takes about 5 kB.
 const PICTURED_MAX: usize = 300;
 
+/// How many are on the page at all. With more, it would take many seconds to open.
+const LISTED_MAX: usize = 3_000;
+
 #[derive(Debug, Serialize)]
 pub(super) struct Findings {
     groups: Vec<Group>,
     detailed_max: usize,
+    /// How many are only in `results.json`.
+    unlisted: usize,
 }
 
 impl Findings {
@@ -67,7 +73,7 @@ pub(super) struct Period {
 struct Group {
     /// How many the checks counted.
     count: usize,
-    /// How many of them `results.json` lists, and so the page.
+    /// How many of them `results.json` lists.
     listed: usize,
     /// The simplest first; never empty.
     told: Vec<Finding>,
@@ -132,10 +138,10 @@ struct StepRow {
     outcome: &'static str,
 }
 
-/// The anomalies in the order of their numbers, with their checks' names. Those of one name that name no operations count
+/// The page's anomalies in the order of their numbers, with their checks' names. Those of one name that name no operations count
 /// as one.
 pub(super) fn numbered<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
-    contents.results.iter().flat_map(Results::numbered)
+    contents.results.iter().flat_map(Results::numbered).take(LISTED_MAX)
 }
 
 /// All anomalies, in display order.
@@ -160,7 +166,8 @@ pub(super) fn findings(contents: &Contents<'_>, folder: &str, axis: Axis) -> Fin
         let (count, listed) = counts(contents, kind);
         Group { count, listed, told }
     };
-    Findings { groups: grouped(all).into_iter().map(group).collect(), detailed_max: DETAILED_MAX }
+    let unlisted = contents.results.iter().flat_map(Results::numbered).skip(LISTED_MAX).count();
+    Findings { groups: grouped(all).into_iter().map(group).collect(), detailed_max: DETAILED_MAX, unlisted }
 }
 
 /// How many findings have this name, and how many of them `results.json` lists.
@@ -181,7 +188,7 @@ fn brief(contents: &Contents<'_>, check: &str, anomaly: &Anomaly, number: usize,
     Finding {
         number,
         kind: anomaly.kind.clone(),
-        key: anomaly.key.as_ref().map(ToString::to_string),
+        key: anomaly.key.as_ref().map(|key| visible(&key.to_string()).into_owned()),
         explanation: anomaly.explanation.clone(),
         // A history without times has only zeros.
         period: span.filter(|_| axis.run_ns > 1).map(|(from_ns, to_ns)| Period {
@@ -223,7 +230,10 @@ fn detailed(brief: Finding, subject: Subject<'_>, axis: Axis, seen: &mut BTreeSe
         dropped: all_set_aside(&anomaly.dropped),
         surroundings: situation.as_ref().map(|situation| axis.interval(situation.span.0, situation.span.1)),
         situation: situation.as_ref().map(Situation::summary).unwrap_or_default(),
-        cause: situation.as_ref().map(|situation| cause(contents, situation)),
+        cause: situation
+            .as_ref()
+            .filter(|_| brief.period.is_some())
+            .map(|situation| cause(contents, situation)),
         picture: replicas.is_none().then(|| picture(subject, axis)).flatten(),
         replicas,
         headline,
@@ -271,10 +281,10 @@ fn set_aside(dropped: &Dropped) -> String {
     let about = dropped.about.iter().map(Value::to_string).collect::<Vec<_>>();
     let about = if about.is_empty() { String::new() } else { format!(" of {}", join_and(&about, "and")) };
     match (dropped.op, dropped.facet) {
-        (Some(op), Facet::Reads) => format!("what {op} read{about}"),
-        (Some(op), Facet::Conditions) => format!("the outcome of the condition of {op}"),
-        (Some(op), Facet::Images) => format!("the old value that {op} returned"),
-        (Some(op), Facet::Acknowledgements) => format!("the response to {op}"),
+        (Some(op), Facet::Reads) => format!("what operation {op} read{about}"),
+        (Some(op), Facet::Conditions) => format!("the outcome of the condition of operation {op}"),
+        (Some(op), Facet::Images) => format!("the old value that operation {op} returned"),
+        (Some(op), Facet::Acknowledgements) => format!("the response to operation {op}"),
         (None, Facet::Reads) => "all its other reads".to_owned(),
         (None, Facet::Conditions) => "the outcomes of all its other conditions".to_owned(),
         (None, Facet::Images) => "all other returned old values".to_owned(),

@@ -9,6 +9,7 @@ use super::findings::anomalies;
 use super::meaning::{is_of_the_promise, is_sequential};
 use crate::files::contents::Contents;
 use crate::files::test_file::check_line;
+use crate::plan::PlanFile;
 use crate::text::words::{count, duration, join_and, moment};
 use crate::verdict::figures::{Metric, Performance, Scope};
 use crate::verdict::{OpCounts, Results, Verdict};
@@ -131,7 +132,7 @@ fn facts(contents: &Contents<'_>) -> Vec<(&'static str, String)> {
         facts.push(("Consistency", test.promise.clone()));
         facts.push(("Seed", test.seed.to_string()));
     }
-    facts.push(("Length", duration(contents.end_ns())));
+    facts.extend((contents.end_ns() > 0).then(|| ("Length", duration(contents.end_ns()))));
     if let Some(stopped) = contents.test.as_ref().and_then(|test| test.timings.stopped_early.as_ref()) {
         let value = format!("after {}: {}", duration(stopped.at_ns), stopped.reason);
         facts.push(("Stopped early", value));
@@ -157,7 +158,9 @@ fn figures(contents: &Contents<'_>, performance: Option<&Performance>) -> Vec<Fi
         let note = format!("{} valid, {broken} invalid{unknown}{rest}", held.saturating_sub(unchecked));
         figures.push(Figure { name: "checks", value: count(results.checks.len() as u64), note });
     }
-    if let Some(plan) = contents.plan.as_ref().filter(|plan| !plan.faults.is_empty()) {
+    // The faults of a bare history have no outcomes.
+    let has_outcomes = |plan: &&PlanFile| plan.faults.iter().any(|fault| fault.outcome.is_some());
+    if let Some(plan) = contents.plan.as_ref().filter(has_outcomes) {
         let (installed, made, kinds) = plan.took_effect();
         let note = if kinds.is_empty() { "none took effect".to_owned() } else { kinds.join(", ") };
         let value = format!("{installed} of {made}");

@@ -122,7 +122,7 @@ fn about_fault(fault: &FaultEntry, run_ns: u64) -> String {
 }
 
 pub(super) fn outcome_name(fault: &FaultEntry) -> &'static str {
-    fault.outcome.map_or("planned", FaultOutcome::name)
+    fault.outcome.map_or(if fault.actual.is_some() { "recorded" } else { "planned" }, FaultOutcome::name)
 }
 
 /// A bar from each heal until the system served again. Its label goes `after` it, up to the next heal.

@@ -8,16 +8,13 @@ use std::time::Duration;
 use jiff::Timestamp;
 use minijinja::{Value, context};
 
-use crate::files::contents::Contents;
-
-/// For the templates: `started_us`, and the functions `time(ns, digits)` and `date(ns)`. None if the run's beginning is unknown.
-pub(super) fn wall_clock(contents: &Contents<'_>) -> Option<Value> {
-    let started: Timestamp = contents.test.as_ref()?.timings.started.parse().ok()?;
-    Some(context! {
+/// For the templates: `started_us`, and the functions `time(ns, digits)` and `date(ns)`.
+pub(super) fn wall_clock(started: Timestamp) -> Value {
+    context! {
         started_us => started.as_microsecond(),
         time => Value::from_function(move |ns: u64, digits: u8| time(started, ns, digits)),
         date => Value::from_function(move |ns: u64| formatted(started, ns, "%Y-%m-%d")),
-    })
+    }
 }
 
 /// `03:04:05.678`, with `digits` decimals.

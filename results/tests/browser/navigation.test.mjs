@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { buildRun, eventually, isOnScreen, openReport, ready, scrollsSideways, shows, visibleParts } from "./support.mjs";
+import { buildPage, buildRun, eventually, isOnScreen, openReport, ready, scrollsSideways, shows, visibleParts } from "./support.mjs";
 
 const started = "2026-11-21T23:59:58.5Z";
 const faults = [{ fault: "partition", targets: ["n1"], from: 2000, to: 4000 }];
@@ -77,6 +77,52 @@ test("every finding has a link, which also selects it in the list", async t => {
   await showsOnly(page, "view-timeline");
   await page.click("#detail >> text=finding 50");
   await showsOnly(page, "view-findings finding-50");
+});
+
+test("the place in a finding, and the finding itself, survive a visit to the timeline", async t => {
+  const page = await openReport(t, violation, { fragment: "#finding-3", viewport: { width: 1024, height: 500 } });
+  const link = page.locator("#finding-3 .steps a").last(), place = () => page.evaluate(() => window.scrollY);
+  await link.scrollIntoViewIfNeeded();
+  const before = await place();
+  assert.ok(before > 200);
+  await link.click();
+  await showsOnly(page, "view-timeline");
+  await page.goBack();
+  await showsOnly(page, "view-findings finding-3");
+  await eventually(place, before);
+  await page.goForward();
+  await showsOnly(page, "view-timeline");
+  await page.click(".navigator a:text('Findings')");
+  await eventually(() => page.url(), /#finding-3$/);
+  const [callout, box] = await Promise.all([".picture-callout", ".picture .scroll"].map(part => page.locator(`#finding-3 ${part}`).boundingBox()));
+  assert.ok(callout.x + callout.width <= box.x + box.width, "a wide picture shows its contradiction");
+  await page.evaluate(() => { location.hash = "finding-99"; });
+  await shows(page, "#missing-finding:visible", "Finding 99 is not on this page.");
+});
+
+/** A stale read during a partition, with an event every 100 ms. */
+const bare = time => [
+  [0, "invoke", "write", 1], [0, "ok", "write", 1], ["nemesis", "info", "start-partition", null], [1, "invoke", "read", null],
+  [1, "ok", "read", null], ["nemesis", "info", "stop-partition", null], [1, "invoke", "read", null], [1, "ok", "read", 1],
+].map(([process, type, f, value], n) => ({ process, type, f, value, key: process === "nemesis" ? undefined : "a\nb", time: time(n * 1e8) }));
+
+test("a bare history has the faults of its nemesis, and times since 1970 are times of day", async t => {
+  const page = await openReport(t, buildPage(bare(ns => 2 ** 60 + Math.round(ns / 256) * 256)));
+  await shows(page, "#finding-1 .when", /^0\.000 s to 0\.400 s +2006-07-14 23:58:24\.606 /);
+  await shows(page, "#finding-1 .situation", "During partition.");
+  await shows(page, "#overview .bands span", "partition");
+  await page.click("#finding-1 [data-show-from]");
+  await shows(page, "#matches", "3 of 3 operations match");
+});
+
+test("a history without times shows none", async t => {
+  const page = await openReport(t, buildPage(bare(() => undefined)));
+  for (const tab of ["Findings", "Operations"]) {
+    await page.click(`.navigator a:text("${tab}")`);
+    await shows(page, ".navigator [aria-current]", tab);
+    assert.doesNotMatch(await page.locator("main").innerText(), /\b0(\.0+)? µ?s\b|per second/);
+  }
+  await shows(page, "#matches", "3 of 3 operations match");
 });
 
 test("the list is searched by anomaly and key", async t => {

@@ -94,6 +94,14 @@ export function buildRun({ operations, faults = [], leaders = [], logs = {}, opt
   return { file: join(directory, "index.html"), results: JSON.parse(results), indexes: invocations.map(event => event.index) };
 }
 
+/** The page of `growler check --page` for these events. */
+export function buildPage(events) {
+  const history = join(mkdtempSync(join(scratch, "history-")), "history.jsonl"), file = `${history}.html`;
+  writeFileSync(history, lines(events));
+  growler(["check", history, "--page", file], [0, 1]);
+  return { file };
+}
+
 /**
  * Opens a report for the test `t`, which then fails on any console error, page error, dialog or network request.
  * `options` are those of a Playwright context, and the `fragment` to open.

@@ -9,7 +9,9 @@ export function enableFindingList() {
   if (links.length < 2) return;
   const search = required("#finding-search", HTMLInputElement);
   search.hidden = false;
-  search.addEventListener("input", () => filterFindings(links, search.value));
+  /** @type {string[]|undefined} */
+  let texts;
+  search.addEventListener("input", () => filterFindings(links, texts ??= links.map(searchedText), search.value));
   document.addEventListener("keydown", event => {
     if (!isCurrentView("findings") || event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
     const isTyping = targetOf(event, "input") !== null;
@@ -25,21 +27,26 @@ export function enableFindingList() {
   });
 }
 
-/** Keeps the findings whose heading and explanation have all the words. @param {HTMLElement[]} links @param {string} text */
-function filterFindings(links, text) {
-  const words = text.toLowerCase().split(/\s+/).filter(word => word);
+/** The heading and explanation of a link's finding, in lower case. @param {HTMLElement} link */
+function searchedText(link) {
+  const finding = document.getElementById(link.getAttribute("href")?.slice(1) ?? "");
+  const parts = [...finding?.children ?? []].filter(part => part.matches("h3, .explanation, .reasons"));
+  return [link, ...parts].map(part => part.textContent).join(" ").toLowerCase();
+}
+
+/** Keeps the findings whose texts have all the words. @param {HTMLElement[]} links @param {string[]} texts @param {string} query */
+function filterFindings(links, texts, query) {
+  const words = query.toLowerCase().split(/\s+/).filter(word => word);
   let count = 0;
-  for (const link of links) {
-    const finding = required(link.getAttribute("href") ?? "", HTMLElement);
-    const about = [link, ...elements(":scope > :is(h3, .explanation, .reasons)", finding)].map(part => part.textContent).join(" ");
-    const isMatch = words.every(word => about.toLowerCase().includes(word));
-    if (link.parentElement) link.parentElement.hidden = !isMatch;
+  links.forEach((link, at) => {
+    const isMatch = words.every(word => texts[at].includes(word));
+    link.parentElement?.toggleAttribute("hidden", !isMatch);
     count += Number(isMatch);
-  }
+  });
+  required(".finding-list", HTMLElement).classList.toggle("searching", words.length > 0);
   for (const kind of elements(".kind")) kind.hidden = !kind.querySelector("li:not([hidden])");
   for (const fold of document.querySelectorAll(".kind details")) {
     fold.toggleAttribute("open", words.length > 0 || fold.querySelector("[aria-current]") !== null);
-    required("summary", HTMLElement, fold).hidden = words.length > 0;
   }
   setText(required("#finding-matches", HTMLElement), words.length ? `${formatCount(count)} of ${formatCount(links.length)} match` : "");
 }

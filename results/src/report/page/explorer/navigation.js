@@ -1,6 +1,6 @@
 // Shows one view and one finding at a time: those that the address names.
 
-import { elements, required } from "./dom.js";
+import { elements, required, setText, targetOf } from "./dom.js";
 
 /** Makes a view or a finding the current one of its kind. @param {Element} part */
 function makeCurrent(part) {
@@ -15,6 +15,20 @@ function makeCurrent(part) {
   // Scrolls only the menu: scrollIntoView would move the page too.
   const inner = link.getBoundingClientRect(), outer = menu.getBoundingClientRect();
   if (inner.top < outer.top || inner.bottom > outer.bottom) menu.scrollTop += inner.top - outer.top - outer.height / 2;
+  if (isView) return;
+  required("[data-view=view-findings]", HTMLElement).setAttribute("href", `#${part.id}`);
+  scrollToEvidence(part);
+}
+
+/** Scrolls a wide picture to its contradiction, and a long log to the finding's operations. @param {Element} finding */
+function scrollToEvidence(finding) {
+  for (const selector of [".picture-callout, .bar.picture-marked", ".cause-operation, .cause-fatal"]) {
+    const parts = [...finding.querySelectorAll(selector)], box = parts[0]?.closest(".scroll");
+    if (!box || box.scrollTop || box.scrollLeft) continue;
+    const outer = box.getBoundingClientRect(), inner = parts.map(part => part.getBoundingClientRect());
+    if (box.matches(".tall")) box.scrollTop = inner[0].top - outer.top - outer.height / 4;
+    else box.scrollLeft = Math.max(...inner.map(part => part.right)) - outer.right + 16;
+  }
 }
 
 /** Marks the current finding on the whole run. */
@@ -46,8 +60,26 @@ let firstPart;
 /** Shows the element that the address names, or else what the page opens on. */
 export function revealTarget() {
   firstPart ??= elements(".view.current article.current")[0] ?? required(".view.current", HTMLElement);
-  const target = document.getElementById(location.hash.slice(1));
-  if (target) goTo(target); else reveal(firstPart);
+  const id = location.hash.slice(1), target = document.getElementById(id), place = history.state?.scrollY;
+  if (target && place === undefined) goTo(target); else reveal(target ?? firstPart);
+  if (place !== undefined) window.scrollTo(0, place);
+  const note = document.getElementById("missing-finding"), isMissing = !target && /^finding-\d+$/.test(id);
+  if (!note) return;
+  setText(note, isMissing ? `Finding ${id.slice("finding-".length)} is not on this page.` : "");
+  note.hidden = !isMissing;
+  if (isMissing) reveal(note);
+}
+
+/** Keeps the place from which a link is followed, for Back. The browser would restore it before its view is shown again. */
+export function rememberPlaces() {
+  document.addEventListener("click", event => {
+    const link = targetOf(event, "a[href^='#'], [data-show-from]");
+    try {
+      if (link) history.replaceState(link.getAttribute("href") === location.hash ? null : { scrollY }, "");
+    } catch {
+      // A sandboxed frame may refuse.
+    }
+  }, { capture: true });
 }
 
 /** @param {string} name */

@@ -27,8 +27,10 @@ export class Tracks {
     const { step, room, moments } = rangeTicks(range, width);
     /** A label that is cut off would read as another time. @param {number} us */
     const fits = us => (range.to - us) / span * width > room - 8;
-    this.#axis.replaceChildren(...moments.filter(fits).map(us => {
-      const tick = create("span", "", create("span", "", formatTime(us, step)), " ", create("span", "", formatClock(us, Math.min(step, 1e5))));
+    const fitting = moments.filter(fits), ticks = fitting.length ? fitting : [Math.ceil(range.from)];
+    const resolution = fitting.length ? step : 1;
+    this.#axis.replaceChildren(...ticks.map(us => {
+      const tick = create("span", "", create("span", "", formatTime(us, resolution)), " ", create("span", "", formatClock(us, Math.min(resolution, 1e5))));
       tick.style.left = `${percent(us)}%`;
       return tick;
     }));
