@@ -192,10 +192,12 @@ fn a_reader_of_one_shard_misses_the_records_of_its_children() {
 #[test]
 fn a_filtered_scan_of_many_partition_keys_gets_an_empty_first_page() {
     let Some(project) = Project::new() else { return };
-    let options = ["--deviations", "short-page", "--set-up", "python3 programs.py create_by_hash"];
-    assert_eq!(causes(&project.test_program(&options, "scans_to_an_empty_page", 1)), ["short-page Scan"]);
-    let file = project.test_program(&options, "scans_to_the_end", 0);
-    assert_eq!(file["coverage"][0]["passed"], 3, "{file:#}");
+    for set_up in ["python3 programs.py create_by_hash", "python3 programs.py create_by_binary_hash"] {
+        let options = ["--deviations", "short-page", "--set-up", set_up];
+        assert_eq!(causes(&project.test_program(&options, "scans_to_an_empty_page", 1)), ["short-page Scan"]);
+        let file = project.test_program(&options, "scans_to_the_end", 0);
+        assert_eq!(file["coverage"][0]["passed"], 3, "{file:#}");
+    }
 }
 
 #[test]

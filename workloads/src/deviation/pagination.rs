@@ -107,7 +107,12 @@ impl Cursors {
     fn invent(&self, request: &ApiRequest, table: &Table, first: &Value) -> Option<Value> {
         let name = table.keys.last().filter(|_| is_scan(request))?;
         let mut cursor = first.clone();
-        cursor[name] = preceding(&first[name], true, FAR)?;
+        // Its order does not matter, only that no item has it.
+        cursor[name] = preceding(&first[name], true, FAR).unwrap_or_else(|| match &first[name] {
+            key if key.get("B").is_some() => json!({"B": "Z3Jvd2xlci1jdXJzb3ItMA=="}),
+            key if key.get("N").is_some() => json!({"N": (i64::MAX - FAR).to_string()}),
+            _ => json!({"S": format!("~{FAR}")}),
+        });
         let mut pages = self.0.lock();
         pages.truncate(CURSORS_MAX);
         pages.push_front(page_after(request, &cursor));

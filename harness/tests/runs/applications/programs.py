@@ -181,13 +181,17 @@ def follows_one_shard():
     assert len(call("GetRecords", ShardIterator=iterator)["Records"]) == 1, "the record is in another shard"
 
 
-def create_by_hash():
+def create_by_hash(kind="S"):
     """A table without a sort key, and with so many items that no key before the first is easy to guess."""
     call("CreateTable", TableName="users", KeySchema=[{"AttributeName": "pk", "KeyType": "HASH"}],
-         AttributeDefinitions=[{"AttributeName": "pk", "AttributeType": "S"}], BillingMode="PAY_PER_REQUEST")
+         AttributeDefinitions=[{"AttributeName": "pk", "AttributeType": kind}], BillingMode="PAY_PER_REQUEST")
     for first in range(0, 500, 25):
-        puts = [{"PutRequest": {"Item": {"pk": {"S": f"u{n}"}}}} for n in range(first, first + 25)]
+        puts = [{"PutRequest": {"Item": {"pk": {kind: f"u{n:03}"}}}} for n in range(first, first + 25)]
         call("BatchWriteItem", RequestItems={"users": puts})
+
+
+def create_by_binary_hash():
+    create_by_hash("B")
 
 
 def scans_to_the_end(stops_at_an_empty_page=False):
