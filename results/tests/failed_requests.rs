@@ -126,11 +126,15 @@ fn faults_and_a_requested_capacity_explain_failures() {
 
 #[test]
 fn a_corruption_explains_all_later_failures_of_its_node() {
-    let verdict = |fault: &str, node: &str| {
+    let verdict = |fault: &str, node: &str, error: &str| {
         let plan = json!({"faults": [{"fault": fault, "targets": [node], "actual": [0, MS], "outcome": "installed"}]});
         let run = Run { plan: serde_json::from_value(plan).unwrap(), ..Run::default() };
-        run.with(150, &json!("connection-refused")).verdict
+        run.with(150, &json!(error)).verdict
     };
-    assert_eq!(verdict("corrupt", "n1"), Verdict::Pass);
-    assert_eq!([verdict("corrupt", "n2"), verdict("kill", "n1")], [Verdict::Vacuous; 2]);
+    assert_eq!(verdict("corrupt", "n1", "timeout"), Verdict::Pass);
+    for (fault, node, error) in
+        [("corrupt", "n2", "timeout"), ("kill", "n1", "timeout"), ("corrupt", "n1", "client-exited")]
+    {
+        assert_eq!(verdict(fault, node, error), Verdict::Vacuous, "{fault} {node} {error}");
+    }
 }

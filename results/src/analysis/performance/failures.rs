@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::requests::{Load, Origin, Request, is_request};
 use crate::analysis::availability::is_available;
 use crate::files::test_file::TestFile;
-use crate::plan::PlanFile;
+use crate::plan::{FaultOutcome, PlanFile};
 use crate::text::words::clipped;
 use crate::verdict::{FailedRequests, RunEnd, THROTTLING};
 
@@ -29,7 +29,7 @@ pub(crate) fn failed_requests(
     if !end.coverage.faults.is_empty() && plan.is_none() {
         return None;
     }
-    let operations = &*without_corrupted_nodes(operations, plan);
+    let operations = &*without_failures_of_corrupted_nodes(operations, plan);
     let load = Load::of(operations, Some(test), plan)?;
     // A fault explains everything after a recovery that failed.
     let unrecovered = load.recoveries.iter().filter(|heal| heal.missed()).map(|heal| heal.healed_ns).min();
@@ -62,19 +62,20 @@ pub(crate) fn failed_requests(
             *errors.entry(cause(op)).or_default() += 1;
         }
     }
-    // A client's own errors begin with `client:`, and `client-busy` means that all clients waited for the system.
-    let is_breach = |error: &str| error.starts_with("client-") && error != "client-busy";
     let protocol_errors = errors.iter().filter(|(error, _)| is_breach(error)).map(|(_, n)| n).sum();
     let (error, with_error) = errors.into_iter().min_by_key(|&(_, count)| Reverse(count))?;
     Some(FailedRequests { requests, failed, error: clipped(error), with_error, protocol_errors })
 }
 
-/// A corrupted node may refuse to serve for the rest of the run, so that fault explains whatever is sent to it from then on.
-fn without_corrupted_nodes<'o, 'h>(
+/// A corrupted node may refuse to serve for the rest of the run, so that fault explains its failures from then on.
+fn without_failures_of_corrupted_nodes<'o, 'h>(
     operations: &'o [Operation<'h>],
     plan: Option<&PlanFile>,
 ) -> Cow<'o, [Operation<'h>]> {
-    let faults = plan.iter().flat_map(|plan| &plan.faults).filter(|fault| fault.fault == "corrupt");
+    let faults = plan
+        .iter()
+        .flat_map(|plan| &plan.faults)
+        .filter(|fault| fault.fault == "corrupt" && fault.outcome == Some(FaultOutcome::Installed));
     let corruptions: Vec<_> =
         faults.filter_map(|fault| Some((fault.window(u64::MAX)?.0, &fault.targets))).collect();
     if corruptions.is_empty() {
@@ -82,9 +83,16 @@ fn without_corrupted_nodes<'o, 'h>(
     }
     let is_explained = |op: &Operation<'_>| {
         let mut earlier = corruptions.iter().filter(|(since, _)| *since <= op.start_ns());
-        earlier.any(|(_, nodes)| nodes.iter().any(|node| op.node() == Some(node)))
+        !is_available(op)
+            && !is_breach(cause(op))
+            && earlier.any(|(_, nodes)| nodes.iter().any(|node| op.node() == Some(node)))
     };
     operations.iter().filter(|op| !is_explained(op)).copied().collect()
+}
+
+/// A client's own errors begin with `client:`, and `client-busy` means that all clients waited for the system.
+fn is_breach(error: &str) -> bool {
+    error.starts_with("client-") && error != "client-busy"
 }
 
 /// The error's name, or for a throttled transaction its reason: conflicts are cancelled under the same name.
