@@ -103,14 +103,15 @@ pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path)
     };
     let origin = |shifted: &bare_history::Shifted| {
         format!(
-            "times count from the first event, at {}; sentences of the checks keep the history's own",
+            "times count from the first event, at {}; the checks' sentences and tables keep the history's own",
             seconds(shifted.origin_ns)
         )
     };
+    let (plan, about_faults) = bare_history::faults(events);
     let contents = Contents {
         results: Some(results.clone()),
-        plan: bare_history::faults(events),
-        notes: shifted.iter().map(origin).collect(),
+        plan,
+        notes: shifted.iter().map(origin).chain(about_faults).collect(),
         events,
         operations,
         ..Contents::default()

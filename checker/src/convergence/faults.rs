@@ -56,11 +56,9 @@ impl Fault<'_> {
     }
 }
 
-/// The positions of each fault's first event and of its heal. One of an unknown kind that nothing heals ends at once.
-pub fn fault_periods(events: &[Event]) -> impl Iterator<Item = (usize, Option<usize>)> {
-    faults(events)
-        .into_iter()
-        .map(|fault| (fault.begun, fault.healed.or((!fault.is_known).then_some(fault.begun))))
+/// The positions of each fault's first event and of its heal, and whether growler would have recognised a heal.
+pub fn fault_periods(events: &[Event]) -> impl Iterator<Item = (usize, Option<usize>, bool)> {
+    faults(events).into_iter().map(|fault| (fault.begun, fault.healed, fault.is_known))
 }
 
 /// All faults, in the order in which they began.

@@ -41,7 +41,7 @@ pub(crate) struct Situation<'a> {
     /// By partition: those with overlapping claims first, then those whose leader changed.
     pub(crate) leadership: Vec<Leadership<'a>>,
     pub(crate) end_ns: u64,
-    has_plan: bool,
+    knows_all_faults: bool,
 }
 
 impl<'a> Situation<'a> {
@@ -66,8 +66,8 @@ impl<'a> Situation<'a> {
         // The last tenures end with the run, and a crash may be noticed later.
         let within = (from.min(end_ns), to.min(end_ns));
         let leadership = Leadership::during(&contents.leaders, &partitions, within);
-        let has_plan = contents.plan.is_some();
-        Some(Self { incident, span: (from, to), active, healed, leadership, end_ns, has_plan })
+        let knows_all_faults = contents.knows_all_faults();
+        Some(Self { incident, span: (from, to), active, healed, leadership, end_ns, knows_all_faults })
     }
 
     /// `During partition n3; n1 and n3 both claimed to lead p0`. Empty if neither faults nor leaders are known.
@@ -93,7 +93,7 @@ impl<'a> Situation<'a> {
             (true, true, Some((fault, ns))) if *ns <= RECENT_NS => {
                 format!("{} after {} ended", duration(*ns), title(fault))
             }
-            (true, true, _) if self.has_plan => "No fault was active".to_owned(),
+            (true, true, _) if self.knows_all_faults => "No fault was active".to_owned(),
             (true, true, _) => return None,
         })
     }

@@ -118,6 +118,11 @@ impl<'h> Contents<'h> {
         self.plan.iter().flat_map(|plan| &plan.faults)
     }
 
+    /// Whether a time without faults had none. The faults of a bare history, which have no outcomes, may be incomplete.
+    pub(crate) fn knows_all_faults(&self) -> bool {
+        self.plan.is_some() && self.faults().all(|fault| fault.actual.is_none() || fault.outcome.is_some())
+    }
+
     pub(crate) fn phases(&self) -> &[Phase] {
         self.test.as_ref().map_or(&[], |test| &test.timings.phases)
     }

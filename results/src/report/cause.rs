@@ -28,7 +28,7 @@ const SENTENCE_CHARS_MAX: usize = 240;
 #[derive(Debug, Serialize)]
 pub(super) struct Cause {
     when: String,
-    has_plan: bool,
+    knows_all_faults: bool,
     active: Vec<String>,
     healed: Vec<String>,
     /// The crashes up to that time, which explain why a node logged nothing.
@@ -59,7 +59,7 @@ pub(super) fn cause(contents: &Contents<'_>, situation: &Situation<'_>) -> Cause
     let crash = |crash: &&Crash| format!("{} at {}", visible(&clipped(&crash.node)), seconds(crash.at_ns));
     Cause {
         when: if from == to { seconds(from) } else { format!("{} to {}", seconds(from), seconds(to)) },
-        has_plan: contents.plan.is_some(),
+        knows_all_faults: contents.knows_all_faults(),
         active: listed(situation.active.iter().map(|fault| sentence(fault))),
         healed: listed(situation.healed.iter().map(healed)),
         crashes: listed(crashes.iter().map(crash)),

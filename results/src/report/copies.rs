@@ -50,7 +50,8 @@ pub(super) fn sections(contents: &Contents<'_>, axis: Axis) -> Vec<Section> {
     let conflicts = CONFLICTS
         .iter()
         .filter_map(|&(name, id, title)| Some(conflicts(stat(global_table::NAME, name)?, id, title)));
-    let lag = stat(global_table::NAME, "lag").map(|pairs| lag(pairs, axis));
+    let start_ns = || contents.events.iter().map(|event| event.time).min().unwrap_or(0);
+    let lag = stat(global_table::NAME, "lag").map(|pairs| lag(pairs, start_ns(), axis));
     lag.into_iter().chain(conflicts).chain(stat(restore::NAME, "restores").map(restores)).collect()
 }
 
@@ -66,7 +67,7 @@ fn number(value: &Value, write: fn(u64) -> String) -> String {
     value.as_u64().map_or_else(|| "–".to_owned(), write)
 }
 
-fn lag(pairs: &Value, axis: Axis) -> Section {
+fn lag(pairs: &Value, start_ns: u64, axis: Axis) -> Section {
     let row = |pair: &Value| {
         let (least, most) = (&pair["at_least_ns"], &pair["at_most_ns"]);
         let points = [least, most]
@@ -84,14 +85,14 @@ fn lag(pairs: &Value, axis: Axis) -> Section {
         about: "From a put's acknowledgement until another region has it. Reads only sample a region, so the lag lies between \
                 the last read there that missed the put and the first that showed it. Puts that no read there showed are left out."
             .to_owned(),
-        charts: lag_charts(pairs, axis),
+        charts: lag_charts(pairs, start_ns, axis),
         columns: &["from", "to", "puts", "missed until: median", "p99", "max", "shown by: median", "p99", "max"],
         rows: rows(pairs, row),
     }
 }
 
-/// For each pair of regions, the longest lag in each period. The charts share one scale.
-fn lag_charts(pairs: &Value, axis: Axis) -> Vec<Chart> {
+/// For each pair of regions, the longest lag in each period from the first event, at `start_ns`. The charts share one scale.
+fn lag_charts(pairs: &Value, start_ns: u64, axis: Axis) -> Vec<Chart> {
     const BOUNDS: [(&str, &str); 2] = [("shown by", "at_most_ns"), ("missed until", "at_least_ns")];
     // A lower bound is 0 if no read missed the put, and the scale need not reach down to that.
     const FLOOR_NS: u64 = 1_000_000;
@@ -106,7 +107,12 @@ fn lag_charts(pairs: &Value, axis: Axis) -> Vec<Chart> {
         let period_ns = pair["over_time"]["period_ns"].as_u64()?;
         let curve = |(name, bound)| {
             let heights = lags(pair, bound).map(|lag| Some(scale.height(lag?)));
-            Curve::line(name, axis, |slot| period_ns.saturating_mul(slot as u64), heights)
+            Curve::line(
+                name,
+                axis,
+                |slot| period_ns.saturating_mul(slot as u64).saturating_add(start_ns),
+                heights,
+            )
         };
         let title = format!("{}\n→ {}", text(&pair["from"]), text(&pair["to"]));
         let mut ticks = scale.ticks();

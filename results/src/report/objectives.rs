@@ -43,7 +43,10 @@ fn chart(evaluation: &Evaluation, periods: &Periods, axis: Axis) -> Option<Chart
                 format!("periods of {}", duration((whole.end - whole.start) / periods.len() as u64)),
             )
         };
-    let scale = Scale::of(figure.metric, values.iter().flatten().copied().chain([objective.limit()]));
+    let scale = Scale::of(
+        figure.metric,
+        &Vec::from_iter(values.iter().flatten().copied().chain([objective.limit()])),
+    );
     let curve = |name, is_drawn: &dyn Fn(f64) -> bool| {
         let heights = values.iter().map(|value| value.filter(|value| is_drawn(*value)));
         Curve::line(name, axis, |slot| edges[slot], heights.map(|value| Some(scale.height(value?))))
@@ -68,10 +71,10 @@ enum Scale {
 }
 
 impl Scale {
-    fn of(metric: Metric, values: impl Iterator<Item = f64> + Clone) -> Self {
-        let finite = values.clone().filter(|value| value.is_finite());
+    fn of(metric: Metric, values: &[f64]) -> Self {
+        let finite = values.iter().copied().filter(|value| value.is_finite());
         if metric.unit() == Unit::Nanoseconds {
-            let has_infinity = values.clone().any(f64::is_infinite);
+            let has_infinity = values.iter().any(|value| value.is_infinite());
             let decades = LogScale::of(finite.map(|ns| ns as u64));
             return Self::Logarithmic {
                 decades: if has_infinity { decades.extended() } else { decades },

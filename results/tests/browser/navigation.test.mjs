@@ -117,10 +117,10 @@ test("a bare history has the faults of its nemesis, and times since 1970 are tim
 
 test("a history without times shows none", async t => {
   const page = await openReport(t, buildPage(bare(() => undefined)));
-  for (const tab of ["Findings", "Operations"]) {
+  for (const tab of ["Findings", "Operations", "Faults"]) {
     await page.click(`.navigator a:text("${tab}")`);
     await shows(page, ".navigator [aria-current]", tab);
-    assert.doesNotMatch(await page.locator("main").innerText(), /\b0(\.0+)? µ?s\b|per second/);
+    assert.doesNotMatch(await page.locator("main").innerText(), /\b0(\.0+)? µ?s\b|per second|During/);
   }
   await shows(page, "#matches", "3 of 3 operations match");
 });

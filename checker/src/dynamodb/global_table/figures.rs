@@ -36,6 +36,8 @@ pub(super) struct Figures<'h> {
     lag: BTreeMap<(&'h str, &'h str), Lag>,
     /// The first entry is for losses without a clock fault, and the second for those with one.
     losses: [Losses; 2],
+    /// The time of the first event, where the periods begin.
+    start_ns: u64,
     period_ns: u64,
 }
 
@@ -43,9 +45,10 @@ impl<'h> Figures<'h> {
     pub(super) fn new(history: &History<'h>) -> Self {
         let clocks = faults(history.events()).into_iter().filter(|fault| !fault.keeps_from_answering());
         let skewed = clocks.map(|fault| (fault.begun, fault.healed.unwrap_or(usize::MAX))).collect();
-        let end_ns = history.events().iter().map(|event| event.time).max().unwrap_or(0);
-        let period_ns = end_ns / PERIODS as u64 + 1;
-        Self { skewed, lag: BTreeMap::new(), losses: Default::default(), period_ns }
+        let times = || history.events().iter().map(|event| event.time);
+        let (start_ns, end_ns) = times().min().zip(times().max()).unwrap_or_default();
+        let period_ns = (end_ns - start_ns) / PERIODS as u64 + 1;
+        Self { skewed, lag: BTreeMap::new(), losses: Default::default(), start_ns, period_ns }
     }
 
     /// Measures a key without violations.
@@ -99,7 +102,7 @@ impl<'h> Figures<'h> {
     pub(super) fn record(self, findings: &mut Findings) {
         let lag = self.lag.into_iter().map(|((from, to), lag)| {
             let bounds = [&lag.at_least, &lag.at_most];
-            let [at_least, at_most] = bounds.map(|puts| longest_by_period(puts, self.period_ns));
+            let [at_least, at_most] = bounds.map(|puts| longest_by_period(puts, self.start_ns, self.period_ns));
             let over_time = json!({"period_ns": self.period_ns, "at_least_ns": at_least, "at_most_ns": at_most});
             let [at_least, at_most] = bounds.map(|puts| distribution(puts.iter().map(|put| put.1).collect()));
             json!({"from": from, "to": to, "at_least_ns": at_least, "at_most_ns": at_most, "over_time": over_time})
@@ -115,11 +118,12 @@ impl<'h> Figures<'h> {
     }
 }
 
-fn longest_by_period(puts: &[(u64, u64)], period_ns: u64) -> Vec<Option<u64>> {
+fn longest_by_period(puts: &[(u64, u64)], start_ns: u64, period_ns: u64) -> Vec<Option<u64>> {
     let mut longest = vec![None; PERIODS];
     for &(acknowledged, lag) in puts {
-        let slot = &mut longest[(acknowledged / period_ns) as usize];
-        *slot = Some(lag).max(*slot);
+        let period =
+            usize::try_from(acknowledged.saturating_sub(start_ns) / period_ns).unwrap_or(PERIODS - 1);
+        longest[period] = longest[period].max(Some(lag));
     }
     longest
 }

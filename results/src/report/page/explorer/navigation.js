@@ -62,7 +62,10 @@ export function revealTarget() {
   firstPart ??= elements(".view.current article.current")[0] ?? required(".view.current", HTMLElement);
   const id = location.hash.slice(1), target = document.getElementById(id), place = history.state?.scrollY;
   if (target && place === undefined) goTo(target); else reveal(target ?? firstPart);
-  if (place !== undefined) window.scrollTo(0, place);
+  if (place !== undefined) {
+    window.scrollTo(0, place);
+    history.replaceState(null, "");
+  }
   const note = document.getElementById("missing-finding"), isMissing = !target && /^finding-\d+$/.test(id);
   if (!note) return;
   setText(note, isMissing ? `Finding ${id.slice("finding-".length)} is not on this page.` : "");
