@@ -91,7 +91,8 @@ fn costly_to_verify(to: &mut dyn Write) -> std::io::Result<()> {
 
 #[test]
 fn a_violation_stands_when_its_verifier_runs_out_of_memory() {
-    let (code, results) = check("", "--memory-limit 100MB", costly_to_verify);
+    // The check needs about 90 MB, and the verifier about 300.
+    let (code, results) = check("", "--memory-limit 170MB", costly_to_verify);
     assert_eq!(code, 1, "{results}");
     let notes = results["notes"].to_string();
     assert!(notes.contains("not confirmed") && notes.contains("out of memory"), "{results}");
