@@ -137,9 +137,10 @@ fn render(
     let availability = availability(operations, &disturbed, axis.run_ns);
     let measured = crate::analysis::performance::shown(contents);
 
-    let anomalies: Vec<_> = findings::numbered(contents).map(|(_, anomaly)| anomaly).collect();
+    let (listed, unlisted) = findings::numbered(contents);
+    let anomalies: Vec<_> = listed.iter().map(|(_, anomaly)| *anomaly).collect();
     let (data, shown) = timeline::data(operations, &anomalies, &series, axis.run_ns);
-    let findings = findings::findings(contents, folder, axis);
+    let findings = findings::findings(contents, &listed, unlisted, folder, axis);
     let convergence = convergence::section(contents);
     let needs_style = convergence.is_some() || findings.show_replicas();
     let style = [
@@ -168,7 +169,7 @@ fn render(
         tracks => tracks::tracks(contents, &findings, &series, &availability, axis),
         findings => Serde(findings),
         wall_clock => started.map(wall_clock::wall_clock),
-        has_times => contents.end_ns() > 0,
+        has_times => contents.has_times(),
         is_run => contents.test.is_some(),
         tables => tables::tables(contents, &availability),
         node_logs => Serde(cause::node_logs(contents)),

@@ -37,12 +37,9 @@ pub fn measure(
     plan: Option<&PlanFile>,
 ) -> Option<Performance> {
     let load = Load::of(operations, test, plan)?;
-    let mut performance = measure::period(&load, load.period.clone());
-    if let Some(tables) = test.and_then(|test| test.neighbours.as_ref()) {
-        neighbours::add_noise(&mut performance, &load, tables, &load.period);
-        if let Some(plan) = plan {
-            neighbours::add_survivor(&mut performance, operations, &load, tables, plan);
-        }
+    let mut performance = with_noise(&load, test, &load.period);
+    if let Some((tables, plan)) = test.and_then(|test| test.neighbours.as_ref()).zip(plan) {
+        neighbours::add_survivor(&mut performance, operations, &load, tables, plan);
     }
     Some(performance)
 }
@@ -76,14 +73,16 @@ pub fn slices(run: &RunFolder, count: usize) -> Result<Vec<Performance>, ReportE
 pub(crate) fn over_time(contents: &Contents<'_>, count: usize) -> Vec<(Range<u64>, Performance)> {
     let test = contents.test.as_ref();
     let Some(load) = Load::of(contents.operations, test, contents.plan.as_ref()) else { return Vec::new() };
-    let measured = |period: Range<u64>| {
-        let mut performance = measure::period(&load, period.clone());
-        if let Some(tables) = test.and_then(|test| test.neighbours.as_ref()) {
-            neighbours::add_noise(&mut performance, &load, tables, &period);
-        }
-        (period, performance)
-    };
-    periods(&load, count).map(measured).collect()
+    periods(&load, count).map(|period| (period.clone(), with_noise(&load, test, &period))).collect()
+}
+
+/// The figures of a period, with those of a noisy neighbour if the run had one.
+fn with_noise(load: &Load<'_>, test: Option<&TestFile>, period: &Range<u64>) -> Performance {
+    let mut performance = measure::period(load, period.clone());
+    if let Some(tables) = test.and_then(|test| test.neighbours.as_ref()) {
+        neighbours::add_noise(&mut performance, load, tables, period);
+    }
+    performance
 }
 
 fn periods(load: &Load<'_>, count: usize) -> impl Iterator<Item = Range<u64>> {

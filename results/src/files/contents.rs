@@ -152,6 +152,11 @@ impl<'h> Contents<'h> {
         self.notes.iter().chain(noted).cloned().collect()
     }
 
+    /// A history without times has only zeros.
+    pub(crate) fn has_times(&self) -> bool {
+        self.end_ns() > 0
+    }
+
     /// The time of the last event or phase, ns since the run began.
     pub(crate) fn end_ns(&self) -> u64 {
         let history = *self.last_event_ns.get_or_init(|| self.events.iter().map(|e| e.time).max());

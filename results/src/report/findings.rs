@@ -130,7 +130,6 @@ struct StepRow {
     index: u64,
     /// Whether this is the page's first row for the operation, which gets its anchor.
     first: bool,
-    time: String,
     start_ns: u64,
     sentence: String,
     /// Why it is shown, if it is not part of the proof.
@@ -138,10 +137,12 @@ struct StepRow {
     outcome: &'static str,
 }
 
-/// The page's anomalies in the order of their numbers, with their checks' names. Those of one name that name no operations count
-/// as one.
-pub(super) fn numbered<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
-    contents.results.iter().flat_map(Results::numbered).take(LISTED_MAX)
+/// The page's anomalies in the order of their numbers, with their checks' names, and how many more there are. Those of one name
+/// that name no operations count as one.
+pub(super) fn numbered<'c>(contents: &'c Contents<'_>) -> (Vec<(&'c str, &'c Anomaly)>, usize) {
+    let mut all = contents.results.iter().flat_map(Results::numbered);
+    let listed = all.by_ref().take(LISTED_MAX).collect();
+    (listed, all.count())
 }
 
 /// All anomalies, in display order.
@@ -149,9 +150,15 @@ pub(super) fn anomalies<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = 
     contents.results.iter().flat_map(|results| results.all_worth_telling())
 }
 
-pub(super) fn findings(contents: &Contents<'_>, folder: &str, axis: Axis) -> Findings {
+pub(super) fn findings(
+    contents: &Contents<'_>,
+    listed: &[(&str, &Anomaly)],
+    unlisted: usize,
+    folder: &str,
+    axis: Axis,
+) -> Findings {
     let mut seen = BTreeSet::new();
-    let all = numbered(contents).zip(1..).map(|((check, anomaly), number)| {
+    let all = listed.iter().zip(1..).map(|(&(check, anomaly), number)| {
         let mut finding = brief(contents, check, anomaly, number, axis);
         finding.command = exchanges::command(contents, folder, number);
         let subject = || Subject { check, anomaly, facts: contents.facts(check, anomaly), contents };
@@ -166,7 +173,6 @@ pub(super) fn findings(contents: &Contents<'_>, folder: &str, axis: Axis) -> Fin
         let (count, listed) = counts(contents, kind);
         Group { count, listed, told }
     };
-    let unlisted = contents.results.iter().flat_map(Results::numbered).skip(LISTED_MAX).count();
     Findings { groups: grouped(all).into_iter().map(group).collect(), detailed_max: DETAILED_MAX, unlisted }
 }
 
@@ -190,8 +196,7 @@ fn brief(contents: &Contents<'_>, check: &str, anomaly: &Anomaly, number: usize,
         kind: anomaly.kind.clone(),
         key: anomaly.key.as_ref().map(|key| visible(&key.to_string()).into_owned()),
         explanation: anomaly.explanation.clone(),
-        // A history without times has only zeros.
-        period: span.filter(|_| axis.run_ns > 1).map(|(from_ns, to_ns)| Period {
+        period: span.filter(|_| contents.has_times()).map(|(from_ns, to_ns)| Period {
             from_ns,
             to_ns,
             place: axis.interval(from_ns, to_ns),
@@ -254,7 +259,6 @@ fn step_row(story: &Story<'_>, step: &Step<'_>, seen: &mut BTreeSet<u64>) -> Ste
     StepRow {
         index,
         first: seen.insert(index),
-        time: step.time(),
         start_ns: step.op.start_ns(),
         sentence: step.sentence(),
         purpose: story.purpose(step),

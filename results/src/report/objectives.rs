@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::axis::{Axis, Tick};
-use super::charts::{Chart, Curve, LogScale, nice};
+use super::charts::{Chart, Curve, LogScale, linear_ticks_of, nice};
 use crate::analysis::objective::{Evaluation, Objective, Status};
 use crate::analysis::performance::{Metric, Performance, Unit, over_time};
 use crate::files::contents::Contents;
@@ -112,9 +112,7 @@ impl Scale {
                     _ if value == 0.0 => "0".to_owned(),
                     _ => unit.format(value),
                 };
-                let tick =
-                    |part: f64| Tick { at: part * 100.0, label: label(bottom + part * (top - bottom)) };
-                [0.0, 0.5, 1.0].map(tick).into()
+                linear_ticks_of(top - bottom, |above| label(bottom + above))
             }
         }
     }

@@ -132,7 +132,7 @@ fn facts(contents: &Contents<'_>) -> Vec<(&'static str, String)> {
         facts.push(("Consistency", test.promise.clone()));
         facts.push(("Seed", test.seed.to_string()));
     }
-    facts.extend((contents.end_ns() > 0).then(|| ("Length", duration(contents.end_ns()))));
+    facts.extend(contents.has_times().then(|| ("Length", duration(contents.end_ns()))));
     if let Some(stopped) = contents.test.as_ref().and_then(|test| test.timings.stopped_early.as_ref()) {
         let value = format!("after {}: {}", duration(stopped.at_ns), stopped.reason);
         facts.push(("Stopped early", value));

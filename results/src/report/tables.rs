@@ -117,7 +117,6 @@ fn recovery(recovery: &Recovery) -> Value {
     let slowest = recovery.per.iter().max_by_key(|part| part.acked_ns.unwrap_or(u64::MAX));
     let slowest = slowest.map(|part| format!("{} of {} through {}", part.asked, part.partition, part.node));
     context! {
-        healed => seconds(recovery.healed_ns),
         healed_ns => recovery.healed_ns,
         took => recovery.recovered_ns.map_or_else(|| "–".to_owned(), |ns| duration(after(ns))),
         allowed => duration(after(recovery.deadline_ns)),
