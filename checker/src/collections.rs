@@ -1,8 +1,9 @@
-//! Typed indexes, compact lists and a parallel map. A map of vectors is too slow for a million operations.
+//! Typed indexes, compact lists, a sort and a parallel map. A map of vectors is too slow for a million operations.
 
 pub(crate) mod counter_search;
 pub(crate) mod groups;
 pub(crate) mod ids;
+pub(crate) mod index_sort;
 pub(crate) mod parallel;
 pub(crate) mod rows;
 pub(crate) mod span;

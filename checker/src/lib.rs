@@ -59,6 +59,7 @@ pub mod internal {
         pub use crate::api::*;
         pub use crate::model::api::{FINAL_READS, outcome};
     }
+    pub use crate::collections::index_sort::IndexSort;
     pub use crate::convergence::faults::fault_periods;
     pub use crate::dynamodb::diagnosis::diagnose_findings;
     pub use crate::evaluation::{Finished, Plan, Progress};

@@ -11,6 +11,7 @@ use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::dynamodb::restore::{BACKUP, RESTORE, Request, Source};
 use growler_checker::history::{Event, INDEX_READ, Operation, Outcome, POLL, REPLICA_READ};
 use growler_checker::internal::CustomCall;
+use growler_checker::internal::IndexSort;
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
@@ -60,7 +61,7 @@ pub(crate) fn tell<'a>(
     let shown = steps.iter().filter(|step| step.proof).count().max(STEPS_MAX);
     let untold = steps.len().saturating_sub(shown);
     steps.truncate(shown);
-    steps.sort_by_key(|step| step.op.invocation.index);
+    steps.index_sort_by_key(|step| step.op.invocation.index);
     let from = steps.iter().map(|s| s.op.start_ns()).min()?;
     let to = steps.iter().map(|s| s.op.end_ns().unwrap_or(s.op.start_ns())).max()?;
     let faults = plan.into_iter().flat_map(|plan| &plan.faults);
@@ -312,7 +313,7 @@ impl Phrases {
             }
             Value::Object(balances) if total(value).is_some() => {
                 let mut balances: Vec<_> = balances.iter().collect();
-                balances.sort_by(|(a, _), (b, _)| counted_up(a).cmp(&counted_up(b)));
+                balances.index_sort_by(|(a, _), (b, _)| counted_up(a).cmp(&counted_up(b)));
                 balances
                     .into_iter()
                     .map(|(name, n)| format!("{name}\u{a0}{n}"))

@@ -13,6 +13,7 @@ use super::request::{Index, KeySchema, Search, Select, Syntax};
 use super::response::{Page, Read};
 use super::table::{Content, Table};
 use super::value::{AttributeValue, Item, canonical, sorted};
+use crate::collections::index_sort::IndexSort;
 
 /// Each round has at least as many Scans as the read has pages. If so many requests meet a stale replica with probability q,
 /// chance gives the pattern with probability (q (1 − q))^n ≤ 4^−n.
@@ -182,7 +183,7 @@ impl Expectation {
 
     fn check_order(&self, search: &Search, actual: &[Item]) -> Option<Difference> {
         let mut items: Vec<_> = self.returned().collect();
-        items.sort_by(|(a, _), (b, _)| {
+        items.index_sort_by(|(a, _), (b, _)| {
             let order = a.as_ref().zip(b.as_ref()).and_then(|(a, b)| a.compare(b)).unwrap_or(Ordering::Equal);
             if search.descending { order.reverse() } else { order }
         });

@@ -15,6 +15,7 @@ use super::request::{
     Call, Change, Get, Index, KeySchema, Projection, Request, Schema, Search, Syntax, Write,
 };
 use super::value::Item;
+use crate::collections::index_sort::IndexSort;
 
 type Body = Map<String, Value>;
 
@@ -199,7 +200,7 @@ fn create_table(schema: &Schema) -> Value {
         .flat_map(|index| index.key.attributes())
         .chain(schema.key.attributes())
         .collect();
-    keys.sort_by_key(|key| &key.name);
+    keys.index_sort_by_key(|key| &key.name);
     keys.dedup();
     let mut body = Body::new();
     insert(&mut body, "TableName", &schema.name);

@@ -47,6 +47,7 @@ use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::anomaly;
 use crate::collections::counter_search;
+use crate::collections::index_sort::IndexSort;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::{Basis, EventualFacts, Timestamp};
 use crate::history::History;
@@ -175,7 +176,7 @@ impl<'h> KeyAudit<'h> {
             }
         }
         for line in key.lines.values_mut() {
-            line.sort_by_key(|write| write.counter);
+            line.index_sort_by_key(|write| write.counter);
             for at in 1..line.len() {
                 line[at].best = line[at].best.max(line[at - 1].best);
             }

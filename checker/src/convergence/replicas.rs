@@ -56,6 +56,7 @@ use super::final_state::survivors::Survivors;
 use super::proof::{final_reads, finding, op, state};
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::anomaly::{DIVERGED, LOST_AGAINST_LWW, LOST_ELEMENT, LOST_WRITE, SIBLING_LOST};
+use crate::collections::index_sort::IndexSort;
 use crate::finding::facts::eventual::{EventualFacts, SetState};
 use crate::history::version_index::{Action, OpId, Rules, VersionIndex, covers};
 use crate::history::{History, Operation, Outcome, elements};
@@ -199,7 +200,7 @@ impl Audit<'_, '_> {
         let is_answer =
             |&&place: &&OpId| self.index.entry_at(place).is_ok() && self.index.operation(place).f() == f;
         let mut answers: Vec<OpId> = places.iter().filter(is_answer).copied().collect();
-        answers.sort_by_key(|&place| std::cmp::Reverse(self.index.entry_at(place).end));
+        answers.index_sort_by_key(|&place| std::cmp::Reverse(self.index.entry_at(place).end));
         let agreed = Contents::of(self.index, last);
         let same = |&&place: &&OpId| Contents::of(self.index, place).agrees_with(&agreed);
         let first = answers.iter().take_while(same).last().copied().unwrap_or(last);

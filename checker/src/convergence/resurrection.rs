@@ -42,6 +42,7 @@ use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::anomaly;
 use crate::collections::counter_search;
+use crate::collections::index_sort::IndexSort;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::{Basis, EventualFacts};
 use crate::history::version_index::{Action, ActorId, Dot, OpId, Order, Rules, VersionIndex, covers};
@@ -180,7 +181,7 @@ impl Audit<'_, '_> {
             }
         }
         for line in lines.values_mut() {
-            line.sort_by_key(|&(counter, _)| counter);
+            line.index_sort_by_key(|&(counter, _)| counter);
             for at in 1..line.len() {
                 let (before, rest) = line.split_at_mut(at);
                 replaced::join(&mut rest[0].1, &before[at - 1].1);

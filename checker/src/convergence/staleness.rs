@@ -38,6 +38,7 @@ use super::session_view::logs::Logs;
 use super::stats;
 use crate::anomaly;
 use crate::collections::ids::IdVec;
+use crate::collections::index_sort::IndexSort;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
 use crate::history::History;
@@ -233,7 +234,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         let Some(bound_ns) = self.max_ns else { return findings.report() };
         findings.stat("max_ns", bound_ns);
         findings.stat("too_stale", self.too_stale.len());
-        self.too_stale.sort_by_key(|&(behind, place)| (std::cmp::Reverse(behind.time_ns), place));
+        self.too_stale.index_sort_by_key(|&(behind, place)| (std::cmp::Reverse(behind.time_ns), place));
         let mut missed = Tally::default();
         self.too_stale.into_iter().for_each(|(behind, read)| missed.add(behind.write, (behind, read)));
         for ((ReadLag { versions, time_ns, write }, read), count) in missed.into_proofs() {

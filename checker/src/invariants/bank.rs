@@ -29,6 +29,7 @@ use final_total::Ending;
 use serde_json::Value;
 
 use crate::anomaly;
+use crate::collections::index_sort::IndexSort;
 use crate::finding::facts::bank::{Amount, BankFacts};
 use crate::finding::wording::shown;
 use crate::finding::{Finding, Op};
@@ -182,7 +183,7 @@ pub(crate) fn whole(read: &Operation<'_>) -> Option<Balances> {
 /// The first snapshot to complete whose balances are all integers.
 pub(crate) fn first_snapshot<'o, 'h>(all: &'o [Operation<'h>]) -> Option<(&'o Operation<'h>, Balances)> {
     let mut snapshots: Vec<_> = reads(all).filter(|read| is_snapshot(read)).collect();
-    snapshots.sort_by_key(|read| read.ret);
+    snapshots.index_sort_by_key(|read| read.ret);
     snapshots.into_iter().find_map(|read| Some((read, whole(read)?)))
 }
 
@@ -213,9 +214,9 @@ impl Check for Bank {
         }
         findings.stat("transfers", ledger.transfers.len());
         let mut report = findings.report();
-        report
-            .findings
-            .sort_by_key(|found| ![anomaly::MONEY_CREATED, anomaly::MONEY_LOST].contains(&found.name()));
+        report.findings.index_sort_by_key(|found| {
+            ![anomaly::MONEY_CREATED, anomaly::MONEY_LOST].contains(&found.name())
+        });
         report
     }
 
@@ -310,7 +311,7 @@ impl<'h> Ledger<'h> {
 
     fn audit_all(&self, operations: &[Operation<'_>]) -> Audit<'_, 'h> {
         let mut in_order: Vec<&Operation<'_>> = reads(operations).collect();
-        in_order.sort_by_key(|read| read.ret);
+        in_order.index_sort_by_key(|read| read.ret);
         let mut audit = Audit { ending: Ending::of(self, &in_order), ..self.audit() };
         for read in in_order {
             if let Err(reason) = audit.read(read) {

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::collections::index_sort::IndexSort;
 use crate::history::{Event, EventType, Operation};
 use crate::sensitivity::{
     AMID_WRITES, CONCURRENT, INDETERMINATE, NO_LATER_READ, Reason, Sampled, Sensitivity, SensitivityPlan,
@@ -85,7 +86,7 @@ pub(crate) fn copied<'o, 'h: 'o>(
         }
     }
 
-    events.sort_by_key(|(position, _)| *position);
+    events.index_sort_by_key(|(position, _)| *position);
     events.into_iter().map(|(_, event)| event).collect()
 }
 

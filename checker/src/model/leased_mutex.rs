@@ -27,6 +27,7 @@ use serde_json::Value;
 use super::descriptor::{ANY, Access, Descriptor, Function, Initial, Shape, Staleness, one};
 use crate::anomaly::STALE_FENCING_TOKEN;
 use crate::anomaly::dynamodb::LOCK_HELD_TWICE;
+use crate::collections::index_sort::IndexSort;
 use crate::convergence::faults::{Fault, faults};
 use crate::finding::Finding;
 use crate::finding::facts::grant::GrantFacts;
@@ -281,7 +282,7 @@ struct Greatest<'g, 'a, 'h>(Vec<(usize, &'g Grant<'a, 'h>)>);
 impl<'g, 'a, 'h> Greatest<'g, 'a, 'h> {
     fn by(grants: &'g [Grant<'a, 'h>], position: fn(&Grant<'a, 'h>) -> usize) -> Self {
         let mut records: Vec<_> = grants.iter().map(|grant| (position(grant), grant)).collect();
-        records.sort_by_key(|&(position, _)| position);
+        records.index_sort_by_key(|&(position, _)| position);
         records.dedup_by(|next, before| next.1.token <= before.1.token);
         Self(records)
     }

@@ -24,6 +24,7 @@ use smol_str::SmolStr;
 
 use super::sources::{Item, ObjectId};
 use crate::collections::ids::{Id, IdVec};
+use crate::collections::index_sort::IndexSort;
 use crate::history::{EventType, Moment, Name, OpId, Operation, Outcome, Timestamp, Version};
 
 /// A *mark*: the identifier of a version.
@@ -180,7 +181,7 @@ impl<'h> Versions<'h> {
         }
         let known = Known::new(&told, &writes, &claims, operations);
         let end = |claim: &VersionedRead<'h>| Moment::or_end(operations[claim.place.index()].ret);
-        claims.sort_by_key(end);
+        claims.index_sort_by_key(end);
         let mut seen = Seen::default();
         let judged = claims.into_iter().filter_map(|claim| {
             let marks = told[claim.place].marks()?;

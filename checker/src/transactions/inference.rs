@@ -16,6 +16,7 @@ use super::observations::ParsedHistory;
 use super::phenomena::{Phenomenon, Strength, Within};
 use super::subhistory::{Case, Decision, Subhistory};
 use super::versions::Versions;
+use crate::collections::index_sort::IndexSort;
 use crate::verdict::Budget;
 
 /// The levels that depend on the version order, each before those that it includes.
@@ -97,7 +98,7 @@ pub(crate) fn infer(
             |case: &Case| case.assumptions.iter().filter(|(earlier, later)| earlier > later).count();
         refutation
             .cases
-            .sort_by_key(|case| (anti_dependencies(case) == 0, inversions(case), case.steps.len()));
+            .index_sort_by_key(|case| (anti_dependencies(case) == 0, inversions(case), case.steps.len()));
     }
     inferred
 }

@@ -11,6 +11,7 @@ use super::versions::Versions;
 use super::versions::lists::Lists;
 use super::versions::registers::Registers;
 use crate::collections::groups::Groups;
+use crate::collections::index_sort::IndexSort;
 use crate::history::Outcome;
 
 /// The number of elements at the end of a list that are searched for a later append.
@@ -181,7 +182,7 @@ impl Tails {
         }
         let mut sorted: Vec<usize> =
             (0..elements.len()).filter(|&at| !elements[at].value.is_null()).collect();
-        sorted.sort_by_key(|&at| (elements[at].place, elements[at].first.ended));
+        sorted.index_sort_by_key(|&at| (elements[at].place, elements[at].first.ended));
         Self { elements, numbers, sorted }
     }
 

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
+use crate::collections::index_sort::IndexSort;
 use crate::finding::{Finding, Note, NoteKind, Op};
 use crate::history::Key;
 use crate::verdict::{Report, Validity};
@@ -144,7 +145,7 @@ impl Findings {
         };
         report
             .findings
-            .sort_by(|a, b| (a.anomaly.ops.last(), a.name()).cmp(&(b.anomaly.ops.last(), b.name())));
+            .index_sort_by(|a, b| (a.anomaly.ops.last(), a.name()).cmp(&(b.anomaly.ops.last(), b.name())));
         report
     }
 }

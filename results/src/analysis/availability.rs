@@ -16,6 +16,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use growler_checker::history::{Event, EventType, Key};
+use growler_checker::internal::IndexSort;
 use serde_json::Value;
 
 use crate::files::test_file::Timings;
@@ -42,7 +43,7 @@ impl Availability {
     pub(crate) fn in_order(&self) -> impl Iterator<Item = (&'static str, &String, &Part)> {
         [("node", &self.nodes), ("partition", &self.partitions)].into_iter().flat_map(|(kind, parts)| {
             let mut parts: Vec<_> = parts.iter().map(|(name, part)| (kind, name, part)).collect();
-            parts.sort_by_key(|&(_, name, _)| counted_up(name));
+            parts.index_sort_by_key(|&(_, name, _)| counted_up(name));
             parts
         })
     }

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
+use growler_checker::internal::IndexSort;
 use growler_checker::verdict::Anomaly;
 
 use crate::files::contents::Contents;
@@ -54,7 +55,7 @@ impl<'a> Situation<'a> {
         let before = |fault: &FaultEntry| from.checked_sub(fault.window(u64::MAX)?.1).filter(|ns| *ns > 0);
         let mut healed: Vec<_> =
             contents.faults().filter_map(|fault| Some((fault, before(fault)?))).collect();
-        healed.sort_by_key(|(_, ns)| *ns);
+        healed.index_sort_by_key(|(_, ns)| *ns);
         let active: Vec<_> = contents.faults().filter(|fault| fault.overlaps(from, to, u64::MAX)).collect();
         let recent = healed.partition_point(|(_, ns)| *ns <= RECENT_NS);
         healed.truncate(recent.max(usize::from(active.is_empty())));
@@ -179,7 +180,7 @@ impl<'a> Leadership<'a> {
             Self { partition, overlap: pair.map(|pair| (pair[0], pair[1])), tenures, span }
         };
         let mut all: Vec<_> = by_partition.into_iter().map(of).collect();
-        all.sort_by_key(|one| (one.overlap.is_none(), one.is_steady()));
+        all.index_sort_by_key(|one| (one.overlap.is_none(), one.is_steady()));
         all
     }
 

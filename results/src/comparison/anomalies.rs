@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use growler_checker::anomaly::SLO_MISSED;
+use growler_checker::internal::IndexSort;
 
 use super::file::{AnomalyChange, AnomalyStatus, GuaranteeChange, GuaranteeStatus};
 use super::input::{AnomalySummary, Row, Run};
@@ -33,7 +34,7 @@ pub(super) fn compare(a: Option<&Row>, b: Option<&Row>) -> Vec<AnomalyChange> {
         }
     };
     let mut changes: Vec<_> = names.into_iter().map(change).collect();
-    changes.sort_by_key(|change| (change.status, change.allowed));
+    changes.index_sort_by_key(|change| (change.status, change.allowed));
     changes
 }
 

@@ -6,6 +6,7 @@ use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use growler_checker::internal::IndexSort;
 use nix::libc::{O_NOFOLLOW, O_NONBLOCK};
 
 const ENTRIES_MAX: usize = 10_000;
@@ -23,7 +24,7 @@ pub(crate) fn open(directory: &Path, relative: impl AsRef<Path>) -> io::Result<F
 pub(crate) fn list(directory: &Path, relative: &str) -> io::Result<Vec<OsString>> {
     let entries = inside(directory, relative.as_ref())?.read_dir()?.take(ENTRIES_MAX);
     let mut names = entries.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
-    names.sort_by(|a, b| (a.len(), a).cmp(&(b.len(), b)));
+    names.index_sort_by(|a, b| (a.len(), a).cmp(&(b.len(), b)));
     Ok(names)
 }
 

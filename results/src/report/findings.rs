@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::internal::IndexSort;
 use growler_checker::verdict::{Anomaly, Dropped, Facet, Precedence};
 use serde::Serialize;
 use serde_json::Value;
@@ -55,7 +56,7 @@ impl Findings {
     pub(super) fn periods(&self) -> Vec<(usize, &str, Period)> {
         let timed = self.all().filter_map(|one| Some((one.number, one.kind.as_str(), one.period?)));
         let mut periods: Vec<_> = timed.collect();
-        periods.sort_by_key(|(number, ..)| *number);
+        periods.index_sort_by_key(|(number, ..)| *number);
         periods
     }
 }

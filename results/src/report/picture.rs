@@ -10,6 +10,7 @@ mod contradiction;
 use std::collections::BTreeMap;
 
 use growler_checker::finding::Facts;
+use growler_checker::internal::IndexSort;
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
@@ -313,7 +314,7 @@ fn marks(story: &Story<'_>, run_end_ns: u64) -> Vec<(Mark, u64)> {
             ordered.push((end.index, Mark::End(i), ns));
         }
     }
-    ordered.sort_by_key(|(index, _, _)| *index);
+    ordered.index_sort_by_key(|(index, _, _)| *index);
     let mut marks: Vec<_> = ordered.into_iter().map(|(_, mark, ns)| (mark, ns)).collect();
     for (i, fault) in story.faults.iter().enumerate() {
         let Some((from, to)) = fault.window(run_end_ns) else { continue };

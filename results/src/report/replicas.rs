@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::anomaly::DIVERGED;
 use growler_checker::finding::Facts;
 use growler_checker::history::{Event, Operation, Outcome};
+use growler_checker::internal::IndexSort;
 use growler_checker::internal::Op;
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
@@ -143,7 +144,7 @@ fn answers<'a>(anomaly: &Anomaly, final_reads: &[Op], of_key: &[Operation<'a>]) 
         last.into_values().filter(|op| !is_other(op)).copied().collect()
     };
     let asked = all.first()?.is_replica_read();
-    all.sort_by_key(|op| op.node().filter(|_| asked));
+    all.index_sort_by_key(|op| op.node().filter(|_| asked));
     Some(FinalReads { asked, all, others })
 }
 

@@ -1,5 +1,6 @@
 //! The run's sensitivity: a bar for each kind of mutation, and the reasons why some were not detected.
 
+use growler_checker::internal::IndexSort;
 use growler_checker::sensitivity::{Tally, reason};
 use minijinja::{Value, context};
 
@@ -15,7 +16,7 @@ pub(super) fn rows(contents: &Contents<'_>) -> Vec<Value> {
     };
     let row = |(kind, tally): (&str, &Tally)| {
         let mut rest: Vec<_> = tally.rest.iter().collect();
-        rest.sort_by_key(|&(name, &count)| (std::cmp::Reverse(count), name));
+        rest.index_sort_by_key(|&(name, &count)| (std::cmp::Reverse(count), name));
         let [detected, tried, positions] = [tally.refuted, tally.injected, tally.places].map(count);
         context! {
             kind => format!("{kind}{}", results.allowance(kind)),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::internal::IndexSort;
 use growler_checker::verdict::CheckResult;
 use minijinja::value::Serde;
 use minijinja::{Value, context};
@@ -135,7 +136,7 @@ fn matrix(recoveries: &[Recovery]) -> Option<Value> {
     let named = |of: fn(&PartRecovery) -> &String| {
         let names: BTreeSet<_> = parts().map(|(_, part)| of(part)).collect();
         let mut names: Vec<String> = names.into_iter().cloned().collect();
-        names.sort_by(|a, b| counted_up(a).cmp(&counted_up(b)));
+        names.index_sort_by(|a, b| counted_up(a).cmp(&counted_up(b)));
         names
     };
     let (nodes, partitions) = (named(|part| &part.node), named(|part| &part.partition));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::internal::IndexSort;
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 
@@ -32,7 +33,7 @@ pub(super) fn tracks(
 ) -> Value {
     let mut windows: Vec<_> =
         contents.faults().filter_map(|fault| Some((fault.window(axis.run_ns)?, fault))).collect();
-    windows.sort_by_key(|(window, _)| *window);
+    windows.index_sort_by_key(|(window, _)| *window);
     let outages = contents.test.iter().flat_map(|test| &test.outages);
     context! {
         ticks => Serde(axis.ticks()),

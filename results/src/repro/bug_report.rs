@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use growler_checker::anomaly::descriptor::Descriptor;
+use growler_checker::internal::IndexSort;
 use growler_checker::promise;
 use growler_checker::verdict::Anomaly;
 
@@ -208,7 +209,7 @@ impl BugReport<'_> {
             Err(reason) => return format!("None: {reason}."),
         };
         let mut ranked: Vec<_> = finding.exchanges.iter().enumerate().collect();
-        ranked.sort_by_key(|(_, exchange)| (!exchange.is_primary(), exchange.role));
+        ranked.index_sort_by_key(|(_, exchange)| (!exchange.is_primary(), exchange.role));
         let (mut shown, mut bytes) = (Vec::new(), 0);
         for (at, exchange) in ranked {
             if bytes <= EXCHANGE_BYTES_MAX {

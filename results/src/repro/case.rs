@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use growler_checker::anomaly::descriptor::{Descriptor, Script};
 use growler_checker::anomaly::dynamodb::{ITEM_NOT_CREATED, WRONG_CURSOR};
 use growler_checker::dynamodb::{global_table, restore};
+use growler_checker::internal::IndexSort;
 use growler_checker::verdict::Anomaly;
 use serde_json::{Value, json};
 
@@ -75,7 +76,7 @@ impl Case {
         let key = anomaly.key.as_ref().map(ToString::to_string);
         let mut requests: Vec<_> = finding.exchanges.iter().filter_map(Request::parse).collect();
         requests.retain(Request::is_about_items);
-        requests.sort_by_key(|request| request.exchange.sent_ns);
+        requests.index_sort_by_key(|request| request.exchange.sent_ns);
         let name = requests.iter().find_map(Request::table).ok_or(NO_REQUESTS)?.to_owned();
         // A script must touch no table but the one that it creates.
         requests.retain(|request| request.table() == Some(&name));
@@ -170,7 +171,7 @@ fn keep_one_item(requests: &mut Vec<Request<'_>>, key: Option<&str>) -> Result<(
 /// request. Reads become strongly consistent where they can, because an eventual read may return anything older.
 fn replayed<'a>(mut requests: Vec<Request<'a>>, table: &Value) -> Vec<(Request<'a>, [u64; 2])> {
     let mut merged: Vec<(Request<'a>, [u64; 2])> = Vec::new();
-    requests.sort_by_key(|request| (request.exchange.role, request.exchange.secondary));
+    requests.index_sort_by_key(|request| (request.exchange.role, request.exchange.secondary));
     for mut request in requests {
         if matches!(request.api(), "GetItem" | "Query" | "Scan") && !reads_global_index(&request, table) {
             request.params["ConsistentRead"] = true.into();
@@ -193,7 +194,7 @@ fn replayed<'a>(mut requests: Vec<Request<'a>>, table: &Value) -> Vec<(Request<'
         }
     }
     merged.truncate(REQUESTS_MAX);
-    merged.sort_by_key(|(_, span)| *span);
+    merged.index_sort_by_key(|(_, span)| *span);
     merged
 }
 

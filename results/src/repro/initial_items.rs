@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::internal::IndexSort;
 use serde_json::Value;
 
 use super::request::Request;
@@ -14,11 +15,11 @@ const ITEMS_MAX: usize = 48;
 /// The items to write first. `requests` are in the order in which they were sent.
 pub(super) fn estimate(requests: &[Request<'_>], table: &Value, finding_key: Option<&str>) -> Vec<Value> {
     let mut by_relevance: Vec<_> = requests.iter().collect();
-    by_relevance.sort_by_key(|request| (request.is_nearby(), request.exchange.secondary));
+    by_relevance.index_sort_by_key(|request| (request.is_nearby(), request.exchange.secondary));
     let images: Vec<_> = by_relevance.iter().flat_map(|request| images(request)).collect();
     let written = requests.iter().flat_map(Request::actions).map(|(key, _)| key);
     let mut keys: Vec<_> = written.chain(images.iter().map(|(key, _)| key.clone())).collect();
-    keys.sort_by_key(|key| !finding_key.is_some_and(|name| key.is(name)));
+    keys.index_sort_by_key(|key| !finding_key.is_some_and(|name| key.is(name)));
     let mut seen = BTreeSet::new();
     let has_sort_key = table["KeySchema"].get(1).is_some();
     keys.retain(|key| key.sk.is_some() == has_sort_key && seen.insert(key.clone()));
@@ -27,7 +28,7 @@ pub(super) fn estimate(requests: &[Request<'_>], table: &Value, finding_key: Opt
         before_writes(key, image, requests)
     };
     let mut items: Vec<_> = keys.iter().filter_map(item).filter(is_plain_item).take(ITEMS_MAX).collect();
-    items.sort_by_key(ItemKey::of);
+    items.index_sort_by_key(ItemKey::of);
     items
 }
 

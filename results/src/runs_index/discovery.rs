@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use growler_checker::internal::IndexSort;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
@@ -117,7 +118,7 @@ pub(super) fn search(root: &Path) -> Result<Found, RunError> {
             None => found.notes.push(format!("{} was not searched: it is a symbolic link", path.display())),
         }
     }
-    found.directories.sort_by(|a, b| a.0.cmp(&b.0));
+    found.directories.index_sort_by(|a, b| a.0.cmp(&b.0));
     found.notes.sort();
     Ok(found)
 }

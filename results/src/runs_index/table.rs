@@ -1,5 +1,7 @@
 //! The columns of the listing, shared by the terminal and the index page.
 
+use growler_checker::internal::IndexSort;
+
 use super::entry::{Entry, Kind, Status};
 use crate::text::visible::visible;
 use crate::text::words::{clip, count, duration};
@@ -67,7 +69,7 @@ fn verdict(entry: &Entry) -> String {
 /// The most frequent first.
 fn anomalies(entry: &Entry) -> String {
     let mut found: Vec<_> = entry.anomalies.iter().collect();
-    found.sort_by(|a, b| b.1.cmp(a.1));
+    found.index_sort_by(|a, b| b.1.cmp(a.1));
     joined(found.into_iter().map(|(kind, &times)| match times {
         1 => kind.clone(),
         _ => format!("{kind} ×{}", count(times)),

@@ -3,6 +3,8 @@
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
+use growler_checker::internal::IndexSort;
+
 use super::file::SuiteFile;
 use crate::files::run::{
     RunError, create_folder, folder_name, io_error, point_latest, read_json, replace_file,
@@ -57,7 +59,7 @@ impl SuiteFolder {
             paths.extend(listed);
         }
         paths.retain(|path| is_directory(path));
-        paths.sort_by(|one, other| one.file_name().cmp(&other.file_name()));
+        paths.index_sort_by(|one, other| one.file_name().cmp(&other.file_name()));
         Ok(paths.into_iter().rev().map(|path| Self { path }).collect())
     }
 

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::internal::IndexSort;
 use serde::Serialize;
 
 use super::figure::{Aggregate, Better, Figure, Unit};
@@ -173,7 +174,7 @@ fn axis<'a>(values: impl Iterator<Item = &'a String>) -> Vec<String> {
     let mut values = distinct(values);
     let number = |value: &String| value.parse::<f64>().ok();
     if values.iter().all(|value| number(value).is_some()) {
-        values.sort_by(|a, b| number(a).unwrap_or_default().total_cmp(&number(b).unwrap_or_default()));
+        values.index_sort_by(|a, b| number(a).unwrap_or_default().total_cmp(&number(b).unwrap_or_default()));
     }
     values
 }

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::finding::{Finding, Severity};
+use growler_checker::internal::IndexSort;
 use growler_checker::internal::Report;
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
@@ -51,7 +52,7 @@ pub(super) fn distinct<'f>(
 ) -> Vec<&'f Finding> {
     let mut all: Vec<_> = findings.enumerate().collect();
     // Of two that are the same, the one with more names is kept, and then the one that explains more.
-    all.sort_by_key(|(_, one)| Reverse((one.general_names.len(), one.count, one.anomaly.ops.len())));
+    all.index_sort_by_key(|(_, one)| Reverse((one.general_names.len(), one.count, one.anomaly.ops.len())));
     let mut kept: BTreeMap<_, Vec<(usize, &Finding)>> = BTreeMap::new();
     for (at, finding) in all {
         // An allowed or rejected finding must not replace a violation.
@@ -61,7 +62,7 @@ pub(super) fn distinct<'f>(
         }
     }
     let mut kept: Vec<_> = kept.into_values().flatten().collect();
-    kept.sort_by_key(|&(at, _)| at);
+    kept.index_sort_by_key(|&(at, _)| at);
     kept.into_iter().map(|(_, finding)| finding).collect()
 }
 
@@ -86,11 +87,11 @@ pub(super) fn ranked<'a, T>(
     let groups = grouped(found.map(|one| ((anomaly(&one).kind.as_str(), is_allowed(&one)), one)));
     let mut all = Vec::new();
     for ((name, allowed), mut group) in groups {
-        group.sort_by_key(|one| (anomaly(one).ops.len(), anomaly(one).context.len()));
+        group.index_sort_by_key(|one| (anomaly(one).ops.len(), anomaly(one).context.len()));
         let severity = Reverse(severity(name));
         all.extend(group.into_iter().enumerate().map(|(nth, one)| ((allowed, nth, severity), one)));
     }
-    all.sort_by_key(|(rank, _)| *rank);
+    all.index_sort_by_key(|(rank, _)| *rank);
     all.into_iter().map(|(_, one)| one).collect()
 }
 

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 
 use growler_checker::history::{Event, EventType, Process};
+use growler_checker::internal::IndexSort;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -77,7 +78,7 @@ impl FailureReason {
             };
             table.extend(wordings.into_iter().map(row));
         }
-        table.sort_by(|a, b| (&a.f, a.kind, b.count).cmp(&(&b.f, b.kind, a.count)));
+        table.index_sort_by(|a, b| (&a.f, a.kind, b.count).cmp(&(&b.f, b.kind, a.count)));
         table
     }
 

@@ -18,6 +18,7 @@ use super::path::{CausalOrder, Hop};
 use crate::collections::counter_search::upto;
 use crate::collections::groups::Groups;
 use crate::collections::ids::IdVec;
+use crate::collections::index_sort::IndexSort;
 use crate::convergence::session_view::observed_writes::ObservedWrites;
 use crate::history::version_index::{Action, Entry, KeyId, OpId, Order, VersionIndex};
 
@@ -46,7 +47,7 @@ pub(super) fn find(
         .into_iter()
         .filter_map(|component| shortest(pasts, &superseded, &component))
         .collect();
-    circles.sort_by_key(|circle| circle.iter().map(|&(_, place)| place).min());
+    circles.index_sort_by_key(|circle| circle.iter().map(|&(_, place)| place).min());
     circles
 }
 

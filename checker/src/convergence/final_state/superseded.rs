@@ -12,6 +12,7 @@ use std::collections::HashMap;
 use rustc_hash::FxHashMap;
 
 use crate::collections::counter_search::upto;
+use crate::collections::index_sort::IndexSort;
 use crate::history::version_index::{ActorId, Dot, OpId, Stamp, VersionIndex};
 
 /// The greatest timestamp that may have won over others.
@@ -67,7 +68,7 @@ impl<'h> CoveredStamps<'h> {
             }
         }
         for line in outdone.lines.values_mut() {
-            line.sort_by_key(|known| known.counter);
+            line.index_sort_by_key(|known| known.counter);
             for at in 1..line.len() {
                 let before = line[at - 1];
                 line[at].number = before.number + u64::from(before.counter != line[at].counter);

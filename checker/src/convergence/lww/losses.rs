@@ -12,6 +12,7 @@ use std::collections::HashMap;
 use rustc_hash::FxHashMap;
 
 use crate::collections::counter_search;
+use crate::collections::index_sort::IndexSort;
 use crate::collections::span::Span;
 use crate::convergence::final_state::replaced::{at_most, join};
 use crate::history::version_index::{ActorId, Dot, Moment, OpId, Stamp, VersionIndex};
@@ -81,7 +82,7 @@ impl<'b, 'h> Losses<'b, 'h> {
 
     /// Sorts a line, and computes the cumulative clock and greatest timestamp of each write.
     fn arrange(&mut self, mut line: Line<'h>) -> Line<'h> {
-        line.sort_by_key(|write| write.dot);
+        line.index_sort_by_key(|write| write.dot);
         let (mut seen, mut newest) = (Vec::new(), None);
         for write in &mut line {
             let saw: Vec<Dot> = saw(self.index, write).collect();

@@ -13,6 +13,7 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use super::access::{Access, OPEN};
+use crate::collections::index_sort::IndexSort;
 
 #[derive(Debug)]
 pub(super) struct OutOfSteps;
@@ -88,7 +89,7 @@ impl Search<'_, '_> {
             }
             let mut deletes = self.writes(&rest, true);
             // The last on the stack is tried first: an acknowledged delete, which has to be placed anyway.
-            deletes.sort_by_key(|&at| std::cmp::Reverse((self.accesses[at].ret, at)));
+            deletes.index_sort_by_key(|&at| std::cmp::Reverse((self.accesses[at].ret, at)));
             for delete in deletes {
                 let is_useful =
                     |left: &Rest| self.accesses[delete].ret != OPEN || left.len() + 1 < rest.len();
@@ -123,7 +124,7 @@ pub(super) fn contradiction<'h>(
             .collect()
     };
     let mut reads: Vec<_> = accesses.iter().filter(|access| !access.is_write).collect();
-    reads.sort_by_key(|read| read.ret);
+    reads.index_sort_by_key(|read| read.ret);
     let (mut low, mut high) = (0, reads.len() - 1);
     while low < high {
         let middle = low.midpoint(high);
@@ -135,7 +136,7 @@ pub(super) fn contradiction<'h>(
         !put.value.is_null() && kept.iter().any(|read| !read.is_write && read.value == put.value)
     };
     let mut candidates = kept.clone();
-    candidates.sort_by_key(|access| access.is_write);
+    candidates.index_sort_by_key(|access| access.is_write);
     for candidate in candidates.iter().filter(|candidate| candidate.call != culprit.call) {
         if candidate.is_write && is_read(&kept, candidate) {
             continue;

@@ -4,6 +4,7 @@ use super::access::Access;
 use super::order::{OutOfSteps, contradiction};
 use crate::anomaly::STALE_READ;
 use crate::anomaly::dynamodb::{REPLICATED_DELETE_UNDONE, REPLICATED_WRITE_LOST};
+use crate::collections::index_sort::IndexSort;
 use crate::finding::Finding;
 use crate::finding::facts::copies::CopyFacts;
 use crate::history::Key;
@@ -38,7 +39,7 @@ struct Reversal<'a, 'h> {
 
 impl<'a, 'h> Reversal<'a, 'h> {
     fn new(read: Access<'h>, mut proof: Vec<Access<'h>>, all: &'a [Access<'h>]) -> Self {
-        proof.sort_by_key(|access| access.call);
+        proof.index_sort_by_key(|access| access.call);
         let moves_on = |later: &&Access<'_>| {
             let is_other_read = !later.is_write && later.region == read.region && later.value != read.value;
             // Unlike a unique value, absence can recur.

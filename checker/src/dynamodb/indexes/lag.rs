@@ -1,6 +1,7 @@
 //! Projects eventually consistent index reads onto register reads, for the check that measures staleness.
 
 use super::entries::{IndexRead, is_successful};
+use crate::collections::index_sort::IndexSort;
 use crate::finding::Op;
 use crate::history::{Event, EventType, History, INDEX_READ, Process};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
@@ -74,7 +75,7 @@ fn project(history: &History<'_>) -> Option<(Vec<Event>, Vec<u64>)> {
             lines.extend([(operation.call, operation.index, start), (operation.ret?, operation.index, end)]);
         }
     }
-    lines.sort_by_key(|(position, ..)| *position);
+    lines.index_sort_by_key(|(position, ..)| *position);
     Some(
         lines
             .into_iter()

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use crate::collections::index_sort::IndexSort;
 use crate::history::Operation;
 use crate::invariants::bank::{Balances, Transfer};
 
@@ -52,7 +53,7 @@ impl<'h> Bounds<'h> {
     ) -> Self {
         let (mut accounts, mut result) = (accounts(initial, transfers), Self::default());
         let mut in_order = reads.to_vec();
-        in_order.sort_by_key(|read| read.ret);
+        in_order.index_sort_by_key(|read| read.ret);
         for read in in_order {
             for (name, balance) in read.result().and_then(Value::as_object).into_iter().flatten() {
                 let Some(balance) = balance.as_i64().filter(|_| counts(read, name)) else { continue };
@@ -86,7 +87,7 @@ fn accounts<'t>(initial: &Balances, transfers: &'t [Transfer<'_>]) -> BTreeMap<&
     }
     let mut acknowledged: Vec<_> =
         transfers.iter().filter_map(|transfer| Some((transfer.ended()?, transfer))).collect();
-    acknowledged.sort_by_key(|&(end, _)| end);
+    acknowledged.index_sort_by_key(|&(end, _)| end);
     for (end, transfer) in acknowledged {
         for (name, by) in sides(transfer) {
             accounts.entry(name).and_modify(|account| account.over.add(end, by));

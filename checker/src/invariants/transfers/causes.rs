@@ -9,6 +9,7 @@ use super::problem::Problem;
 use super::suspects::Suspect;
 use super::sweep::{Cause, End, Fault};
 use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, NONLINEARIZABLE, STALE_READ};
+use crate::collections::index_sort::IndexSort;
 use crate::finding::facts::bank::{Balance, BankFacts, Reading};
 use crate::finding::{Finding, Op};
 use crate::history::Operation;
@@ -114,7 +115,7 @@ impl<'a, 'h> Causes<'a, 'h> {
                 transfers.extend(until.map(|_| suspects[0].effect.reversed()));
             }
         }
-        transfers.sort_by_key(|transfer| transfer.operation.call);
+        transfers.index_sort_by_key(|transfer| transfer.operation.call);
         transfers
     }
 

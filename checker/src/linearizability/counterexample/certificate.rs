@@ -17,6 +17,7 @@
 use super::minimise::{Core, Minimiser};
 use super::weaken::Weakening;
 use crate::collections::ids::Id;
+use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
 use crate::linearizability::general::{Answer, END, Limits};
 use crate::linearizability::register::object::{Entry, Object};
@@ -70,7 +71,7 @@ pub(crate) fn find(
 fn reordered(entries: &[usize], round: usize) -> Vec<usize> {
     let mut order = entries.to_vec();
     // The sort is stable, so ties keep their order.
-    order.sort_by_key(|at| (at * (2 * round + 1)) % entries.len().max(1));
+    order.index_sort_by_key(|at| (at * (2 * round + 1)) % entries.len().max(1));
     order
 }
 
@@ -178,7 +179,7 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
     /// The shortest prefix of `entries`, by end time, that proves the violation.
     fn until_refuted(&mut self, mut entries: Vec<usize>) -> Vec<usize> {
         let end = |&entry: &usize| self.object.entries[entry].ret.unwrap_or(END);
-        entries.sort_by_key(end);
+        entries.index_sort_by_key(end);
         self.minimiser.until_refuted(&mut entries);
         // The proof depends on those that ended last, so they are removed last.
         entries.reverse();

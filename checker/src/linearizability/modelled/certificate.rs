@@ -5,6 +5,7 @@
 //! that.
 
 use super::super::general::Limits;
+use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
 use crate::linearizability::counterexample::minimise::{Core, Minimiser, Prove};
 
@@ -67,7 +68,7 @@ fn around(spans: &[(Moment, Moment)], at: Moment, search: &mut Minimiser<impl Pr
         count *= 2;
     }
     order.truncate(count.saturating_mul(NEIGHBOURHOOD));
-    order.sort_by_key(|&entry| spans[entry].1);
+    order.index_sort_by_key(|&entry| spans[entry].1);
     search.until_refuted(&mut order);
     order
 }
@@ -75,7 +76,7 @@ fn around(spans: &[(Moment, Moment)], at: Moment, search: &mut Minimiser<impl Pr
 /// All entries by distance from `at`. An entry that is open then has distance 0.
 fn nearest_first(spans: &[(Moment, Moment)], at: Moment) -> Vec<usize> {
     let mut order: Vec<usize> = (0..spans.len()).collect();
-    order.sort_by_key(|&entry| {
+    order.index_sort_by_key(|&entry| {
         let (call, ret) = spans[entry];
         if ret < at { at.since(ret) } else { call.since(at) }
     });

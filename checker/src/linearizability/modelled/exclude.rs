@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::super::general::{END, Job};
 use super::{Entry, Modelled, Object, Said, Vocabulary, Weak};
+use crate::collections::index_sort::IndexSort;
 use crate::history::{Event, EventType, Moment, Operation, Outcome, ValueKey};
 use crate::provenance::causes::{Cause, Exclusion};
 use crate::specification::register::Symbol;
@@ -108,7 +109,7 @@ fn apply<V: Vocabulary>(vocabulary: &V, object: &mut Object<'_, V::Op>, exclusio
     object.set_aside(|_, entry| whole.contains(&entry.op));
     if !again.is_empty() {
         object.entries.extend(again);
-        object.entries.sort_by_key(|entry| entry.op);
+        object.entries.index_sort_by_key(|entry| entry.op);
     }
 }
 

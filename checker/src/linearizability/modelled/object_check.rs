@@ -21,6 +21,7 @@ use super::explain::is_same_lock_fault;
 use super::listing::{Listing, Tally};
 use super::{Fault, Modelled, Object, Vocabulary, Weak, certificate, rollbacks};
 use crate::anomaly::PHANTOM_VALUE;
+use crate::collections::index_sort::IndexSort;
 use crate::finding::wording::named;
 use crate::finding::{Facts, Op};
 use crate::history::Moment;
@@ -125,7 +126,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         let mut causes: Vec<Cause<'_>> =
             origins.iter().filter_map(|cause| object.strong_part(cause)).collect();
         // Once a failure is excluded, its operation could explain an earlier phantom.
-        causes.sort_by_key(|cause| (cause.name != PHANTOM_VALUE, cause.name));
+        causes.index_sort_by_key(|cause| (cause.name != PHANTOM_VALUE, cause.name));
         match V::OBJECT_KIND {
             Some(Elements) => rollbacks::exclude_elements(&object.ops, &mut causes),
             Some(Text) => rollbacks::exclude_strings(&object.ops, &mut causes, |operations| {

@@ -7,6 +7,7 @@
 use rustc_hash::FxHashSet;
 
 use super::object::{Action, Entry, Object};
+use crate::collections::index_sort::IndexSort;
 use crate::verdict::{Dropped, Facet};
 
 /// What is left of an operation without one of its observations.
@@ -79,7 +80,7 @@ impl Object<'_> {
             }
             entries.extend(left.entries.iter().filter_map(|&entry| without(entry, facet)));
             // A failed write that is now indeterminate sorts before the operation's other entry, and so replaces it.
-            entries.sort_by_key(|entry| entry.op);
+            entries.index_sort_by_key(|entry| entry.op);
             entries.dedup_by_key(|entry| entry.op);
             left.entries = entries;
         }

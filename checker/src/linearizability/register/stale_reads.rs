@@ -7,6 +7,7 @@
 
 use super::object::{Action, Entry, Object};
 use super::problem::{Problem, as_recorded};
+use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
 use crate::linearizability::general::Job;
 use crate::specification::register::{ABSENT, RegisterOp};
@@ -48,6 +49,6 @@ fn relaxed(object: &Object<'_>, current: Option<&Entry>) -> Problem {
     }
     let reads = first.into_iter().zip(written).filter_map(|(read, written)| Some((read?, written)));
     jobs.extend(reads.map(|(read, written)| Job { call: read.call.min(written), ..as_recorded(read) }));
-    jobs.sort_by_key(|job| job.call);
+    jobs.index_sort_by_key(|job| job.call);
     Problem::new(jobs, object.values.len())
 }

@@ -14,6 +14,7 @@ use crate::api::{
     Aspect, Call, Causes, Database, Difference, Features, Item, Kind, Mismatch, Outcome, Recorded, Request,
     Search, Signature, Support, Text, Trial, Verdict,
 };
+use crate::collections::index_sort::IndexSort;
 use crate::finding::Finding;
 use crate::finding::facts::api::{ApiFacts, Counterexample, compare, headline};
 use crate::history::{History, Key, Operation, Process};
@@ -225,7 +226,7 @@ impl Replay {
     /// For each feature that only ever got server errors, its simplest request. One request may have several such features.
     fn failing(&mut self) -> Vec<(Case, u64)> {
         let mut failing: Vec<_> = self.support.failing().collect();
-        failing.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+        failing.index_sort_by_key(|(_, count)| std::cmp::Reverse(*count));
         let case = |(features, count): (Features, u64)| {
             let explained = self.failures.extract_if(.., |all, _| all.includes(features));
             let (_, case) = explained.min_by_key(|(all, _)| all.iter().count())?;
@@ -302,7 +303,7 @@ impl Replay {
 
 /// The simplest case of each cause, and the number of its cases.
 fn group(mut cases: Vec<Case>) -> Vec<(Case, u64)> {
-    cases.sort_by_key(|case| {
+    cases.index_sort_by_key(|case| {
         (!case.is_reproduced, case.features.iter().count(), case.counterexample.requests.len())
     });
     let (mut causes, mut groups) = (Causes::default(), Vec::<(Case, u64)>::new());

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::records::{Log, Poll, end};
+use crate::collections::index_sort::IndexSort;
 use crate::history::Outcome;
 
 /// The misses that are kept for each record. Two tell a loss from one wrong poll, and the limit keeps the work near-linear
@@ -38,7 +39,7 @@ impl<'l, 'h> Ends<'l, 'h> {
     pub(super) fn new(log: &'l Log<'h>) -> Self {
         let empty = log.polls.iter().filter(|poll| poll.records.is_empty() && poll.op.is_marked_final());
         let mut ends: Vec<_> = empty.filter_map(|poll| Some((poll.from?, poll))).collect();
-        ends.sort_by_key(|&(from, _)| from);
+        ends.index_sort_by_key(|&(from, _)| from);
         for at in 1..ends.len() {
             if ends[at - 1].1.op.call > ends[at].1.op.call {
                 ends[at].1 = ends[at - 1].1;

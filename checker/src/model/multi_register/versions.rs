@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use rustc_hash::{FxHashMap, FxHashSet};
 use smallvec::SmallVec;
 
+use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
 use crate::linearizability::general::{Answer, END, Exhausted, Job, Limits};
 use crate::specification::multi_register::{Txn, TxnStep};
@@ -126,7 +127,7 @@ impl Search {
             }
             placed.extend(must.then_some(txn));
         }
-        placed.sort_by_key(|txn| txn.call);
+        placed.index_sort_by_key(|txn| txn.call);
         let mut writers = vec![BTreeSet::new(); registers as usize];
         for (at, txn) in placed.iter().enumerate() {
             for &write in &txn.writes {

@@ -37,6 +37,7 @@
 mod repeats;
 
 use crate::anomaly;
+use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
 use crate::linearizability::general::{self, END};
 use crate::linearizability::modelled::{Fault, Unexplained};
@@ -110,7 +111,7 @@ impl<'j> Occupancy<'j> {
         known.puts.sort_unstable();
         known.takes.sort_unstable();
         known.takers.sort_unstable();
-        known.found_empty.sort_by_key(|&job| jobs[job].ret);
+        known.found_empty.index_sort_by_key(|&job| jobs[job].ret);
         known
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::anomaly::NONLINEARIZABLE;
+use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
 use crate::linearizability::general::Job;
 use crate::linearizability::modelled::Unexplained;
@@ -21,9 +22,9 @@ struct Changes {
 impl Changes {
     fn of(mut begun: Vec<usize>, jobs: &[Job<SetOp>]) -> Self {
         let mut ended: Vec<usize> = begun.iter().copied().filter(|&job| jobs[job].must).collect();
-        ended.sort_by_key(|&job| jobs[job].ret);
+        ended.index_sort_by_key(|&job| jobs[job].ret);
         ended.dedup_by(|next, before| jobs[*next].call <= jobs[*before].call);
-        begun.sort_by_key(|&job| jobs[job].call);
+        begun.index_sort_by_key(|&job| jobs[job].call);
         begun.dedup_by(|next, before| jobs[*next].ret <= jobs[*before].ret);
         Self { ended, begun }
     }

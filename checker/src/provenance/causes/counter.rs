@@ -18,6 +18,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::{Cause, Causes, Exclusion, call, cite, end, strong_result};
+use crate::collections::index_sort::IndexSort;
 use crate::finding::Facts;
 use crate::finding::facts::object::{CounterFault, ObjectFacts, number};
 use crate::history::{Moment, Operation, Outcome};
@@ -180,7 +181,7 @@ pub(super) fn scan<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
         }
     }
     // Sums that are too high are wrong by themselves, and would be all that the other proofs need.
-    causes.sort_by_key(|cause| match &cause.facts {
+    causes.index_sort_by_key(|cause| match &cause.facts {
         Facts::Object(ObjectFacts::CounterOutOfBounds { cause: own, .. }) => {
             Some((cause.hides_rest, own.fault))
         }

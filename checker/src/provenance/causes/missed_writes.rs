@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::{Cause, Causes, Exclusion, call, cite, end};
 use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, NONLINEARIZABLE, RESURRECTED, STALE_READ};
+use crate::collections::index_sort::IndexSort;
 use crate::finding::facts::object::{Miss, ObjectFacts};
 use crate::history::Operation;
 
@@ -142,7 +143,7 @@ fn writes(transaction: &Operation<'_>) -> bool {
 
 /// The causes of all misses in one object. A read that misses several writes for a while is counted under the first.
 pub(super) fn causes<'h>(operations: &[Operation<'h>], mut all: Vec<Missed<'h>>) -> Vec<Cause<'h>> {
-    all.sort_by_key(|missed| missed.write);
+    all.index_sort_by_key(|missed| missed.write);
     // Writes that vanish at the same read as a lost one are lost with it.
     let first_loss = |missed: &Missed<'_>| {
         let (_, last) = missed.split(operations);
@@ -178,6 +179,6 @@ pub(super) fn causes<'h>(operations: &[Operation<'h>], mut all: Vec<Missed<'h>>)
     let mut grouped = Causes::default();
     transient.into_values().for_each(|cause| grouped.add(cause));
     let mut stages = [grouped.into_vec(), permanent.into_vec()];
-    stages.iter_mut().for_each(|causes| causes.sort_by_key(|cause| cause.name));
+    stages.iter_mut().for_each(|causes| causes.index_sort_by_key(|cause| cause.name));
     stages.into_iter().flatten().collect()
 }

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::{Cause, Exclusion, call, cite, end};
 use crate::anomaly::{DOUBLE_APPLY, DOUBLE_DEQUEUE};
+use crate::collections::index_sort::IndexSort;
 use crate::finding::facts::object::{ObjectFacts, Proof};
 use crate::history::{Operation, Outcome, ValueKey};
 
@@ -23,7 +24,7 @@ pub(super) fn scan<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
         values.iter().for_each(|value| elements.entry(value.into()).or_default()[side].push(place));
     }
     let cause = |[enqueues, mut dequeues]: [Vec<usize>; 2]| {
-        dequeues.sort_by_key(|&place| operations[place].ret);
+        dequeues.index_sort_by_key(|&place| operations[place].ret);
         let (&[enqueue], &[first, second, ..]) = (&enqueues[..], &dequeues[..]) else { return None };
         if call(&operations[enqueue]) > end(&operations[first]) {
             return None;
@@ -48,6 +49,6 @@ pub(super) fn scan<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
         })
     };
     let mut causes: Vec<Cause<'h>> = elements.into_values().filter_map(cause).collect();
-    causes.sort_by_key(|cause| (operations[cause.responses[0]].ret, cause.culprit));
+    causes.index_sort_by_key(|cause| (operations[cause.responses[0]].ret, cause.culprit));
     causes
 }

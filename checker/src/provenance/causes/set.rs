@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::missed_writes::{self, Missed, Read};
 use super::{Cause, Exclusion, call, cite, end, strong_result};
 use crate::anomaly::{DOUBLE_APPLY, NONLINEARIZABLE};
+use crate::collections::index_sort::IndexSort;
 use crate::finding::facts::object::ObjectFacts;
 use crate::history::{Event, Moment, Operation, Outcome, ValueKey};
 use crate::specification::register::{Symbol, symbol};
@@ -30,7 +31,7 @@ impl Writes {
         self.begun.clone_from(&self.all);
         self.begun.dedup_by(|next, before| end(&operations[*next]) <= end(&operations[*before]));
         self.ended = self.all.iter().copied().filter(|&at| operations[at].outcome() == Outcome::Ok).collect();
-        self.ended.sort_by_key(|&at| operations[at].ret);
+        self.ended.index_sort_by_key(|&at| operations[at].ret);
         self.ended.dedup_by(|next, before| next < before);
     }
 }
@@ -122,7 +123,7 @@ impl<'o, 'h> Scan<'o, 'h> {
             reads.push(Response { place, call: call(read), ret: end(read), shown, newest });
         }
         let mut ended: Vec<usize> = (0..reads.len()).collect();
-        ended.sort_by_key(|&read| reads[read].ret);
+        ended.index_sort_by_key(|&read| reads[read].ret);
         Self { operations, elements, reads, ended }
     }
 
@@ -238,7 +239,7 @@ impl<'o, 'h> Scan<'o, 'h> {
                 ..Cause::new(name, facts, add.unwrap_or(first), first)
             });
         }
-        causes.sort_by_key(|cause| cause.name);
+        causes.index_sort_by_key(|cause| cause.name);
         // A read is a set again once its last repeated element is excluded.
         let mut done = FxHashSet::default();
         for cause in causes.iter_mut().rev() {

@@ -5,6 +5,7 @@
 //! of a loss, but no read that only missed the write because it was lost.
 
 use crate::collections::groups::Groups;
+use crate::collections::index_sort::IndexSort;
 use crate::transactions::losses::Losses;
 use crate::transactions::observations::{NONE, ParsedHistory, Selection};
 use crate::transactions::phenomena::{Level, Within};
@@ -103,7 +104,7 @@ fn vanished(whole: &ParsedHistory<'_>, losses: &Losses, lost: &[bool]) -> Vec<Va
             vanished.extend(unread.map(|(write, at)| Vanished { write: at, key: write.key, ..*last }));
         }
     }
-    vanished.sort_by_key(|one| (one.key, one.since));
+    vanished.index_sort_by_key(|one| (one.key, one.since));
     vanished
 }
 

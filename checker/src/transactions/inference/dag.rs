@@ -10,6 +10,7 @@ use std::collections::BinaryHeap;
 
 use rustc_hash::FxHashMap;
 
+use crate::collections::index_sort::IndexSort;
 use crate::transactions::graph::{Edge, Edges, Relation};
 use crate::transactions::observations::NONE;
 
@@ -108,7 +109,7 @@ impl Dag {
             return Err(self.cycle(node as u32, &waiting));
         }
         order.reverse();
-        order.sort_by_key(|&node| deadlines[node as usize]);
+        order.index_sort_by_key(|&node| deadlines[node as usize]);
         order.iter().zip(0..).for_each(|(&node, position)| self.position[node as usize] = position);
         Ok(order)
     }

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use growler_checker::internal::IndexSort;
 use growler_checker::internal::facts::run::{Period, RunFacts};
 
 use super::interference::BusyTime;
@@ -125,7 +126,7 @@ pub(super) fn surge_outcomes(load: &Load<'_>, test: &TestFile, plan: &PlanFile) 
     let surges = plan.faults.iter().filter(|fault| is_surge(fault));
     let mut surges: Vec<_> =
         surges.filter_map(|fault| Some((fault.window(load.period.end)?, fault))).collect();
-    surges.sort_by_key(|(window, _)| *window);
+    surges.index_sort_by_key(|(window, _)| *window);
     let others = load.disturbances_except(plan, is_surge);
     let completions = Completions::of(load);
     // Connections are opened in the first half of the warm-up.

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::dynamodb::redaction::redact;
 use growler_checker::history::{Operation, Outcome};
+use growler_checker::internal::IndexSort;
 use growler_checker::verdict::Anomaly;
 
 use super::body::{abbreviate, shorten};
@@ -102,7 +103,7 @@ impl Collector<'_> {
             }
         }
         self.add_nearby_writes(&mut selection, anomaly);
-        selection.exchanges.sort_by_key(|exchange| exchange.op);
+        selection.exchanges.index_sort_by_key(|exchange| exchange.op);
         let sentence = |(reason, ops): (String, BTreeSet<u64>)| {
             let list = ops.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
             format!("Operation{} {}: {reason}.", if ops.len() == 1 { "" } else { "s" }, clip(&list, 100))

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::io;
 
 use growler_checker::history::{Event, History};
+use growler_checker::internal::IndexSort;
 use serde_json::{Value, json};
 
 use super::writer::{Slice, Writer};
@@ -123,7 +124,7 @@ impl Annotations {
 
     fn add_leaders(&mut self, contents: &Contents<'_>) {
         let mut tenures: Vec<_> = contents.leaders.iter().collect();
-        tenures.sort_by_key(|&tenure| counted_up(&tenure.partition));
+        tenures.index_sort_by_key(|&tenure| counted_up(&tenure.partition));
         for tenure in tenures {
             let track = match tenure.partition.as_str() {
                 "" => "leader".to_owned(),

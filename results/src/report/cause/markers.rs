@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::internal::IndexSort;
+
 use crate::analysis::finding_context::{Incident, Situation, of_partition, title};
 use crate::files::contents::Contents;
 use crate::narrative::Step;
@@ -53,16 +55,16 @@ pub(super) fn markers(
     events.sort_by_cached_key(|event| own.iter().map(|ns| ns.abs_diff(event.ns)).min());
     omitted += events.len().saturating_sub(EVENTS_MAX);
     markers.extend(events.into_iter().take(EVENTS_MAX));
-    markers.sort_by_key(|marker| marker.ns);
+    markers.index_sort_by_key(|marker| marker.ns);
     (markers, omitted)
 }
 
 /// Markers for operations. Those of the proof take priority, then the first and last.
 fn operations(steps: &[Step<'_>]) -> Vec<Marker> {
     let mut ranked: Vec<_> = steps.iter().enumerate().collect();
-    ranked.sort_by_key(|(at, step)| (!step.proof, (*at).min(steps.len() - 1 - at)));
+    ranked.index_sort_by_key(|(at, step)| (!step.proof, (*at).min(steps.len() - 1 - at)));
     ranked.truncate(OPERATIONS_MAX);
-    ranked.sort_by_key(|(at, _)| *at);
+    ranked.index_sort_by_key(|(at, _)| *at);
     let mut markers = Vec::new();
     for (_, step) in ranked {
         let (op, start) = (Some(step.op.invocation.index), step.op.start_ns());

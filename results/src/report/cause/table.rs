@@ -2,6 +2,7 @@
 
 use std::io;
 
+use growler_checker::internal::IndexSort;
 use serde::Serialize;
 
 use super::excerpt::{self, Budget, Entry, Excerpt};
@@ -104,7 +105,7 @@ pub(super) fn table(contents: &Contents<'_>, situation: &Situation<'_>) -> Table
         op: marker.op,
         ..Row::default()
     }));
-    table.rows.sort_by_key(|row| row.ns);
+    table.rows.index_sort_by_key(|row| row.ns);
     table.rows.dedup_by(|next, row| {
         let are_gaps = next.kind == "gap" && row.kind == "gap";
         if are_gaps {

@@ -7,6 +7,7 @@ use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::item::index_key;
 use growler_checker::finding::Facts;
 use growler_checker::history::{INDEX_READ, Operation, Outcome};
+use growler_checker::internal::IndexSort;
 use growler_checker::internal::facts::dynamodb::DynamodbFacts;
 use growler_checker::internal::facts::dynamodb::index::IndexRule;
 use serde::Serialize;
@@ -86,7 +87,7 @@ fn entries<'h>(read: &Operation<'h>, key: &str) -> Vec<&'h Value> {
     let all = read.result().map_or(&[][..], list).iter().flat_map(list);
     let mut values: Vec<_> = all.filter(|entry| entry[0] == key).map(|entry| &entry[1]).collect();
     // A Scan and a Query return the same entries in different orders.
-    values.sort_by_key(|value| value.as_i64());
+    values.index_sort_by_key(|value| value.as_i64());
     values
 }
 
@@ -353,7 +354,7 @@ impl Grid {
         // Lines count from 1, and the first column holds the lanes' names.
         let line = |position, is_end| edges.partition_point(|edge| *edge < (position, is_end)) + 2;
         let lane = |mut bars: Vec<Bar>, top: usize| {
-            bars.sort_by_key(Bar::start);
+            bars.index_sort_by_key(Bar::start);
             let mut ends = vec![0];
             for bar in &mut bars {
                 bar.span = own_edges(bar).map(|(position, is_end)| line(position, is_end));

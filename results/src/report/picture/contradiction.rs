@@ -8,6 +8,7 @@ use growler_checker::anomaly::{self, admits, dynamodb};
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::finding::Facts;
 use growler_checker::history::{Operation, Outcome, POLL};
+use growler_checker::internal::IndexSort;
 use growler_checker::internal::Op;
 use growler_checker::internal::facts::log::LogFacts;
 use growler_checker::internal::facts::register::{Missed, Order, RegisterFacts, Source};
@@ -343,7 +344,7 @@ impl<'h> Case<'_, 'h> {
         let acquires = self.all.iter().filter(|op| op.f() == "acquire" && op.outcome() == Outcome::Ok);
         let mut acquires: Vec<_> = acquires.filter(|_| self.kind == dynamodb::LOCK_HELD_TWICE).collect();
         // Tokens order only acquires that overlap: after a failover, they may go backwards.
-        acquires.sort_by_key(|op| (op.result().and_then(Value::as_u64), op.call));
+        acquires.index_sort_by_key(|op| (op.result().and_then(Value::as_u64), op.call));
         let [one, other] = acquires[..] else { return None };
         let (holder, op) = if precedes(other, one) { (other, one) } else { (one, other) };
         let (key, holds) = (&self.key, client(holder));

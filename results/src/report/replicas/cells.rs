@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::history::{Event, Extra, Operation, Outcome, Timestamp, Version};
+use growler_checker::internal::IndexSort;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -160,7 +161,7 @@ fn elements(value: &Value) -> Option<BTreeSet<String>> {
 /// Joins elements, with numbers in numeric order.
 fn listed<'t>(elements: impl IntoIterator<Item = &'t String>) -> String {
     let mut elements: Vec<&str> = elements.into_iter().map(String::as_str).collect();
-    elements.sort_by_key(|element| counted_up(element));
+    elements.index_sort_by_key(|element| counted_up(element));
     elements.join(", ")
 }
 

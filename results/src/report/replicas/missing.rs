@@ -8,6 +8,7 @@
 //! - Other writes are not compared.
 
 use growler_checker::history::{Event, Operation, Outcome, REPLICA_READ, Version};
+use growler_checker::internal::IndexSort;
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 use serde_json::Value;
@@ -98,11 +99,11 @@ pub(super) fn missing(
             found.push((first, told(op, &by, proof, plan, run_ns)));
         }
     }
-    found.sort_by_key(|(first, write)| (!first, std::cmp::Reverse(write.index)));
+    found.index_sort_by_key(|(first, write)| (!first, std::cmp::Reverse(write.index)));
     let untold = found.len().saturating_sub(LISTED_MAX);
     found.truncate(LISTED_MAX);
     let mut writes: Vec<Write> = found.into_iter().map(|(_, write)| write).collect();
-    writes.sort_by_key(|write| write.index);
+    writes.index_sort_by_key(|write| write.index);
     Missing {
         versions: writes.iter().any(|write| !write.version.is_empty()),
         known: writes.iter().any(|write| !write.known.is_empty()),

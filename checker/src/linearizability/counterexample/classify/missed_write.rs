@@ -12,6 +12,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{Case, Reappearance, Shape, Supersession};
 use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, RESURRECTED};
+use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
 use crate::linearizability::general::END;
 use crate::linearizability::register::object::{Action, Entry};
@@ -238,7 +239,7 @@ impl<'c> Case<'c, '_> {
             let is_past =
                 |&at: &usize| self.not_brought_back((back.old, at), (back.new, back.newer)).is_some();
             // The later a read ends, the more writes may explain it. Others may be such a write themselves.
-            missed.sort_by_key(|&at| self.entry(at).ret);
+            missed.index_sort_by_key(|&at| self.entry(at).ret);
             let reads: Vec<usize> = missed.iter().copied().filter(|&at| self.is_read(at)).collect();
             let until = reads[..reads.partition_point(is_past)].last().and_then(|&at| self.entry(at).ret);
             let doubtful = missed.split_off(missed.partition_point(|&at| self.entry(at).ret <= until));

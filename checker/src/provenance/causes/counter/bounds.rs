@@ -9,6 +9,7 @@ use std::cmp::Reverse;
 use std::iter::Peekable;
 use std::slice;
 
+use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
 use crate::specification::Job;
 use crate::specification::counter::CounterOp;
@@ -34,7 +35,7 @@ pub(crate) fn observations(jobs: &[Job<CounterOp>]) -> Vec<Span> {
         _ => None,
     };
     let mut all: Vec<Span> = jobs.iter().enumerate().filter_map(observation).collect();
-    all.sort_by_key(|span| span.call);
+    all.index_sort_by_key(|span| span.call);
     all
 }
 
@@ -79,7 +80,7 @@ impl Floor {
                 raises.push(span);
             }
         }
-        raises.sort_by_key(|span| span.call);
+        raises.index_sort_by_key(|span| span.call);
         let totals =
             |spans: &[Span]| [Totals::of(spans, |span| span.call), Totals::of(spans, |span| span.ret)];
         Self { sign, raised: totals(&raises), lowered: totals(&lowers), raises }
@@ -116,7 +117,7 @@ impl Floor {
         let since = &self.raises[self.raises.partition_point(|add| add.call <= from)..];
         let mut between: Vec<&Span> =
             since.iter().take_while(|add| add.call < seen.call).filter(|add| add.ret < seen.call).collect();
-        between.sort_by_key(|add| Reverse(add.delta));
+        between.index_sort_by_key(|add| Reverse(add.delta));
         while let Some(add) = between.pop_if(|add| add.delta < amount) {
             amount -= add.delta;
         }
@@ -196,6 +197,6 @@ impl<'f> Sweep<'f> {
 /// The same responses, in the order in which they ended.
 pub(crate) fn by_end(observations: &[Span]) -> Peekable<std::vec::IntoIter<Span>> {
     let mut ended = observations.to_vec();
-    ended.sort_by_key(|span| span.ret);
+    ended.index_sort_by_key(|span| span.ret);
     ended.into_iter().peekable()
 }

@@ -7,6 +7,7 @@ use super::super::sums::Sums;
 use super::super::{Cause, call, cite, end};
 use super::bounds::Span;
 use super::sum;
+use crate::collections::index_sort::IndexSort;
 use crate::finding::facts::object::{CounterCause, CounterFault, ObjectFacts, number};
 use crate::history::{Moment, Operation, Outcome};
 
@@ -223,7 +224,7 @@ impl<'o, 'h> Increments<'o, 'h> {
         ];
         let mut found: Vec<_> = found.into_iter().filter_map(|(fault, adds)| Some((fault, adds?))).collect();
         let is_recent = |adds: &[usize]| adds.iter().all(|&add| end(&self.operations[add]) > since);
-        found.sort_by_key(|(_, adds)| (!is_recent(adds), adds.len() > 1));
+        found.index_sort_by_key(|(_, adds)| (!is_recent(adds), adds.len() > 1));
         let faults = found.iter().map(|&(fault, _)| fault).collect();
         found.into_iter().next().map(|(_, increments)| Culprits { faults, increments })
     }

@@ -1,6 +1,7 @@
 //! A transaction's steps, which of them matter to a finding, and the text of its box.
 
 use growler_checker::history::{Event, Operation, Outcome, is_transaction};
+use growler_checker::internal::IndexSort;
 use serde_json::Value;
 
 use super::layout::{Card, Line, Span};
@@ -155,9 +156,9 @@ impl<'h> Transaction<'h> {
     pub(super) fn card(&self) -> Card {
         let op = &self.op;
         let mut shown: Vec<_> = self.steps.iter().enumerate().filter(|(_, step)| step.shown).collect();
-        shown.sort_by_key(|(_, step)| (step.remark.is_none(), step.highlights.is_empty()));
+        shown.index_sort_by_key(|(_, step)| (step.remark.is_none(), step.highlights.is_empty()));
         shown.truncate(STEPS_MAX);
-        shown.sort_by_key(|(at, _)| *at);
+        shown.index_sort_by_key(|(at, _)| *at);
         let mut lines: Vec<Line> = shown.iter().map(|(_, step)| self.line(step)).collect();
         match self.steps.len() - shown.len() {
             0 => {}

@@ -1,6 +1,7 @@
 //! The history of a wrong element: its writes, the last correct read, the first wrong one, and the faults in between.
 
 use growler_checker::history::{Operation, Outcome};
+use growler_checker::internal::IndexSort;
 use serde::Serialize;
 
 use super::expectation::{Element, Expected, asked, returned};
@@ -54,7 +55,7 @@ pub(super) fn steps(
     ops.push((first_wrong, words[1], "wrong"));
     ops.extend((first_wrong.call != read.call).then_some((read, words[2], "wrong")));
     ops.extend(right_again.map(|op| (op, words[3], "right")));
-    ops.sort_by_key(|(op, ..)| op.call);
+    ops.index_sort_by_key(|(op, ..)| op.call);
     let step = |(op, what, class): (&Operation<'_>, &str, _)| {
         (op.start_ns(), LifecycleEvent { what: what.to_owned(), op: Some(Quote::of(op)), class })
     };

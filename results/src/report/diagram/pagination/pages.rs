@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use growler_checker::dynamodb::item::INDEX_KEY;
 use growler_checker::history::{Operation, Outcome};
+use growler_checker::internal::IndexSort;
 use serde_json::Value;
 
 use crate::report::diagram::table::{list, text};
@@ -139,7 +140,7 @@ impl Pages {
             }
         };
         let mut list: Vec<Page> = list(&calls["list"]).iter().enumerate().filter(is_page).map(page).collect();
-        list.sort_by_key(|page| page.segment);
+        list.index_sort_by_key(|page| page.segment);
         Self { list, is_truncated: calls["truncated"] == true }
     }
 
@@ -181,7 +182,7 @@ impl Pages {
                 && op.result().is_some_and(|value| !value.is_null())
         };
         let mut scans: Vec<_> = operations.iter().filter(returned_it).collect();
-        scans.sort_by_key(|scan| scan.call.abs_diff(read.call));
+        scans.index_sort_by_key(|scan| scan.call.abs_diff(read.call));
         scans.into_iter().take(WITNESSES_MAX).find_map(|scan| {
             let other = Self::of(scan, operations)?;
             let (place, _) = other.find(key).next()?;

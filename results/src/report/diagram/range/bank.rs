@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use growler_checker::finding::Facts;
 use growler_checker::history::{Operation, Outcome};
+use growler_checker::internal::IndexSort;
 use growler_checker::internal::Op;
 use growler_checker::internal::facts::bank::BankFacts;
 use serde::Serialize;
@@ -346,7 +347,7 @@ fn accounts<'h>(
 fn row(account: &Account<'_>, has_range: bool, is_torn: impl Fn(&Change<'_>) -> bool) -> Row {
     let bounds = account.bounds.as_ref();
     let mut all: Vec<_> = account.changes().collect();
-    all.sort_by_key(|&(change, _)| (!is_torn(change), Reverse(change.op.call)));
+    all.index_sort_by_key(|&(change, _)| (!is_torn(change), Reverse(change.op.call)));
     let side = |&(change, is_certain): &(&Change<'_>, bool)| {
         let (from, to, _) = transfer(&change.op).unwrap_or_default();
         let other =

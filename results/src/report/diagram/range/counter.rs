@@ -3,6 +3,7 @@
 use growler_checker::anomaly::Anomaly;
 use growler_checker::anomaly::dynamodb::LOST_INCREMENT;
 use growler_checker::history::{Operation, Outcome};
+use growler_checker::internal::IndexSort;
 use growler_checker::internal::facts::Facts;
 use growler_checker::internal::facts::object::{CounterFault, ObjectFacts};
 use serde::Serialize;
@@ -139,7 +140,7 @@ pub(super) fn figure(subject: Subject<'_>) -> Option<Figure> {
 
 fn collision<'h>(named: &[Observation<'h>]) -> Option<[Observation<'h>; 2]> {
     let mut increments: Vec<_> = named.iter().filter(|seen| seen.delta != 0).copied().collect();
-    increments.sort_by_key(|seen| seen.value);
+    increments.index_sort_by_key(|seen| seen.value);
     increments.windows(2).find(|two| two[0].value == two[1].value).map(|two| [two[0], two[1]])
 }
 
