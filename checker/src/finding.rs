@@ -9,6 +9,7 @@ pub mod facts;
 mod narrator;
 mod note;
 mod op;
+mod rule_fields;
 pub(crate) mod wording;
 
 pub use facts::Facts;

@@ -40,6 +40,11 @@ pub(crate) type Visitor<'v> = &'v mut dyn FnMut(&mut dyn Any);
 
 /// Facts, or a part of them. `--initial` rewrites the operations and values that they cite through this.
 pub(crate) trait Cites: Any + Sized {
+    /// The value of a field of this type that stored facts lack, if they may lack it.
+    fn when_missing() -> Option<Self> {
+        None
+    }
+
     /// Calls [`Cites::walk`] on each field.
     fn walk_fields(&mut self, _visit: Visitor<'_>) {}
 
@@ -56,6 +61,10 @@ pub(crate) trait Cites: Any + Sized {
 }
 
 impl<T: Cites> Cites for Option<T> {
+    fn when_missing() -> Option<Self> {
+        Some(None)
+    }
+
     fn walk_fields(&mut self, visit: Visitor<'_>) {
         self.iter_mut().for_each(|one| one.walk(visit));
     }
@@ -88,14 +97,33 @@ impl Cites for f64 {}
 macro_rules! facts {
     () => {};
     ($(#[$meta:meta])* enum $name:ident {
-        $($(#[$variant_meta:meta])* $variant:ident { $($(#[$field_meta:meta])* $field:ident: $type:ty),* $(,)? }),* $(,)?
+        $($(#[$variant_meta:meta])* $variant:ident { $($(#[$($field_meta:tt)*])* $field:ident: $type:ty),* $(,)? }),* $(,)?
     } $($rest:tt)*) => {
         $(#[$meta])*
-        #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
+        #[derive(Debug, Clone, PartialEq, serde::Serialize)]
         #[serde(tag = "rule", rename_all = "kebab-case")]
         #[allow(missing_docs, reason = "internal, and most names suffice")]
         pub enum $name {
-            $($(#[$variant_meta])* $variant { $($(#[$field_meta])* $field: $type),* }),*
+            $($(#[$variant_meta])* $variant { $($(#[$($field_meta)*])* $field: $type),* }),*
+        }
+
+        impl<'de> serde::Deserialize<'de> for $name {
+            fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                use $crate::finding::rule_fields;
+
+                #[derive(serde::Deserialize)]
+                #[serde(variant_identifier, rename_all = "kebab-case")]
+                enum RuleName {
+                    $($variant),*
+                }
+
+                let rule = <serde_json::Value as serde::Deserialize>::deserialize(deserializer)?;
+                Ok(match rule_fields::decode::<_, D::Error>(&rule["rule"])? {
+                    $(RuleName::$variant => Self::$variant {
+                        $($field: rule_fields::read_field!(rule, $field $(#[$($field_meta)*])*)?),*
+                    }),*
+                })
+            }
         }
 
         impl $crate::finding::op::Cites for $name {

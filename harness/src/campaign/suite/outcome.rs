@@ -53,9 +53,8 @@ impl Outcome {
 
 /// The outcome of a process with this exit, standard output and end of standard error.
 pub(super) fn read(exit: Exit, printed: &[u8], stderr_tail: &str) -> Outcome {
-    let results = serde_json::from_slice::<Value>(printed)
-        .ok()
-        .and_then(|whole| Some((serde_json::from_value::<Results>(whole.clone()).ok()?, whole)));
+    let results =
+        serde_json::from_slice::<Results>(printed).ok().zip(serde_json::from_slice::<Value>(printed).ok());
     let detail = if stderr_tail.is_empty() {
         "it printed nothing".to_owned()
     } else {

@@ -65,8 +65,9 @@ pub(super) fn is_settled(row: &Row, outcome: &Outcome) -> bool {
 
 fn stored_results(directory: &Path) -> Option<(Results, Value)> {
     let path = Some(directory.join("results.json")).filter(|path| path.is_file())?;
+    let results: Results = read_json(&path).ok()??;
     let whole: Value = read_json(&path).ok()??;
-    Some((serde_json::from_value(whole.clone()).ok()?, whole))
+    Some((results, whole))
 }
 
 /// Writes the verdict and the report that a killed run did not write.

@@ -1,0 +1,71 @@
+//! Reads the fields of a rule from its JSON object.
+//!
+//! A derived reader has three visitors for each rule, which are slow to compile. This one is compiled once for each type of field.
+
+use serde::de::{DeserializeOwned, Error};
+use serde_json::Value;
+
+use super::op::Cites;
+
+/// The field of this name.
+pub(crate) fn field<T: DeserializeOwned + Cites, E: Error>(rule: &Value, name: &'static str) -> Result<T, E> {
+    match rule.get(name) {
+        Some(value) => decode(value),
+        None => T::when_missing().ok_or_else(|| E::missing_field(name)),
+    }
+}
+
+pub(crate) fn decode<T: DeserializeOwned, E: Error>(value: &Value) -> Result<T, E> {
+    T::deserialize(value).map_err(E::custom)
+}
+
+/// Reads a field for the deserializer `D`. A serde attribute other than `flatten` does not compile.
+macro_rules! read_field {
+    ($rule:ident, $field:ident) => {
+        $crate::finding::rule_fields::field::<_, D::Error>(&$rule, stringify!($field))
+    };
+    ($rule:ident, $field:ident #[serde(flatten)]) => {
+        $crate::finding::rule_fields::decode::<_, D::Error>(&$rule)
+    };
+    ($rule:ident, $field:ident #[doc = $text:literal] $($others:tt)*) => {
+        $crate::finding::rule_fields::read_field!($rule, $field $($others)*)
+    };
+}
+
+pub(crate) use read_field;
+
+#[cfg(test)]
+#[allow(unreachable_pub, reason = "the macro defines public types")]
+mod tests {
+    use serde_json::{Value, json};
+
+    use crate::finding::op::{Op, facts};
+
+    facts! {
+        enum Example {
+            StaleValue {
+                /// A doc comment is an attribute too.
+                #[serde(flatten)]
+                part: Part,
+                value: Value,
+                later: Option<Op>,
+            },
+        }
+        struct Part { read: Op }
+    }
+
+    #[test]
+    fn only_an_optional_field_may_be_missing() {
+        let stored = json!({"rule": "stale-value", "read": 3, "value": null, "later": null});
+        let expected =
+            Example::StaleValue { part: Part { read: Op::Index(3) }, value: Value::Null, later: None };
+        assert_eq!(json!(expected), stored);
+
+        for missing in ["rule", "read", "value", "later"] {
+            let mut shorter = stored.clone();
+            shorter.as_object_mut().unwrap().remove(missing);
+            let read = serde_json::from_value::<Example>(shorter).ok();
+            assert_eq!(read.as_ref(), (missing == "later").then_some(&expected), "{missing}");
+        }
+    }
+}
