@@ -33,6 +33,7 @@ pub use wal::{Flushed, GroupWal, LogBounds, Wal, WalOptions};
 
 use self::spool::Spools;
 use self::tables::{Replacement, Tables};
+use crate::erased::Erased;
 use crate::world::{Disk, DiskLock, Spawn};
 
 /// The number of a replica group; the same on all nodes of a cluster.
@@ -63,7 +64,7 @@ impl Default for EngineOptions {
 /// A node's durable state. Clones share it; the directory is free again when the last one is gone.
 #[derive(Clone)]
 pub struct Engine {
-    inner: Arc<Inner>,
+    inner: Erased<Inner>,
 }
 
 struct Inner {
@@ -109,7 +110,7 @@ impl Engine {
         let spools = Spools::open(disk, Arc::clone(&spawn))?;
         let checkpointing = AtomicBool::new(false);
         Ok(Engine {
-            inner: Arc::new(Inner { options, spawn, wal, tables, spools, checkpointing, _lock: lock }),
+            inner: Erased::new(Inner { options, spawn, wal, tables, spools, checkpointing, _lock: lock }),
         })
     }
 

@@ -49,6 +49,7 @@ mod compat;
 pub mod deployment;
 #[doc(hidden)]
 pub mod engine;
+mod erased;
 #[doc(hidden)]
 pub mod expression;
 #[doc(hidden)]

@@ -36,6 +36,7 @@ use super::state_machine::state::NoSuchTable;
 use crate::api::BackendError;
 use crate::bugs::{Bug, Bugs};
 use crate::deployment::Deployment;
+use crate::erased::Erased;
 use crate::peer::{CallError, Connector};
 use crate::world::{Clock, Mono};
 
@@ -56,7 +57,7 @@ pub struct Router {
     map: watch::Sender<Arc<PartitionMap>>,
     /// The newest version of the map whose replicas this node has started and removed.
     hosted: AtomicU64,
-    groups: RwLock<BTreeMap<GroupId, Arc<RaftGroup>>>,
+    groups: Erased<RwLock<BTreeMap<GroupId, Arc<RaftGroup>>>>,
     /// Who last served a group of which this node has no replica.
     leaders: Mutex<BTreeMap<GroupId, NodeId>>,
     /// When a peer may next be asked for its map, and how often one was.
@@ -86,7 +87,7 @@ impl Router {
             me,
             map,
             hosted: AtomicU64::new(0),
-            groups: RwLock::default(),
+            groups: Erased::default(),
             leaders: Mutex::default(),
             refresh: Mutex::new((clock.now(), 0)),
             peers,

@@ -50,6 +50,14 @@ impl NodeContext {
         CONTEXT.scope(self, future)
     }
 
+    /// [`Self::scope`] for a future of openraft's. These take kilobytes, and are slow to compile: see `erased.rs`.
+    pub(crate) fn boxed_scope<'a, F: Future + Send + 'a>(
+        self: &Arc<Self>,
+        future: F,
+    ) -> BoxFuture<'a, F::Output> {
+        Box::pin(self.clone().scope(future))
+    }
+
     /// Spawns a future in this context.
     pub fn spawn(self: Arc<Self>, future: impl Future<Output = ()> + Send + 'static) {
         self.tasks.clone().task(Box::pin(self.scope(future)));

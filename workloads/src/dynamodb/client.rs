@@ -26,7 +26,7 @@ use super::normalization::{OddShapes, ShapeCounts};
 use super::outcome::{Answer, Failure, Outcome, Seen};
 use super::request::Request;
 use super::response::read;
-use super::transport::connection::Connection;
+use super::transport::connection::{self, Connection};
 use super::transport::endpoint::{Endpoint, Route, streams_endpoints};
 use super::transport::proxy::HttpsProxy;
 use super::transport::region::{self, Region};
@@ -95,9 +95,9 @@ struct Shared {
 #[derive(Debug)]
 pub struct Client {
     shared: Arc<Shared>,
-    nodes: Vec<Connection>,
+    nodes: Vec<Box<dyn Connection>>,
     /// Connections for the routes after those of the nodes.
-    streams: Vec<Connection>,
+    streams: Vec<Box<dyn Connection>>,
     /// For each node, the one that gets its requests: see [`Client::avoid`].
     stand_ins: Vec<AtomicUsize>,
     home: usize,
@@ -152,7 +152,7 @@ impl ClientFactory {
     /// When the HTTP library refuses its configuration.
     pub fn client(&self, home: usize) -> Result<Client, ClientError> {
         let shared = &self.shared;
-        let connection = |route| Connection::new(route, &shared.tls, shared.timeout / 2);
+        let connection = |route| connection::along(route, &shared.tls, shared.timeout / 2);
         let mut nodes = shared.routes.iter().map(connection).collect::<Result<Vec<_>, _>>()?;
         let streams = nodes.split_off(shared.endpoints.len());
         let stand_ins = (0..nodes.len()).map(AtomicUsize::new).collect();
@@ -449,7 +449,7 @@ impl Client {
         tokio::spawn(async move {
             tokio::time::sleep(delay).await;
             let route = &shared.routes[node];
-            if let Ok(connection) = Connection::new(route, &shared.tls, shared.timeout / 2) {
+            if let Ok(connection) = connection::along(route, &shared.tls, shared.timeout / 2) {
                 let call = connection.exchange(&route.path, headers, body);
                 let _ = tokio::time::timeout(shared.timeout, call).await;
             }

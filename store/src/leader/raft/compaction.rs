@@ -14,14 +14,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use openraft::LogIdOptionExt;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
-use openraft::{LogIdOptionExt, Raft};
 use parking_lot::Mutex;
 
 use crate::engine::GroupWal;
 use crate::leader::protocol::types::{NodeId, TypeConfig};
-use crate::leader::state_machine::machine::Machine;
+use crate::leader::raft::propose::RaftHandle;
 use crate::leader::state_machine::state::GroupState;
 use crate::world::Clock;
 
@@ -62,7 +62,7 @@ impl Retention {
 
 /// Keeps one replica's log short.
 pub(crate) struct Compactor {
-    pub(crate) raft: Raft<TypeConfig, Machine>,
+    pub(crate) raft: RaftHandle,
     pub(crate) state: Arc<GroupState>,
     pub(crate) retention: Arc<Retention>,
     pub(crate) clock: Arc<dyn Clock>,

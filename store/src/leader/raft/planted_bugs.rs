@@ -6,14 +6,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use openraft::ServerState;
 use openraft::alias::WatchReceiverOf;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::metrics::RaftDataMetrics;
-use openraft::{Raft, ServerState};
 use parking_lot::Mutex;
 
 use super::network::GroupNetwork;
-use super::propose::propose;
+use super::propose::{RaftHandle, propose};
 use crate::bugs::Bug;
 use crate::expression::Update;
 use crate::item::{Item, PrimaryKey};
@@ -22,7 +22,6 @@ use crate::leader::protocol::command::{Command, Reply, TableId};
 use crate::leader::protocol::group::ProposeError;
 use crate::leader::protocol::types::TypeConfig;
 use crate::leader::runtime::NodeContext;
-use crate::leader::state_machine::machine::Machine;
 use crate::leader::state_machine::state::{GroupState, NoSuchTable};
 use crate::mutation::{Action, Change, Mutation, MutationReply, apply};
 use crate::world::{Clock, Mono, WallNanos};
@@ -41,7 +40,7 @@ const EARLY: u64 = 50;
 pub(crate) struct Planted {
     bug: Bug,
     options: GroupOptions,
-    raft: Raft<TypeConfig, Machine>,
+    raft: RaftHandle,
     state: Arc<GroupState>,
     network: GroupNetwork,
     context: Arc<NodeContext>,
@@ -71,7 +70,7 @@ impl Planted {
     /// None unless one of this module's bugs is enabled.
     pub(crate) fn new(
         options: GroupOptions,
-        raft: &Raft<TypeConfig, Machine>,
+        raft: &RaftHandle,
         state: Arc<GroupState>,
         network: GroupNetwork,
         context: &Arc<NodeContext>,

@@ -5,23 +5,25 @@ use std::sync::Arc;
 use openraft::Raft;
 use openraft::errors::{ClientWriteError, ForwardToLeader, RaftError};
 
+use crate::erased::Erased;
 use crate::leader::protocol::command::{Command, Reply};
 use crate::leader::protocol::group::{NotLeader, ProposeError};
 use crate::leader::protocol::types::TypeConfig;
 use crate::leader::runtime::NodeContext;
 use crate::leader::state_machine::machine::Machine;
 
+pub(crate) type RaftHandle = Erased<Raft<TypeConfig, Machine>>;
+
 pub(crate) fn not_leader(forward: &ForwardToLeader<TypeConfig>) -> NotLeader {
     NotLeader { hint: forward.leader_id }
 }
 
 pub(crate) async fn propose(
-    raft: &Raft<TypeConfig, Machine>,
+    raft: &RaftHandle,
     context: &Arc<NodeContext>,
     command: Command,
 ) -> Result<Reply, ProposeError> {
-    // Boxed, since it has 5 kB, which every caller's future would hold and copy.
-    match Box::pin(context.clone().scope(raft.client_write(command))).await {
+    match context.boxed_scope(raft.client_write(command)).await {
         Ok(written) => Ok(written.data),
         Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => {
             Err(not_leader(&forward).into())

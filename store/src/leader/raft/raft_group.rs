@@ -37,7 +37,7 @@ use super::compaction::Compactor;
 use super::elections;
 use super::network::GroupNetwork;
 use super::planted_bugs::Planted;
-use super::propose::{not_leader, propose};
+use super::propose::{RaftHandle, not_leader, propose};
 use crate::bugs::Bug;
 use crate::compat;
 use crate::engine::GroupWal;
@@ -59,7 +59,7 @@ use crate::world::{Clock, Mono};
 /// One node's member of a replica group.
 pub struct RaftGroup {
     id: GroupId,
-    raft: Raft<TypeConfig, Machine>,
+    raft: RaftHandle,
     state: Arc<GroupState>,
     context: Arc<NodeContext>,
     clock: Arc<dyn Clock>,
@@ -128,11 +128,12 @@ impl RaftGroup {
         let committed = log.read_committed().await?;
         let machine = Machine::new(state.clone(), options.bugs, committed);
         let raft = context
-            .clone()
-            .scope(Raft::new(me, Arc::new(config), network.clone(), log, machine))
+            .boxed_scope(Raft::new(me, Arc::new(config), network.clone(), log, machine))
             .await
+            .map(RaftHandle::new)
             .map_err(io::Error::other)?;
-        let restarted = raft.with_raft_state(|state| state.vote_ref().leader_id.term > 0).await;
+        let restarted =
+            context.boxed_scope(raft.with_raft_state(|state| state.vote_ref().leader_id.term > 0)).await;
         let wait = if restarted.map_err(io::Error::other)? {
             options.timing.wait_after_restart()
         } else {
@@ -191,7 +192,7 @@ impl RaftGroup {
                 Err(RaftError::Fatal(error)) => Err(io::Error::other(error)),
             }
         };
-        self.context.clone().scope(found).await
+        self.context.boxed_scope(found).await
     }
 
     /// Logs this member's changes of role, for as long as it is polled.
@@ -231,7 +232,7 @@ impl RaftGroup {
     /// Ends this member. Its log and state stay.
     pub async fn stop(&self) {
         self.compaction.token().cancel();
-        if let Err(error) = self.context.clone().scope(self.raft.shutdown()).await {
+        if let Err(error) = self.context.boxed_scope(self.raft.shutdown()).await {
             tracing::warn!(group = self.id, %error, "a replica group did not stop cleanly");
         }
     }
@@ -244,7 +245,7 @@ impl RaftGroup {
         if !rpc.entries.is_empty() && self.log.is_over_hard_limit() {
             self.apply_committed().await;
         }
-        Ok(self.context.clone().scope(self.raft.append_entries(rpc)).await?)
+        Ok(self.context.boxed_scope(self.raft.append_entries(rpc)).await?)
     }
 
     /// Waits until what is committed now is applied. Only applied entries can be purged, and a leader does not wait for that.
@@ -261,7 +262,7 @@ impl RaftGroup {
     /// Serves a candidate's request for a vote.
     pub async fn vote(&self, rpc: VoteRequest<TypeConfig>) -> Result<VoteResponse<TypeConfig>, NotServed> {
         self.may_vote(&rpc)?;
-        Ok(self.context.clone().scope(self.raft.vote(rpc)).await?)
+        Ok(self.context.boxed_scope(self.raft.vote(rpc)).await?)
     }
 
     /// Serves a pre-vote.
@@ -270,7 +271,7 @@ impl RaftGroup {
         rpc: VoteRequest<TypeConfig>,
     ) -> Result<VoteResponse<TypeConfig>, NotServed> {
         self.may_vote(&rpc)?;
-        Ok(self.context.clone().scope(self.raft.pre_vote(rpc)).await?)
+        Ok(self.context.boxed_scope(self.raft.pre_vote(rpc)).await?)
     }
 
     /// Serves a leadership transfer.
@@ -278,7 +279,7 @@ impl RaftGroup {
         &self,
         rpc: TransferLeaderRequest<TypeConfig>,
     ) -> Result<TransferLeaderResponse<TypeConfig>, NotServed> {
-        Ok(self.context.clone().scope(self.raft.handle_transfer_leader(rpc)).await?)
+        Ok(self.context.boxed_scope(self.raft.handle_transfer_leader(rpc)).await?)
     }
 
     /// Installs a leader's snapshot.
@@ -298,7 +299,7 @@ impl RaftGroup {
         snapshot: SnapshotContent,
     ) -> Result<SnapshotResponse<TypeConfig>, NotServed> {
         let snapshot = openraft::alias::SnapshotOf::<TypeConfig, _> { meta, snapshot };
-        Ok(self.context.clone().scope(self.raft.install_full_snapshot(vote, snapshot)).await?)
+        Ok(self.context.boxed_scope(self.raft.install_full_snapshot(vote, snapshot)).await?)
     }
 
     fn may_vote(&self, rpc: &VoteRequest<TypeConfig>) -> Result<(), NotServed> {
@@ -371,7 +372,7 @@ impl RaftGroup {
             linearizer.await_ready(&self.raft).await.map_err(|_| NotLeader { hint: None })?;
             Ok(())
         };
-        self.context.clone().scope(barrier).await
+        self.context.boxed_scope(barrier).await
     }
 
     /// Whether what was read since [`read_barrier`](Self::read_barrier) may be returned.
@@ -383,12 +384,12 @@ impl RaftGroup {
             return true;
         }
         let lease = self.quorum_age().with_wait_timeout(Duration::ZERO);
-        self.context.clone().scope(self.raft.get_read_linearizer(lease)).await.is_ok()
+        self.context.boxed_scope(self.raft.get_read_linearizer(lease)).await.is_ok()
     }
 
     /// Asks another member to take over, if this node leads. The transfer may fail.
     pub async fn transfer(&self, to: NodeId) {
-        if let Err(error) = self.context.clone().scope(self.raft.trigger().transfer_leader(to)).await {
+        if let Err(error) = self.context.boxed_scope(self.raft.trigger().transfer_leader(to)).await {
             tracing::debug!(group = self.id, %error, "leadership was not handed over");
         }
     }
@@ -416,14 +417,14 @@ impl RaftGroup {
         let membership = Membership::new_with_defaults(members.configs, members.nodes);
         let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: since };
         let change = self.raft.append_membership(membership, EntryPayload::Blank, [unchanged]);
-        if let Err(error) = self.context.clone().scope(change).await {
+        if let Err(error) = self.context.boxed_scope(change).await {
             tracing::debug!(group = self.id, %error, "the membership was not changed");
         }
     }
 
     /// Stands for election now, if a majority would vote for it.
     pub(crate) async fn campaign(&self) {
-        if let Err(error) = self.context.clone().scope(self.raft.trigger().elect(true)).await {
+        if let Err(error) = self.context.boxed_scope(self.raft.trigger().elect(true)).await {
             tracing::debug!(group = self.id, %error, "no election was called");
         }
     }

@@ -11,10 +11,12 @@
 mod plain;
 mod secure;
 
+use std::fmt::Debug;
 use std::io;
 use std::pin::pin;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use bytes::Bytes;
 use http::{HeaderMap, Response};
 use http_body_util::BodyExt;
@@ -32,44 +34,32 @@ const LONGEST_ANSWER: usize = 2 << 20;
 const LONGEST_HEAD: usize = 1 << 16;
 
 /// One session's connection to one node, made when it is first needed.
-#[derive(Debug)]
-pub(crate) enum Connection {
-    Plain(plain::Plain),
-    Secure(secure::Secure),
-}
-
-impl Connection {
-    /// A connection along `route`, which may take `connect` to come about.
-    pub(crate) fn new(route: &Route, tls: &Tls, connect: Duration) -> Result<Self, ClientError> {
-        match &route.transport {
-            Transport::Plain(address) => Ok(Self::Plain(plain::Plain::new(address.clone(), connect))),
-            Transport::Secure { url, resolve, certified } => {
-                let config = tls.config(certified.as_ref())?;
-                let secure = secure::Secure::new(url.clone(), resolve.as_ref(), None, config, connect)?;
-                Ok(Self::Secure(secure))
-            }
-            Transport::Tunnel { url, proxy } => Ok(Self::Secure(secure::Secure::new(
-                url.clone(),
-                None,
-                Some(proxy),
-                tls.config(None)?,
-                connect,
-            )?)),
-        }
-    }
-
+///
+/// As a trait object it also shortens the compile time: to prove each of our futures `Send`, rustc would otherwise visit
+/// all the types inside hyper and reqwest.
+#[async_trait]
+pub(crate) trait Connection: Debug + Send + Sync {
     /// Posts once, and reads the whole response. Dropping the future closes the connection.
-    pub(crate) async fn exchange(
+    async fn exchange(
         &self,
         path: &str,
         headers: HeaderMap,
         body: Bytes,
-    ) -> Result<Response<Bytes>, (Seen, String)> {
-        match self {
-            Self::Plain(plain) => plain.exchange(path, headers, body).await,
-            Self::Secure(secure) => secure.exchange(headers, body).await,
+    ) -> Result<Response<Bytes>, (Seen, String)>;
+}
+
+/// A connection along `route`, which may take `connect` to come about.
+pub(crate) fn along(route: &Route, tls: &Tls, connect: Duration) -> Result<Box<dyn Connection>, ClientError> {
+    Ok(match &route.transport {
+        Transport::Plain(address) => Box::new(plain::Plain::new(address.clone(), connect)),
+        Transport::Secure { url, resolve, certified } => {
+            let config = tls.config(certified.as_ref())?;
+            Box::new(secure::Secure::new(url.clone(), resolve.as_ref(), None, config, connect)?)
         }
-    }
+        Transport::Tunnel { url, proxy } => {
+            Box::new(secure::Secure::new(url.clone(), None, Some(proxy), tls.config(None)?, connect)?)
+        }
+    })
 }
 
 /// The whole body. It is copied together: a body in a million pieces would cost many times its length.

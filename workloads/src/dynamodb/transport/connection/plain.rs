@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use async_trait::async_trait;
 use bytes::Bytes;
 use http::{HeaderMap, Request, Response};
 use http_body_util::Full;
@@ -15,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
-use super::{LONGEST_HEAD, collect, innermost, not_connected, unanswered};
+use super::{Connection, LONGEST_HEAD, collect, innermost, not_connected, unanswered};
 use crate::dynamodb::outcome::Seen;
 
 #[derive(Debug)]
@@ -44,7 +45,34 @@ impl Plain {
         Self { address, connect, idle: Mutex::new(None) }
     }
 
-    pub(super) async fn exchange(
+    /// The idle connection if it is good, else a new one. It belongs to the caller, who gives it back.
+    async fn connection(&self) -> Result<Live, (Seen, String)> {
+        let idle = self.idle.lock().take();
+        if let Some(mut live) = idle
+            && live.sender.ready().await.is_ok()
+        {
+            return Ok(live);
+        }
+        let dialled = tokio::time::timeout(self.connect, self.dial()).await;
+        dialled.unwrap_or(Err((Seen::ConnectTimeout, String::new())))
+    }
+
+    async fn dial(&self) -> Result<Live, (Seen, String)> {
+        let stream = TcpStream::connect(&self.address)
+            .await
+            .and_then(|stream| stream.set_nodelay(true).map(|()| stream))
+            .map_err(|e| (not_connected(Some(&e)), e.to_string()))?;
+        let shaken = http1::Builder::new().max_buf_size(LONGEST_HEAD).handshake(TokioIo::new(stream)).await;
+        let (sender, connection) = shaken.map_err(|e| (Seen::NotConnected, innermost(&e)))?;
+        // Its errors reach the sender.
+        let task = tokio::spawn(async move { drop(connection.await) });
+        Ok(Live { sender, task })
+    }
+}
+
+#[async_trait]
+impl Connection for Plain {
+    async fn exchange(
         &self,
         path: &str,
         headers: HeaderMap,
@@ -68,29 +96,5 @@ impl Plain {
         let body = collect(body).await?;
         *self.idle.lock() = Some(live);
         Ok(Response::from_parts(head, body))
-    }
-
-    /// The idle connection if it is good, else a new one. It belongs to the caller, who gives it back.
-    async fn connection(&self) -> Result<Live, (Seen, String)> {
-        let idle = self.idle.lock().take();
-        if let Some(mut live) = idle
-            && live.sender.ready().await.is_ok()
-        {
-            return Ok(live);
-        }
-        let dialled = tokio::time::timeout(self.connect, self.dial()).await;
-        dialled.unwrap_or(Err((Seen::ConnectTimeout, String::new())))
-    }
-
-    async fn dial(&self) -> Result<Live, (Seen, String)> {
-        let stream = TcpStream::connect(&self.address)
-            .await
-            .and_then(|stream| stream.set_nodelay(true).map(|()| stream))
-            .map_err(|e| (not_connected(Some(&e)), e.to_string()))?;
-        let shaken = http1::Builder::new().max_buf_size(LONGEST_HEAD).handshake(TokioIo::new(stream)).await;
-        let (sender, connection) = shaken.map_err(|e| (Seen::NotConnected, innermost(&e)))?;
-        // Its errors reach the sender.
-        let task = tokio::spawn(async move { drop(connection.await) });
-        Ok(Live { sender, task })
     }
 }

@@ -11,11 +11,12 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use bytes::Bytes;
 use http::{HeaderMap, Response};
 use reqwest::Url;
 
-use super::{causes, collect, innermost, not_connected, unanswered};
+use super::{Connection, causes, collect, innermost, not_connected, unanswered};
 use crate::dynamodb::outcome::Seen;
 use crate::dynamodb::transport::tls::refused_certificate;
 
@@ -51,9 +52,14 @@ impl Secure {
         }
         Ok(Self { url, http: builder.build()?, is_tunnel: proxy.is_some() })
     }
+}
 
-    pub(super) async fn exchange(
+#[async_trait]
+impl Connection for Secure {
+    /// The URL already has the path.
+    async fn exchange(
         &self,
+        _path: &str,
         headers: HeaderMap,
         body: Bytes,
     ) -> Result<Response<Bytes>, (Seen, String)> {
