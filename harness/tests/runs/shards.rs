@@ -264,7 +264,7 @@ fn an_environment_error_is_repeated_and_yields_only_to_a_later_result() {
     });
     // As an earlier release left it.
     edit(&first.join("suite.json"), |suite| {
-        suite["versions"] = json!({"growler": suite["versions"]["growler"]});
+        suite["versions"] = json!({"growler": "0.1.0"});
     });
     fs::rename(place.path("a/части-1"), place.path("a/------1")).unwrap();
     fs::write(place.path("up"), "").unwrap();

@@ -11,10 +11,8 @@ use crate::run::BUILD;
 /// The first difference between what two suites were to run. Comments and the layout of their files make none.
 pub(super) fn difference(one: &SuiteFile, other: &SuiteFile) -> Option<String> {
     let shards = |suite: &SuiteFile| suite.shard.map_or(1, |shard| shard.count).to_string();
-    let version = |suite: &SuiteFile| suite.versions.get("growler").cloned().unwrap_or_default();
     let pairs = [
         ("the name", one.name.clone(), other.name.clone()),
-        ("the version of growler", version(one), version(other)),
         ("the number of shards", shards(one), shards(other)),
         ("the list of seeds", format!("{:?}", one.seeds), format!("{:?}", other.seeds)),
         ("the number of rows", one.rows.len().to_string(), other.rows.len().to_string()),
@@ -27,10 +25,16 @@ pub(super) fn difference(one: &SuiteFile, other: &SuiteFile) -> Option<String> {
         .or_else(|| (one.map != other.map).then(|| "the map differs".to_owned()))
 }
 
-/// The build of an earlier release is unknown, and makes no difference.
+/// The first releases recorded no build and shared one version, so a suite of theirs matches any growler.
 fn build_difference(one: &SuiteFile, other: &SuiteFile) -> Option<String> {
-    let (one, other) = (one.versions.get(BUILD)?, other.versions.get(BUILD)?);
-    (one != other).then(|| format!("the build of growler differs ({one} and {other})"))
+    if !one.versions.contains_key(BUILD) || !other.versions.contains_key(BUILD) {
+        return None;
+    }
+    [("version", "growler"), ("build", BUILD)].into_iter().find_map(|(what, name)| {
+        let one = one.versions.get(name)?;
+        let other = other.versions.get(name)?;
+        (one != other).then(|| format!("the {what} of growler differs ({one} and {other})"))
+    })
 }
 
 fn row_difference(one: &Row, other: &Row) -> Option<String> {
