@@ -12,6 +12,8 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
+use crate::oracle_scale::times;
+
 const HISTORIES: u64 = 10_000;
 
 /// An operation on one item. Invocations are at even times and completions at odd ones.
@@ -80,7 +82,7 @@ fn changes(execution: &Execution) -> Vec<[Value; 2]> {
 #[test]
 fn a_stream_is_valid_exactly_if_it_is_an_execution_of_the_writes() {
     let (check, mut counts) = (checks_for("stream", "dynamodb-region").unwrap().remove(0), [0; 2]);
-    for seed in 0..HISTORIES {
+    for seed in 0..HISTORIES * times() {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let mut ops: Vec<_> = (1..=3).map(|value| random_op(rng, "write", json!(value))).collect();
         let deleted = rng.random_range(1..=3);
@@ -120,7 +122,7 @@ fn a_stream_is_valid_exactly_if_it_is_an_execution_of_the_writes() {
         );
         counts[usize::from(is_valid)] += 1;
     }
-    assert!(counts.iter().all(|count| *count > HISTORIES / 4), "{counts:?}");
+    assert!(counts.iter().all(|count| *count > HISTORIES * times() / 4), "{counts:?}");
 }
 
 #[test]
@@ -161,7 +163,7 @@ fn may_show(key: &str, ops: &[Op], execution: &Execution, read: &Op, entry: Opti
 #[test]
 fn a_local_index_is_valid_exactly_if_it_reflects_the_acknowledged_writes() {
     let (mut counts, mut missed) = ([0; 2], 0);
-    for seed in 0..HISTORIES {
+    for seed in 0..HISTORIES * times() {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let (key, has_table_read) = (["g0/00", "g0/01"][rng.random_range(0..2)], rng.random());
         let values = [json!(1), json!(2), json!(4), if rng.random() { json!(5) } else { Value::Null }];
@@ -189,7 +191,7 @@ fn a_local_index_is_valid_exactly_if_it_reflects_the_acknowledged_writes() {
     }
     eprintln!("{counts:?}, missed {missed}");
     assert!(
-        counts.iter().all(|count| *count > HISTORIES / 5) && missed * 100 < counts[0],
+        counts.iter().all(|count| *count > HISTORIES * times() / 5) && missed * 100 < counts[0],
         "{counts:?}, {missed}"
     );
 }

@@ -21,7 +21,9 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-/// How many histories of each model are compared; `ISOLATION_TIMES` of that when it is set.
+use crate::oracle_scale::times;
+
+/// How many histories of each model are compared; `ORACLE_TIMES` of that when it is set.
 const HISTORIES: u32 = 6_000;
 
 /// A history of a few transactions, and what they would have been told in some order; now and then something else.
@@ -139,8 +141,8 @@ fn as_read(events: &[Event]) -> Vec<Event> {
     events.iter().map(|event| names.event(&serde_json::to_vec(event).unwrap()).unwrap()).collect()
 }
 
-fn times() -> u32 {
-    std::env::var("ISOLATION_TIMES").map_or(1, |times| times.parse().unwrap()) * HISTORIES
+fn histories() -> u32 {
+    times() as u32 * HISTORIES
 }
 
 /// The levels that the oracle defines.
@@ -199,7 +201,7 @@ impl Tally {
         change: &dyn Fn(&mut Event),
     ) -> Self {
         let (mut random, mut tally) = (ChaCha8Rng::seed_from_u64(seed), Self::default());
-        for round in 0..times() {
+        for round in 0..histories() {
             let count = random.random_range(2..=5);
             let mut events = random_history(&mut random, write, asks, count);
             events.iter_mut().for_each(change);
@@ -209,7 +211,7 @@ impl Tally {
             levels.iter().for_each(|level| tally.compare(model, level, &events));
         }
         assert!(tally.wrong.is_empty(), "{}", tally.wrong.join("\n"));
-        assert!(tally.valid > times(), "{} valid", tally.valid);
+        assert!(tally.valid > histories(), "{} valid", tally.valid);
         tally
     }
 }
@@ -240,7 +242,7 @@ fn transactions_on_lists_that_are_shown_in_part_are_never_misjudged() {
         };
         let tally = Tally::changed("list-append", "append", &levels, seed, &shorten);
         // Elements that are in no answer may stand anywhere.
-        assert!(tally.unknown < 4 * times(), "{} unknown", tally.unknown);
+        assert!(tally.unknown < 4 * histories(), "{} unknown", tally.unknown);
         assert!(tally.found.len() > 12, "{:?}", tally.found);
     }
 }
@@ -276,7 +278,7 @@ fn blind_writes_and_unread_appends_are_judged_as_by_trying_every_order() {
     use store::Guarantee::{Causal, Committed, Serializable, Snapshots};
     for (model, write) in [("rw-register", "w"), ("list-append", "append")] {
         let (mut random, mut tally) = (ChaCha8Rng::seed_from_u64(11), Tally::default());
-        for round in 0..times() as usize / 3 {
+        for round in 0..histories() as usize / 3 {
             let guarantee = [Serializable, Snapshots, Causal, Committed, Committed][round % 5];
             let (transactions, keys, lag) =
                 (random.random_range(3..=6), random.random_range(1..=3), random.random_range(0..=3));
@@ -286,7 +288,7 @@ fn blind_writes_and_unread_appends_are_judged_as_by_trying_every_order() {
             levels().iter().for_each(|level| tally.compare(model, level, &events));
         }
         assert!(tally.wrong.is_empty(), "{}", tally.wrong.join("\n"));
-        assert!(tally.unknown == 0 && tally.valid > times() && tally.found.len() > 8, "{tally:?}");
+        assert!(tally.unknown == 0 && tally.valid > histories() && tally.found.len() > 8, "{tally:?}");
     }
 }
 
@@ -313,7 +315,7 @@ fn values_that_are_written_twice_and_registers_that_are_emptied_mislead_nobody()
             }
         };
         let tally = Tally::changed(model, write, OF_REGISTERS, (seed, false), &change);
-        assert!(tally.unknown < 4 * times(), "{model}: {} unknown", tally.unknown);
+        assert!(tally.unknown < 4 * histories(), "{model}: {} unknown", tally.unknown);
     }
 }
 

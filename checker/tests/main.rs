@@ -16,6 +16,8 @@ mod models;
 mod mutations;
 mod objects;
 mod oracle;
+#[path = "../../tools/test-support/oracle_scale.rs"]
+mod oracle_scale;
 mod provenance;
 mod queue_faults;
 mod scale;

@@ -16,11 +16,13 @@ use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use serde_json::json;
 
-/// How many histories of each model are compared; `MODELS_TIMES` of that when it is set.
+use crate::oracle_scale::times;
+
+/// How many histories of each model are compared; `ORACLE_TIMES` of that when it is set.
 const HISTORIES: usize = 4_000;
 
 fn histories() -> usize {
-    std::env::var("MODELS_TIMES").map_or(1, |times| times.parse().unwrap()) * HISTORIES
+    times() as usize * HISTORIES
 }
 
 fn agrees(model: &'static str, seed: u64) {

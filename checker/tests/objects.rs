@@ -11,6 +11,8 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
+use crate::oracle_scale::times;
+
 const CLIENTS: usize = 20;
 
 type Request = (&'static str, Value);
@@ -246,7 +248,7 @@ fn small_counter(random: &mut ChaCha8Rng) -> Vec<Event> {
 #[test]
 fn the_weaker_models_of_counters_agree_with_brute_force() {
     let mut random = ChaCha8Rng::seed_from_u64(2);
-    let histories = std::env::var("MODELS_TIMES").map_or(1, |times| times.parse().unwrap()) * 4_000;
+    let histories = times() * 4_000;
     let mut valid = [0; 2];
     for _ in 0..histories {
         let events = small_counter(&mut random);

@@ -13,6 +13,8 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
+use crate::oracle_scale::times;
+
 const MODEL: &str = "unordered-queue";
 
 fn check(events: &[Event]) -> CheckResult {
@@ -23,8 +25,8 @@ fn agrees(repeats: bool, seed: u64) {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let (mut valid, mut several, mut partly) = (0, 0, 0);
     let mut kinds: BTreeSet<String> = BTreeSet::new();
-    const HISTORIES: usize = 4_000;
-    for _ in 0..HISTORIES {
+    let histories = 4_000 * times() as usize;
+    for _ in 0..histories {
         let events = random_history(&mut random, repeats);
         let all: BTreeSet<u64> = events.iter().map(|event| event.index).collect();
         let result = check(&events);
@@ -57,7 +59,7 @@ fn agrees(repeats: bool, seed: u64) {
     }
     let counts =
         format!("{valid} valid, {several} with several findings, {partly} answers set aside in part");
-    assert!((500..HISTORIES - 500).contains(&valid) && several > 100 && partly > 100, "{counts}");
+    assert!((500..histories - 500).contains(&valid) && several > 100 && partly > 100, "{counts}");
     for kind in ["double-dequeue", "false-empty", "lost-enqueue", "phantom-value", "future-read"] {
         assert!(kinds.contains(kind), "no {kind} among {kinds:?}");
     }

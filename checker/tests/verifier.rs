@@ -13,6 +13,7 @@ use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::models::oracle;
+use crate::oracle_scale::times;
 use crate::simulated::Simulated;
 use crate::unordered_queue::oracle as unordered;
 
@@ -61,7 +62,7 @@ fn any_certificate_is_judged_as_by_the_oracle() {
     for model in MODELS {
         let mut random = ChaCha8Rng::seed_from_u64(11);
         let mut counts = [0; 3];
-        for nth in 0..4_000 {
+        for nth in 0..4_000 * times() {
             let more = if model == "unordered-queue" {
                 let events = unordered::random_history(&mut random, nth % 2 == 0);
                 agrees(model, &events, &mut random, |strong| unordered::is_right(&events, strong, &[]))

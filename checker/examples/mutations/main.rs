@@ -135,8 +135,19 @@ const TESTS: &str = "checker";
 /// The filter that selects the tests of isolation.
 const ISOLATION: &str = "isolation::";
 
-/// The one file outside the checker that its tests include.
-const SIMULATION: &str = "bench/src/simulation_replicas.rs";
+/// The files outside the checker that its tests include.
+const INCLUDED: [&str; 3] = [
+    "bench/src/simulation_replicas.rs",
+    "docs/checks/generated-requests.md",
+    "tools/test-support/oracle_scale.rs",
+];
+
+fn copy_file(from: &Path, to: &Path) -> std::io::Result<()> {
+    if let Some(directory) = to.parent() {
+        fs::create_dir_all(directory)?;
+    }
+    fs::copy(from, to).map(drop)
+}
 
 /// The comparisons, which are examples of the checker.
 const COMPARISONS: [&str; 2] = ["fuzz", "exhaustive"];
@@ -149,8 +160,7 @@ impl Copy {
         let copied = fs::remove_dir_all(at.join("checker"))
             .or_else(|error| if error.kind() == std::io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
             .and_then(|()| copy_folder(&from, &at.join("checker")))
-            .and_then(|()| fs::create_dir_all(at.join("bench/src")))
-            .and_then(|()| fs::copy(root.join(SIMULATION), at.join(SIMULATION)).map(drop))
+            .and_then(|()| INCLUDED.iter().try_for_each(|file| copy_file(&root.join(file), &at.join(file))))
             .and_then(|()| fs::copy(root.join("Cargo.lock"), at.join("Cargo.lock")).map(drop));
         copied.map_err(|error| format!("the checker cannot be copied to {}: {error}", at.display()))?;
         let manifest = fs::read_to_string(root.join("Cargo.toml")).map_err(|error| error.to_string())?;

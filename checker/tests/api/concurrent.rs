@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::evaluated;
 use super::notation::{history, operation};
+use crate::oracle_scale::times;
 
 const HISTORIES: u64 = 1500;
 
@@ -132,7 +133,8 @@ fn has_order(left: &[&Op], state: State) -> bool {
 #[test]
 fn the_check_agrees_with_an_enumeration_of_orders() {
     let mut invalid = 0;
-    for seed in 0..HISTORIES {
+    let histories = HISTORIES * times();
+    for seed in 0..histories {
         let ops = random_ops(&mut ChaCha8Rng::seed_from_u64(seed));
         let mut events = Vec::new();
         for (process, op) in ops.iter().enumerate() {
@@ -149,5 +151,5 @@ fn the_check_agrees_with_an_enumeration_of_orders() {
         assert!(evaluation.findings().all(|finding| finding.name() == "nonlinearizable"), "seed {seed}");
         invalid += u64::from(expected == Validity::Invalid);
     }
-    assert!((HISTORIES / 10..HISTORIES * 9 / 10).contains(&invalid), "{invalid}");
+    assert!((histories / 10..histories * 9 / 10).contains(&invalid), "{invalid}");
 }

@@ -8,6 +8,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::causes::support::{assert_cause, assert_not_hidden, evaluated, evaluated_with};
+use crate::oracle_scale::times;
 
 const STALE: &str = "stale-read";
 const LOST: &str = "lost-write";
@@ -435,7 +436,7 @@ fn one_stale_read_amid_overlapping_writes_is_named_so() {
     let mut wrong = Vec::new();
     for features in STORES {
         let mut found = 0;
-        for seed in 0..1_500 {
+        for seed in 0..1_500 * times() {
             let evaluation = features.evaluate(&with_one_stale_read(features, seed).events());
             found += evaluation.findings().count();
             let others = evaluation.findings().filter(|finding| finding.name() != STALE);

@@ -6,6 +6,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
 use super::{any_sequence, check, names};
+use crate::oracle_scale::times;
 
 const REGIONS: [&str; 3] = ["A", "B", "C"];
 
@@ -128,7 +129,7 @@ fn is_valid(ops: &[Op]) -> bool {
 #[test]
 fn the_check_agrees_with_the_oracle() {
     let (mut counts, mut found) = ([0; 2], String::new());
-    for seed in 0..15_000 {
+    for seed in 0..15_000 * times() {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let mut ops = simulate(rng);
         assert_eq!(check("global-table", &events(&ops)).valid, Validity::Valid, "seed {seed}: {ops:#?}");

@@ -11,6 +11,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::{any_sequence, check, names};
+use crate::oracle_scale::times;
 
 const KEYS: [&str; 3] = ["a", "b", "c"];
 
@@ -135,7 +136,7 @@ fn oracle(writes: &[Write], window: [u64; 2], state: State) -> (bool, bool) {
 #[test]
 fn the_check_agrees_with_the_oracle() {
     let mut counts = [0; 4];
-    for seed in 0..10_000 {
+    for seed in 0..10_000 * times() {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let (writes, states) = simulate(rng);
         let (cut, tolerance, is_backup) = (rng.random_range(0..=6), rng.random_range(0..4), rng.random());

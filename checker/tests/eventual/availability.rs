@@ -10,6 +10,8 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
+use crate::oracle_scale::times;
+
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
 
 fn judge(events: &[Event], floor: Floor) -> CheckResult {
@@ -216,7 +218,7 @@ fn random(rng: &mut ChaCha8Rng) -> Vec<Event> {
 #[test]
 fn counts_what_the_definition_counts() {
     let (mut valid, mut invalid, mut judged) = (0, 0, 0);
-    for seed in 0..3_000 * crate::eventual::times() {
+    for seed in 0..3_000 * times() {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let events = random(&mut rng);
         let floor = Floor {

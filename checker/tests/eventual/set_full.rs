@@ -12,6 +12,7 @@ use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::eventual::reading::{Op, Out, keys};
+use crate::oracle_scale::times;
 
 /// What Jepsen's checker tracks of an element: (position, time) of each.
 #[derive(Default, Clone, Debug)]
@@ -146,7 +147,7 @@ fn count(result: &CheckResult, name: &str) -> u64 {
 #[test]
 fn says_what_jepsen_says() {
     let mut seen = [0_u64; 4];
-    for seed in 0..8_000 * crate::eventual::times() {
+    for seed in 0..8_000 * times() {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let events = random(&mut rng);
         let expected = keys(&events).values().next().map(|ops| jepsen(ops)).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! Random histories, judged by comparing all pairs at all moments, and by simulating a correct lock.
 //!
-//! `GRANTS_TIMES=25` makes each comparison 100,000 histories.
+//! `ORACLE_TIMES=25` makes each comparison 100,000 histories.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,9 +10,10 @@ use growler_checker::verdict::Validity;
 use serde_json::{Value, json};
 
 use super::{HELD_TWICE, MS, STALE_TOKEN, evaluated, with_clock_fault};
+use crate::oracle_scale::times;
 
 fn seeds() -> std::ops::Range<u64> {
-    0..4_000 * std::env::var("GRANTS_TIMES").map_or(1, |times| times.parse().unwrap())
+    0..4_000 * times()
 }
 
 /// SplitMix64.

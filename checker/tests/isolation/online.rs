@@ -9,7 +9,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::json;
 
-use super::{LEVELS, OF_REGISTERS, random_history, times};
+use super::{LEVELS, OF_REGISTERS, histories, random_history};
 
 /// What a monitor with so short a memory finds, and how many events it held at most.
 fn watched(model: &str, level: &str, events: &[Event], generation: usize) -> (Vec<Anomaly>, usize) {
@@ -26,7 +26,7 @@ fn watched(model: &str, level: &str, events: &[Event], generation: usize) -> (Ve
 /// How many histories are refuted, and how many of them by the monitor, too.
 fn compare(model: &str, write: &str, levels: &[&str], seed: u64) -> (u32, u32) {
     let (mut random, mut refuted, mut found) = (ChaCha8Rng::seed_from_u64(seed), 0, 0);
-    for _ in 0..times() / 4 {
+    for _ in 0..histories() / 4 {
         let count = random.random_range(5..30);
         let asks = random.random_bool(0.3);
         let events = random_history(&mut random, write, asks, count);

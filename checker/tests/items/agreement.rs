@@ -8,6 +8,7 @@ use crate::oracle::history::{ABSENT, Answer, Call, Op, Value, events, operations
 use crate::oracle::larger;
 use crate::oracle::profiles::Sorts;
 use crate::oracle::random::{self, Series};
+use crate::oracle_scale::times;
 use growler_checker::verdict::Budget;
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
@@ -50,7 +51,7 @@ fn agrees_with_the_oracle_on_every_history_of_two_operations() {
 fn agrees_with_the_oracle_on_a_slice_of_the_histories_of_three_operations() {
     let every = Every::new(3, Which::All);
     let mut tally = Tally::default();
-    for at in 0..6_000 {
+    for at in 0..6_000 * times() {
         let number = every.spread(at);
         tally.compare("every", number, &every.history(number), Thoroughness::FULL);
     }

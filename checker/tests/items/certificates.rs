@@ -1,11 +1,10 @@
 //! The verifier of certificates agrees with the brute-force oracle, on right certificates and on wrong ones.
-//!
-//! `CERTIFICATES_TIMES=100 cargo test --release -p growler-checker --test checker items::certificates::` is the long run.
 
 use crate::oracle::history::{Answer, Call, Op, Value, events};
 use crate::oracle::orders::{as_recorded, fault_of_certificate, linearizable, weakened};
 use crate::oracle::weakened::job;
 use crate::oracle::{profiles, random};
+use crate::oracle_scale::times;
 use growler_checker::evidence::certificate::{CertificateFault, Strength, verify, verify_with};
 use growler_checker::history::Moment;
 use growler_checker::linearizability::{END, Job};
@@ -165,11 +164,6 @@ fn wild(rng: &mut impl Rng, count: usize) -> Vec<Op> {
         places += 1;
     }
     ops
-}
-
-/// How many times as many histories as usual.
-fn times() -> u32 {
-    std::env::var("CERTIFICATES_TIMES").ok().and_then(|times| times.parse().ok()).unwrap_or(1)
 }
 
 #[test]

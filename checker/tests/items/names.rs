@@ -4,8 +4,6 @@
 //! A name is a statement about the history: who saw what although it was over, who replaced what was there once
 //! only. The statements below share no code with the checker. Where one speaks of what is possible, the oracle
 //! tries every order.
-//!
-//! `NAMES_TIMES=100 cargo test --release -p growler-checker --test checker items::names::` is the long run.
 
 use std::collections::BTreeMap;
 use std::iter::successors;
@@ -14,6 +12,7 @@ use crate::oracle::aside::after;
 use crate::oracle::history::{ABSENT, Answer, Call, Op, Value, events};
 use crate::oracle::orders::{LATER, Meaning, Needs, as_recorded, meanings, orderable, weakened};
 use crate::oracle::{profiles, random};
+use crate::oracle_scale::times;
 use growler_checker::linearizability::Linearizable;
 use growler_checker::verdict::{Anomaly, Budget, Check};
 use rand::rngs::ChaCha8Rng;
@@ -472,7 +471,7 @@ fn every_name_is_true_of_the_history_that_bears_it() {
     let mut rng = ChaCha8Rng::seed_from_u64(13);
     let mut named: BTreeMap<String, u32> = BTreeMap::new();
     let mut untrue: Vec<String> = Vec::new();
-    for _ in 0..40_000 * std::env::var("NAMES_TIMES").map_or(1, |times| times.parse().unwrap_or(1)) {
+    for _ in 0..40_000 * times() {
         let profile = profiles::draw(&mut rng);
         let count = rng.random_range(2..=9);
         let ops = random::history(&mut rng, profile, count);

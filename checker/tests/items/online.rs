@@ -3,6 +3,7 @@
 use crate::oracle::history::{ABSENT, Answer, Call, Op, events};
 use crate::oracle::simulation::Simulation;
 use crate::oracle::{profiles, random};
+use crate::oracle_scale::times;
 use growler_checker::history::{Event, EventType};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::linearizability::online::Monitor;
@@ -60,9 +61,8 @@ fn is_let_pass(ops: &[Op]) -> bool {
 
 #[test]
 fn agrees_with_the_check_of_every_prefix() {
-    let times = std::env::var("ONLINE_TIMES").ok().and_then(|times| times.parse().ok()).unwrap_or(1);
     let (mut alarms, mut quiet, mut missed) = (0, 0, 0);
-    for seed in 0..1_500 * times {
+    for seed in 0..1_500 * times() {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let profile = profiles::draw(&mut rng);
         if profile.values != 0 {

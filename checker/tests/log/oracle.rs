@@ -1,10 +1,12 @@
-//! An oracle that tries every log: each appended value at each offset, or nowhere. `LOG_TIMES` multiplies the histories.
+//! An oracle that tries every log: each appended value at each offset, or nowhere. `ORACLE_TIMES` multiplies the histories.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::history::{Event, FINAL, HistoryBuilder, Outcome};
 use growler_checker::verdict::Validity;
 use serde_json::json;
+
+use crate::oracle_scale::times;
 
 /// Responses use the offsets below this one.
 const OFFSETS: u64 = 6;
@@ -214,7 +216,7 @@ fn events(calls: &[Timed]) -> Vec<Event> {
 
 #[test]
 fn the_check_agrees_with_the_oracle() {
-    let histories = 4000 * std::env::var("LOG_TIMES").map_or(1, |times| times.parse::<u64>().unwrap());
+    let histories = 4000 * times();
     let (mut random, mut invalid, mut names) = (Random(61), 0, BTreeSet::new());
     for _ in 0..histories {
         let calls = random_calls(&mut random);

@@ -12,10 +12,11 @@ use growler_checker::{anomaly, model};
 
 use super::random;
 use super::statement::{Found, provenance};
+use crate::oracle_scale::times;
 
 /// Histories of each model and promise.
 fn histories() -> u64 {
-    200 * crate::provenance::times()
+    200 * times()
 }
 
 fn show(events: &[Event]) -> String {

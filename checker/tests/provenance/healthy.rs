@@ -6,10 +6,11 @@ use growler_checker::provenance::Provenance;
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 use serde_json::json;
 
+use crate::oracle_scale::times;
 use crate::simulation::{Replicas, Versions};
 
 fn histories() -> u64 {
-    100 * crate::provenance::times().min(100)
+    100 * times().min(100)
 }
 
 fn base() -> Replicas {

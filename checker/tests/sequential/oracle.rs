@@ -1,4 +1,4 @@
-//! The check against a search of all interleavings, and on long histories. `SEQUENTIAL_TIMES=25` gives 100,000 short ones.
+//! The check against a search of all interleavings, and on long histories. `ORACLE_TIMES=25` gives 100,000 short ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,6 +8,8 @@ use growler_checker::verdict::{Budget, CheckResult, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
+
+use crate::oracle_scale::times;
 
 /// The value of each key that has one.
 type Registers = BTreeMap<String, Option<u64>>;
@@ -128,9 +130,8 @@ impl Simulation {
 
 #[test]
 fn the_check_agrees_with_a_search_of_all_interleavings() {
-    let times: u64 = std::env::var("SEQUENTIAL_TIMES").map_or(1, |times| times.parse().unwrap());
     let (mut invalid, mut searched) = (0, 0);
-    for seed in 0..4_000 * times {
+    for seed in 0..4_000 * times() {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let simulation = Simulation {
             operations: rng.random_range(4..15),
@@ -157,7 +158,7 @@ fn the_check_agrees_with_a_search_of_all_interleavings() {
         searched += u64::from(expected == Validity::Valid && result.stats.contains_key("steps"));
     }
     assert!(
-        invalid > 400 * times && searched > 400 * times,
+        invalid > 400 * times() && searched > 400 * times(),
         "{invalid} invalid, {searched} valid but not linearizable"
     );
 }

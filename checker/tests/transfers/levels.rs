@@ -1,4 +1,4 @@
-//! Banks under the isolation levels: by hand, and against a search of all orders. `BANK_TIMES=50` gives 100,000 histories.
+//! Banks under the isolation levels: by hand, and against a search of all orders. `ORACLE_TIMES=50` gives 100,000 histories.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +8,8 @@ use growler_checker::{Evaluation, Options, evaluate};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
+
+use crate::oracle_scale::times;
 
 const INITIAL: i64 = 10_000;
 
@@ -163,9 +165,8 @@ fn has_order(ops: &[Operation<'_>], level: usize, (done, held): State, tried: &m
 
 #[test]
 fn the_levels_agree_with_a_search_of_all_orders() {
-    let times: u64 = std::env::var("BANK_TIMES").map_or(1, |times| times.parse().unwrap());
     let mut valid = [0; 3];
-    for seed in 0..2_000 * times {
+    for seed in 0..2_000 * times() {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let shape = [4..12, 2..5, 2..5, 0..3].map(|range| rng.random_range(range));
         let (is_known, skips) = (rng.random_bool(0.7), rng.random_range(0.0..0.6));
@@ -180,8 +181,8 @@ fn the_levels_agree_with_a_search_of_all_orders() {
             valid[level] += u64::from(is_valid);
         }
     }
-    let counts = [2_000 * times, valid[0], valid[1], valid[2], 0];
-    assert!(counts.windows(2).all(|pair| pair[0] > pair[1] + 30 * times), "{counts:?}");
+    let counts = [2_000 * times(), valid[0], valid[1], valid[2], 0];
+    assert!(counts.windows(2).all(|pair| pair[0] > pair[1] + 30 * times()), "{counts:?}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The bank's checks against a search of all orders, and on large histories. `BANK_TIMES` scales both.
+//! The bank's checks against a search of all orders, and on large histories. `ORACLE_TIMES` scales both.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,11 +9,8 @@ use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
+use crate::oracle_scale::times;
 use crate::transfers::simulation::{INITIAL, Simulation};
-
-fn times() -> usize {
-    std::env::var("BANK_TIMES").map_or(1, |times| times.parse().expect("a number"))
-}
 
 fn sides(transfer: &Operation<'_>) -> [usize; 2] {
     ["from", "to"].map(|side| transfer.argument()[side].as_u64().expect("an account") as usize)
@@ -111,7 +108,7 @@ fn corrupt(events: &mut [Event], accounts: usize, rng: &mut ChaCha8Rng) {
 #[test]
 fn the_checks_agree_with_a_search_of_all_orders() {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    let histories = 2_000 * times();
+    let histories = 2_000 * times() as usize;
     for seed in 0..histories as u64 {
         let mut rng = ChaCha8Rng::seed_from_u64(!seed);
         let accounts = rng.random_range(2..=4);
@@ -181,7 +178,7 @@ fn causes(events: &[Event], is_known: bool) -> BTreeMap<String, usize> {
 #[test]
 fn causes_are_named_among_many_concurrent_transfers() {
     let busy = Simulation { operations: 600, clients: 10, indeterminate: 0.0, ..USUAL };
-    for (seed, is_known) in (0..4 * times() as u64).map(|seed| (seed, seed % 2 == 0)) {
+    for (seed, is_known) in (0..4 * times()).map(|seed| (seed, seed % 2 == 0)) {
         let lost = causes(&Simulation { lost: 2, ..busy }.history(seed), is_known);
         assert_eq!(lost, [("lost-write".to_owned(), 2)].into(), "seed {seed}");
         // Every fifth read returns what an earlier one did, up to some time before the end.
@@ -198,7 +195,7 @@ fn causes_are_named_among_many_concurrent_transfers() {
 #[test]
 fn healthy_banks_pass_and_name_their_blind_spot() {
     let harsh = Simulation { indeterminate: 0.2, late: 0.2, queries: 0.3, ..USUAL };
-    for (seed, simulation) in (0..).zip([USUAL, harsh].repeat(times())) {
+    for (seed, simulation) in (0..).zip([USUAL, harsh].repeat(times() as usize)) {
         let (valid, result) = check(&simulation.history(seed), 8, seed % 4 == 1);
         assert_eq!(valid, Validity::Valid, "seed {seed}: {result:?}");
         assert!(result.warnings().any(|warning| warning.contains("can hide a lost one")), "{result:?}");
@@ -212,7 +209,7 @@ fn one_lost_transfer_is_found_at_a_cost_that_is_near_linear() {
         [(0.5, 0, Validity::Valid), (0.0, 0, Validity::Valid), (0.0, 1, Validity::Invalid)]
     {
         let steps = [400, 4_000].map(|operations| {
-            let operations = operations * times().max(2);
+            let operations = operations * times().max(2) as usize;
             let events = Simulation { operations, dropped, lost, ..USUAL }.history(1);
             let (valid, result) = check(&events, 8, true);
             assert_eq!(valid, expected, "{operations} operations: {result:?}");

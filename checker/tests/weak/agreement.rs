@@ -13,11 +13,12 @@ use serde_json::Value;
 
 use super::rules;
 use super::statement::Statement;
+use crate::oracle_scale::times;
 use crate::simulation::{Replicas, Versions};
 
 /// Histories of each sort.
 fn histories() -> u64 {
-    400 * crate::weak::times()
+    400 * times()
 }
 
 fn plans() -> Vec<(Replicas, Rules)> {
