@@ -1,6 +1,8 @@
 //! Holds the shape of the house: who may import whom, how long a file may be, that every module says what it
 //! is for, that whatever a text points to is there, and that nothing is called done that is not.
 
+mod hidden_items;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -62,6 +64,7 @@ fn crates_import_only_what_the_house_plan_allows() {
             "growler",
             &["growler-checker", "growler-workloads", "growler-nemesis", "growler-results", "growler-store"],
         ),
+        ("growler-shared-features", &["growler-nemesis"]),
         ("growler-zoo", &["growler-workloads"]),
         ("growler-bench", &["growler", "growler-checker", "growler-results", "growler-workloads"]),
     ]);

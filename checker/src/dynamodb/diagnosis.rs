@@ -177,7 +177,7 @@ impl<'a, 'h> Diagnoser<'a, 'h> {
             return;
         };
         let (name, is_name) = (diagnosis.name(), case.is_named_after(&diagnosis));
-        debug_assert!(may_rename_to(name) || !names::is_specific(name), "{name}");
+        assert!(may_rename_to(name) || !names::is_specific(name), "{name}");
         let cited =
             case.cited.get().filter(|index| !anomaly.ops.contains(index) && !anomaly.context.contains(index));
         if is_name {

@@ -27,7 +27,7 @@ impl Rng {
 
     /// A number below `limit`, which must not be 0. The bias is less than limit / 2^64.
     pub(crate) fn below(&mut self, limit: u64) -> u64 {
-        debug_assert!(limit > 0, "there is no number below 0");
+        assert!(limit > 0, "there is no number below 0");
         ((u128::from(self.roll()) * u128::from(limit)) >> 64) as u64
     }
 

@@ -148,7 +148,7 @@ struct Interner<'h> {
 
 impl<'h> Interner<'h> {
     fn new() -> Self {
-        debug_assert_eq!(ABSENT, 0, "null is the first value");
+        const { assert!(ABSENT == 0, "null is the first value") };
         Self { numbers: HashMap::default(), others: HashMap::default(), values: vec![&NULL] }
     }
 
