@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 
 use crate::support::store::Store;
 use crate::support::{
-    Running, SHORT, children_of, code, eventually, exists, json, latest, run, state_of, stderr,
+    Running, TestRun, children_of, code, eventually, exists, json, latest, run, state_of, stderr,
 };
 
 #[test]
@@ -15,15 +15,7 @@ fn one_interruption_in_each_phase_ends_the_run_in_order() {
     let phases = ["set-up", "warm-up", "main", "recovery", "final reads"];
     for (at, phase) in phases.into_iter().enumerate() {
         let out = tempfile::tempdir().unwrap();
-        let mut running = Running::start(&[
-            "test",
-            "--faults",
-            "kill",
-            "--time",
-            "4s",
-            "--out",
-            out.path().to_str().unwrap(),
-        ]);
+        let mut running = TestRun::new(&out).options("--nodes 3 --faults kill --time 4s --rate 30").start();
         running.wait_for_line(phase);
         let nodes = children_of(running.pid());
         running.signal(Signal::SIGINT);
@@ -48,15 +40,7 @@ fn one_interruption_in_each_phase_ends_the_run_in_order() {
 fn two_interruptions_in_a_row_end_it_at_once_and_still_leave_nothing_behind() {
     for phase in ["set-up", "main", "recovery"] {
         let out = tempfile::tempdir().unwrap();
-        let mut running = Running::start(&[
-            "test",
-            "--faults",
-            "pause",
-            "--time",
-            "4s",
-            "--out",
-            out.path().to_str().unwrap(),
-        ]);
+        let mut running = TestRun::new(&out).options("--nodes 3 --faults pause --time 4s --rate 30").start();
         running.wait_for_line(phase);
         let nodes = children_of(running.pid());
         running.signal(Signal::SIGINT);
@@ -71,9 +55,7 @@ fn two_interruptions_in_a_row_end_it_at_once_and_still_leave_nothing_behind() {
 #[test]
 fn a_killed_harness_leaves_a_history_that_can_be_checked_and_no_process() {
     let out = tempfile::tempdir().unwrap();
-    let dir = out.path().to_str().unwrap();
-    let arguments = ["test", "--faults", "pause", "--time", "90s", "--seed", "5", "--out", dir];
-    let mut running = Running::start(&arguments);
+    let mut running = TestRun::new(&out).options("--nodes 3 --faults pause --time 90s --seed 5").start();
     running.wait_for_line("main");
     let nodes = children_of(running.pid());
     assert_eq!(nodes.len(), 3, "three nodes run");
@@ -89,17 +71,17 @@ fn a_killed_harness_leaves_a_history_that_can_be_checked_and_no_process() {
     let verdict: serde_json::Value = serde_json::from_slice(&checked.stdout).unwrap();
     assert!(verdict["stats"]["ok"].as_u64().unwrap() > 100, "{verdict}");
     assert_eq!(verdict["checks"]["linearizable"]["valid"], true, "{verdict}");
-    let next = run(&[&["test", "--faults", "none", "--out", dir], &SHORT[..]].concat());
+    let next = TestRun::new(&out).options("--min-ok 50").output();
     assert_eq!(code(next.status), 0, "the next run: {}", stderr(&next));
 }
 
 #[test]
 fn a_hangup_cleans_up_even_if_it_comes_again() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
-    let dir = out.path().to_str().unwrap();
+    let test = TestRun::new(&out).endpoint(store.url()).options("--rate 20 --time 10m");
     let mut command = Command::new("env");
-    command.args(["--default-signal=HUP", env!("CARGO_BIN_EXE_growler"), "test", "--endpoint", store.url()]);
-    command.args(["--rate", "20", "--time", "10m", "--out", dir]).env_remove("GITHUB_STEP_SUMMARY");
+    command.args(["--default-signal=HUP", env!("CARGO_BIN_EXE_growler"), "test"]);
+    command.args(test.arguments()).env_remove("GITHUB_STEP_SUMMARY");
     let mut running = Running::of(command);
     running.wait_for_line("main");
     eventually("the run ends", || {
@@ -116,8 +98,8 @@ fn a_hangup_cleans_up_even_if_it_comes_again() {
 fn an_ignored_hangup_stays_ignored() {
     let out = tempfile::tempdir().unwrap();
     let mut command = Command::new("nohup");
-    command.args([env!("CARGO_BIN_EXE_growler"), "test", "--nodes", "1", "--faults", "none"]).args(SHORT);
-    command.args(["--min-sensitivity", "0", "--out"]).arg(out.path()).env_remove("GITHUB_STEP_SUMMARY");
+    command.args([env!("CARGO_BIN_EXE_growler"), "test"]);
+    command.args(TestRun::new(&out).options("--min-ok 50").arguments()).env_remove("GITHUB_STEP_SUMMARY");
     let mut running = Running::of(command);
     running.wait_for_line("warm-up");
     running.signal(Signal::SIGHUP);

@@ -8,6 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use growler::{Client, ClientError, Model, Node, Outcome, Request, Response, Test, Value, Verdict, json};
 use tempfile::TempDir;
 
+use crate::support::TestRun;
+
 /// What the system does wrong at its 40th write.
 #[derive(Clone, Copy, Default, PartialEq)]
 enum Bug {
@@ -93,10 +95,9 @@ fn run(test: &Test, more: &[&str]) -> (Result<Outcome, growler::Error>, TempDir)
     // Growler waits for the endpoint to accept a connection.
     let (listener, out) = (TcpListener::bind("127.0.0.1:0").unwrap(), TempDir::new().unwrap());
     let endpoint = format!("tcp://{}", listener.local_addr().unwrap());
-    let options =
-        ["--endpoint", &endpoint, "--out", out.path().to_str().unwrap(), "--time", "2s", "--seed", "1"];
-    let load = ["--concurrency", "3", "--keys", "2", "--timeout", "1s", "--min-ok", "50"];
-    (test.run([&options[..], &load, more].concat()), out)
+    let options = "--seed 1 --rate 200 --concurrency 3 --keys 2 --timeout 1s --min-ok 50";
+    let run = TestRun::new(&out).endpoint(&endpoint).options(options).args(more);
+    (test.run(run.without("--min-exposure --min-sensitivity").arguments()), out)
 }
 
 fn tickets(bug: Bug) -> Test {

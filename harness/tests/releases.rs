@@ -2,10 +2,10 @@
 //!
 //! `tools/releases/fixtures.py` records the fixtures with a release's own binary. Never edit them to make a test pass.
 
+mod application;
 mod archive;
 mod data;
 mod deprecated;
-mod fixture;
 mod interface;
 mod migration;
 mod node;

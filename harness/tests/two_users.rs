@@ -14,7 +14,7 @@ use std::process::{Child, Command, Output, Stdio};
 use tempfile::TempDir;
 
 use crate::support::skip::skip;
-use crate::support::{SHORT, code, stderr, stdout};
+use crate::support::{TestRun, code, stderr, stdout};
 
 /// The one who runs growler. Neither needs an account.
 const ONE: u32 = 60_001;
@@ -115,9 +115,8 @@ fn go(mut growler: Child) -> Output {
 #[test]
 fn nothing_of_another_user_is_touched_or_stops_a_run() {
     let Some(machine) = Machine::new() else { return };
-    let runs = machine.at("runs").display().to_string();
-    let test = ["test", "--workload", "register", "--faults", "none", "--out", &runs];
-    let growler = machine.waiting(&[&test[..], &SHORT].concat());
+    let test = TestRun::new(machine.at("runs")).options("--min-ok 50");
+    let growler = machine.waiting(&[vec!["test"], test.arguments()].concat());
     machine.in_the_way(&format!(
         r#"
         cd tmp

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use nix::sys::resource::{UsageWho, getrusage};
 use support::hostile::{Habit, Hostile, Since};
 use support::wire::{LIES, Lie, at_once};
-use support::{Running, code, json, latest};
+use support::{TestRun, code, json, latest};
 
 /// What one process of growler may need at most. The largest response that it reads is 2 MiB.
 const MOST_MEMORY_KIB: i64 = 300 * 1024;
@@ -25,11 +25,9 @@ const AT_A_TIME: usize = 12;
 /// How a short run against this endpoint ended: its exit code, and its reasons with its notes.
 fn ended(url: &str, more: &[&str]) -> (i32, String) {
     let out = tempfile::tempdir().unwrap();
-    let folder = out.path().to_str().unwrap();
-    let fixed =
-        ["test", "--endpoint", url, "--seed", "1", "--out", folder, "--concurrency", "4", "--keys", "4"];
-    let short = ["--time", "1s", "--timeout", "300ms", "--recovery", "500ms"];
-    let (status, said) = Running::start(&[&fixed[..], &short, more].concat()).wait();
+    let options = "--seed 1 --concurrency 4 --keys 4 --time 1s --timeout 300ms --recovery 500ms";
+    let run = TestRun::new(&out).endpoint(url).options(options).args(more);
+    let (status, said) = run.without("--min-ok --min-exposure --min-sensitivity").start().wait();
     // The greatest child so far: it is this one, or one beside it.
     let memory_kib = getrusage(UsageWho::RUSAGE_CHILDREN).unwrap().max_rss();
     eprintln!("{memory_kib} KiB at most, {url}");

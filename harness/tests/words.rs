@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::support::hostile::{Habit, Hostile, Since};
 use crate::support::wire::{self, Lie};
-use crate::support::{code, growler, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, growler, latest, run, stderr, stdout};
 
 /// Its keys and values wipe the screen, set the window's title, and pretend to be a verdict.
 const ANSI_KEY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cases/ansi-key.jsonl");
@@ -35,8 +35,8 @@ fn a_value_is_shown_as_what_it_is_in_everything_that_people_read_of_a_run() {
     let answer = wire::answer("", item);
     let server = Hostile::lying((Since::Load, Arc::new(move || Lie::Say(answer.clone()))));
     let out = tempfile::tempdir().unwrap();
-    let place = ["--endpoint", server.url(), "--out", out.path().to_str().unwrap()];
-    let output = run(&[&["test", "--seed", "1", "--time", "1s", "--concurrency", "4"][..], &place].concat());
+    let output =
+        TestRun::new(&out).endpoint(server.url()).options("--seed 1 --time 1s --concurrency 4").output();
     assert_eq!(code(output.status), 1, "{}", stderr(&output));
     let kept = |name: &str| std::fs::read_to_string(latest(out.path()).join(name)).unwrap();
     for said in [stdout(&output), stderr(&output), kept("summary.md"), kept("junit.xml")] {
@@ -83,9 +83,7 @@ fn a_url_with_a_password_is_refused_and_never_shown() {
 fn a_quiet_run_says_its_results_and_nothing_else() {
     let server = Hostile::start(Habit::Honest, false);
     let out = tempfile::tempdir().unwrap();
-    let place = ["--endpoint", server.url(), "--out", out.path().to_str().unwrap()];
-    let short = ["test", "--quiet", "--seed", "1", "--time", "1s", "--min-ok", "1"];
-    let output = run(&[&short[..], &place].concat());
+    let output = TestRun::new(&out).endpoint(server.url()).options("--quiet --seed 1 --time 1s").output();
     assert!(stdout(&output).starts_with("verdict: "), "{}", stdout(&output));
     assert_eq!(stderr(&output), "");
     let refused = run(&["test", "--quiet", "--workload", "cas-registr"]);

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Record the compatibility fixtures of a release, using that release's binary.
 
-    tools/releases/fixtures.py COMMIT BINARY [interface] [runs] [data] [archive]
+    tools/releases/fixtures.py COMMIT BINARY [interface] [runs] [data] [archive] [app]
 
 Writes harness/tests/releases/fixtures/COMMIT/, which `cargo test --test harness releases::` reads. Needs tar and zstd.
 """
@@ -10,6 +10,7 @@ import argparse
 import json
 import re
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -19,8 +20,9 @@ from typing import Any
 from store_archive import record_archive
 from store_data import record_data
 
-FIXTURES = Path(__file__).resolve().parents[2] / "harness/tests/releases/fixtures"
-LISTS = ["workloads", "faults", "recipes", "models", "promises", "anomalies", "bugs", "settings", "formats"]
+TESTS = Path(__file__).resolve().parents[2] / "harness/tests"
+FIXTURES = TESTS / "releases/fixtures"
+LISTS = ["workloads", "faults", "recipes", "models", "promises", "anomalies", "bugs", "settings", "formats", "deviations"]
 SMALL = {
     "--time": "2s",
     "--rate": "100",
@@ -66,7 +68,19 @@ RUNS: list[tuple[str, str | None, dict[str, str]]] = [
     ("mutex", "condition-ignored", {}),
     ("global-table", "regions-break-ties-differently", {}),
     ("restore", "restore-skips-index", {"--time": "6s", "--rate": "30"}),
+    ("api", None, {}),
+    ("api", "filter-before-limit", {"--rate": "400", "--time": "3s"}),
+    ("api-concurrent", None, {}),
+    ("api-concurrent", "nested-update-not-atomic", CONTENDED),
 ]
+# The workloads of external clients, each with a bug of the tests' object_client.py.
+EXTERNAL_RUNS = {
+    "log": "skips",
+    "queue": "reorders",
+    "unordered-queue": "loses",
+    "mutex": "repeats-token",
+    "unique-ids": "repeats-id",
+}
 
 
 def growler(binary: Path, *arguments: str, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
@@ -100,13 +114,17 @@ def lists(binary: Path) -> dict[str, Any]:
     return found
 
 
-def record_run(binary: Path, options: dict[str, str], target: Path) -> None:
-    """Record one run. Such a short run can miss a planted bug, so a failing run may take several seeds."""
-    wanted = 1 if "--bug" in options else 0
+def record_run(binary: Path, options: dict[str, str], target: Path, *more: str) -> None:
+    """Record one run, which must fail if its name is WORKLOAD+BUG.
+
+    Such a short run can miss the bug, so a failing run may take several seeds.
+    """
+    wanted = 1 if "+" in target.name else 0
     arguments = [word for flag, values in options.items() for value in values.split() for word in (flag, value)]
     for seed in range(1, 9 if wanted else 2):
         with tempfile.TemporaryDirectory() as work:
-            output = growler(binary, "test", "--seed", str(seed), *arguments, cwd=Path(work))
+            shutil.copy(TESTS / "support/object_client.py", work)
+            output = growler(binary, "test", "--seed", str(seed), *arguments, *more, cwd=Path(work))
             print(f"{target.name}, seed {seed}: exit code {output.returncode}", flush=True)
             if output.returncode == wanted:
                 # The report is large and the tests rebuild it; node logs hold local paths.
@@ -118,7 +136,7 @@ def record_run(binary: Path, options: dict[str, str], target: Path) -> None:
 
 
 def record_runs(binary: Path, out: Path) -> None:
-    """Record the runs of RUNS that the release's bundled store supports."""
+    """Record the runs of RUNS and EXTERNAL_RUNS that the release supports."""
     listed = json.loads(growler(binary, "list", "workloads", "--json").stdout)
     stores, flags = {row["name"]: row["stores"] for row in listed}, commands(binary)["test"]
     small = {flag: value for flag, value in SMALL.items() if f"{flag}=" in flags}
@@ -130,6 +148,33 @@ def record_runs(binary: Path, out: Path) -> None:
             record_run(binary, options, out / workload)
         if bug:
             record_run(binary, options | {"--bug": bug}, out / f"{workload}+{bug}")
+    if EXTERNAL_RUNS.keys() <= stores.keys():
+        record_external_runs(binary, out)
+
+
+def record_external_runs(binary: Path, out: Path) -> None:
+    """Record a passing and a failing run of each of EXTERNAL_RUNS."""
+    # The client keeps its data in files, but growler waits for the endpoint to listen.
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        endpoint = f"files://127.0.0.1:{listener.getsockname()[1]}"
+        client = "python3 object_client.py ."
+        for workload, bug in EXTERNAL_RUNS.items():
+            options = SMALL | {"--workload": workload, "--endpoint": endpoint}
+            record_run(binary, options, out / f"external-{workload}", "--client", f"{client} honest")
+            record_run(binary, options, out / f"external-{workload}+{bug}", "--client", f"{client} {bug}")
+
+
+def record_app(binary: Path, out: Path) -> None:
+    """Record `results/` with one finding of `growler app`, beside the program that it tested."""
+    shutil.copy(TESTS / "runs/applications/programs.py", out)
+    # A traceback would hold local paths.
+    command = ["sh", "-c", "python3 programs.py create && python3 programs.py insert 2>/dev/null"]
+    options = ["--seed", "1", "--deviations", "ambiguous-write", "--timeout", "5m"]
+    output = growler(binary, "app", *options, "--", *command, cwd=out)
+    if output.returncode != 1:
+        sys.exit(f"app: expected exit code 1\n{output.stdout}{output.stderr}")
+    shutil.copytree(out / "runs/latest", out / "results", ignore=shutil.ignore_patterns("index.html", "nodes"))
+    shutil.rmtree(out / "runs")
 
 
 def main() -> None:
@@ -137,10 +182,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("commit")
     parser.add_argument("binary", type=Path)
-    parser.add_argument("parts", nargs="*", default=["interface", "runs", "data", "archive"])
+    parser.add_argument("parts", nargs="*", default=["interface", "runs", "data", "archive", "app"])
     arguments = parser.parse_args()
     binary, out = arguments.binary.resolve(), FIXTURES / arguments.commit
-    recorders = {"runs": record_runs, "data": record_data, "archive": record_archive}
+    recorders = {"runs": record_runs, "data": record_data, "archive": record_archive, "app": record_app}
     if unknown := set(arguments.parts) - {"interface", *recorders}:
         parser.error(f"unknown part: {', '.join(unknown)}")
     out.mkdir(parents=True, exist_ok=True)
@@ -150,6 +195,8 @@ def main() -> None:
             (out / "interface.json").write_text(json.dumps(interface, indent=1) + "\n")
             continue
         if part == "archive" and "--archive=" not in commands(binary, "store")["store"]:
+            continue
+        if part == "app" and "app" not in commands(binary):
             continue
         with tempfile.TemporaryDirectory() as work:
             recorders[part](binary, Path(work))

@@ -8,6 +8,7 @@ from pathlib import Path
 from store_data import Json, Store, create, key, running, wait_for, wait_for_index, write
 
 TABLE: Json = {"TableName": "indexed"}
+RECOVERY: Json = {"PointInTimeRecoverySpecification": {"PointInTimeRecoveryEnabled": True}}
 
 
 def items(store: Store, table: Json) -> list[Json]:
@@ -38,8 +39,23 @@ def verify(store: Store, restore: Json) -> None:
         wait_for_index(store, target | index, expected)
 
 
+def system_backups(store: Store) -> list[Json]:
+    """Delete a table that has point-in-time recovery, and return the restore of its system backup, if it left one."""
+    table: Json = {"TableName": "deleted"}
+    create(store, "deleted", indexed=True)
+    store.call("UpdateContinuousBackups", table | RECOVERY)
+    write(store, "deleted", 0)
+    last_items = items(store, table)
+    store.call("DeleteTable", table)
+    wait_for("the deletion", lambda: "deleted" not in store.call("ListTables", {})["TableNames"])
+
+    backups = store.call("ListBackups", table | {"BackupType": "SYSTEM"})["BackupSummaries"]
+    requests = [{"BackupArn": backup["BackupArn"], "TargetTableName": "undeleted"} for backup in backups]
+    return [{"operation": "RestoreTableFromBackup", "request": request, "items": last_items} for request in requests]
+
+
 def record_archive(binary: Path, out: Path) -> None:
-    """Record `archive/` and `restores.json`: a backup, a past time and the latest time, each with different items."""
+    """Record `archive/` and `restores.json`: a backup, a past time, the latest time and a deleted table."""
     restores: list[Json] = []
 
     def expect(operation: str, target: str, request: Json) -> None:
@@ -50,8 +66,7 @@ def record_archive(binary: Path, out: Path) -> None:
     with tempfile.TemporaryDirectory() as data, running(binary, Path(data), *archive) as store:
         create(store, "indexed", indexed=True)
         write(store, "indexed", 0)
-        enabled = {"PointInTimeRecoverySpecification": {"PointInTimeRecoveryEnabled": True}}
-        store.call("UpdateContinuousBackups", TABLE | enabled)
+        store.call("UpdateContinuousBackups", TABLE | RECOVERY)
         expect("RestoreTableFromBackup", "from-backup", {"BackupArn": back_up(store)})
 
         source = {"SourceTableName": "indexed"}
@@ -64,6 +79,7 @@ def record_archive(binary: Path, out: Path) -> None:
         write(store, "indexed", 200)
         store.call("DeleteItem", TABLE | {"Key": key(5)})
         expect("RestoreTableToPointInTime", "latest", source | {"UseLatestRestorableTime": True})
+        restores += system_backups(store)
         for restore in restores:
             verify(store, restore)
     (out / "restores.json").write_text(json.dumps({"recorded_at": int(time.time()), "restores": restores}))

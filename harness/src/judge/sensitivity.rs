@@ -23,7 +23,15 @@ use super::time_budget::stopped_after;
 /// Whether the answer matters: the run passes so far, and no anomaly had to show.
 pub(crate) fn matters(input: &VerdictInput) -> bool {
     let passed = Results::decide(input, &growler_checker::anomaly::admits).verdict == Verdict::Pass;
-    passed && input.expectations.expect.is_empty()
+    passed && input.expectations.expect.is_empty() && !is_skipped_for_tests(input)
+}
+
+/// Growler's own tests skip the measurement, but only where it cannot change the verdict.
+fn is_skipped_for_tests(input: &VerdictInput) -> bool {
+    let has_minimum = input.run.as_ref().is_some_and(|run| run.coverage.min_sensitivity > 0.0);
+    // A run is also vacuous if it allows every anomaly that it could detect.
+    let can_decide = has_minimum || !input.expectations.allow.is_empty();
+    !can_decide && std::env::var_os("GROWLER_TEST_SKIP_SENSITIVITY").is_some()
 }
 
 /// The sensitivity by check, of those that know of faults to try. `found` is what each check found in the history as it is.

@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-use crate::releases::fixture::{path, releases, unpack};
+use crate::support::fixture::{path, releases, unpack};
 use crate::support::store::Store;
 use crate::support::{eventually, json};
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::releases::fixture::{releases, unpack};
+use crate::support::fixture::{releases, unpack};
 use crate::support::store::Store;
 use crate::support::{PATIENCE, eventually, json};
 

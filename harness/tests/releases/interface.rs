@@ -1,8 +1,11 @@
 //! The commands, flags and listed names of each release.
 
+use std::collections::BTreeSet;
+
+use cargo_metadata::semver::Version;
 use serde_json::Value;
 
-use crate::releases::fixture::{path, releases};
+use crate::support::fixture::{path, releases, unpack};
 use crate::support::{json, run, stderr};
 
 fn strings(array: &Value) -> impl Iterator<Item = &str> {
@@ -23,14 +26,29 @@ fn accepts(command: &str, flag: &str) -> bool {
 
 #[test]
 fn released_commands_and_flags_are_accepted() {
+    // Releases share most of their flags, and each question starts a process.
+    let mut asked = BTreeSet::new();
     for release in releases() {
         let interface = json(&path(&release, "interface.json"));
         assert!(strings(&interface["commands"]["store node"]).any(|flag| flag == "--data="));
         for (command, flags) in interface["commands"].as_object().unwrap() {
             for flag in strings(flags) {
-                assert!(accepts(command, flag), "{release} had `growler {command} {flag}`");
+                if asked.insert(format!("{command} {flag}")) {
+                    assert!(accepts(command, flag), "{release} had `growler {command} {flag}`");
+                }
             }
         }
+    }
+}
+
+/// Otherwise pip and cargo would skip the upgrade.
+#[test]
+fn the_version_is_higher_than_that_of_every_release() {
+    let current = Version::parse(env!("CARGO_PKG_VERSION")).unwrap();
+    for release in releases() {
+        let test = json(&unpack(&release, "runs").path().join("register/test.json"));
+        let released = Version::parse(test["versions"]["growler"].as_str().unwrap()).unwrap();
+        assert!(current > released, "{release} is {released}: raise the version in Cargo.toml");
     }
 }
 

@@ -10,7 +10,7 @@ use growler_store::migration::migrate;
 use growler_store::world::{Crash, Disk, InlineSpawn, OpenMode, SimDisk};
 
 use crate::releases::data::read_back;
-use crate::releases::fixture::{names_in, unpack};
+use crate::support::fixture::{names_in, unpack};
 use crate::support::store::free_ports;
 use crate::support::{Running, code};
 

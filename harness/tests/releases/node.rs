@@ -5,9 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use crate::releases::fixture::{names_in, unpack};
+use crate::support::fixture::{names_in, unpack};
 use crate::support::store::free_ports;
-use crate::support::{Running, code, growler, stderr};
+use crate::support::{Running, TestRun, code, growler, stderr};
 
 struct Node(Child);
 
@@ -37,10 +37,9 @@ fn nodes_without_a_secret_share_a_private_default() {
     let (data, port) = (unpack("6af20ac", "data"), free_ports(7));
     let home = data.path();
     let nodes = [1, 2, 3].map(|number| Node(node(home, port, number).spawn().unwrap()));
-    let mut test = growler(&["test", "--faults", "none", "--wait", "60s", "--time", "1s", "--rate", "50"]);
-    test.args(["--min-ok", "1", "--min-exposure", "0", "--min-sensitivity", "0"]);
-    test.args(["--endpoint", &format!("http://127.0.0.1:{}", port + 1), "--out"]).arg(home.join("runs"));
-    let output = test.output().unwrap();
+    let url = format!("http://127.0.0.1:{}", port + 1);
+    let output =
+        TestRun::new(home.join("runs")).endpoint(&url).options("--wait 60s --time 1s --rate 50").output();
     assert_eq!(code(output.status), 0, "{}", stderr(&output));
     drop(nodes);
 

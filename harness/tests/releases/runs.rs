@@ -7,11 +7,11 @@ use growler_checker::anomaly::{admits, find};
 use growler_results::Results;
 use serde_json::Value;
 
-use crate::releases::fixture::{names_in, releases, unpack};
+use crate::support::fixture::{names_in, releases, unpack};
 use crate::support::{code, json, run, stderr, stdout};
 
 /// Calls `test` with the label, directory and recorded results of every run.
-fn each_run(test: impl Fn(&str, &str, &Value)) {
+fn each_run(mut test: impl FnMut(&str, &str, &Value)) {
     for release in releases() {
         let runs = unpack(&release, "runs");
         for name in names_in(runs.path()) {
@@ -76,6 +76,22 @@ fn check_keeps_the_verdict_anomalies_and_fields() {
     });
 }
 
+/// Facts that cannot be read become `unstated` without an error, so only a comparison shows their loss.
+#[test]
+fn stored_facts_are_read_whole() {
+    let mut compared = 0;
+    each_run(|label, _, recorded| {
+        let results: Results = serde_json::from_value(recorded.clone()).unwrap();
+        for (at, stored) in recorded["findings"].as_array().into_iter().flatten().enumerate() {
+            let read = serde_json::to_value(&results.findings[at]).unwrap();
+            assert_eq!(read["facts"], stored["facts"], "{label}");
+            assert_eq!(read["diagnosis"], stored["diagnosis"], "{label}");
+            compared += 1;
+        }
+    });
+    assert!(compared > 20, "{compared}");
+}
+
 #[test]
 fn report_shows_the_recorded_anomalies() {
     each_run(|label, directory, recorded| {
@@ -92,7 +108,11 @@ fn report_shows_the_recorded_anomalies() {
 fn replay_accepts_the_recorded_options() {
     let out = tempfile::tempdir().unwrap();
     each_run(|label, directory, recorded| {
-        let output = run(&["replay", directory, "--dry-run", "--out", out.path().to_str().unwrap()]);
+        let mut arguments = vec!["replay", directory, "--dry-run", "--out", out.path().to_str().unwrap()];
+        if label.contains("/external-") {
+            arguments.push("--allow-commands");
+        }
+        let output = run(&arguments);
         assert_eq!(code(output.status), 0, "{label}: {}", stderr(&output));
         assert!(stdout(&output).contains(&format!(" --seed={} ", recorded["seed"])), "{label}");
     });

@@ -10,7 +10,7 @@ use growler_results::{Results, RunFolder, read_history, report};
 use growler_workloads::audit::{Attribution, Evidence, GUARANTEES, attribute};
 use serde_json::Value;
 
-use crate::releases::fixture::{names_in, unpack};
+use crate::support::fixture::{names_in, unpack};
 use crate::support::{json, run};
 
 /// The diagrams that the last release drew for these runs, beside the picture of their operations.

@@ -52,7 +52,8 @@ impl Step {
 fn a_violation_is_annotated_and_its_artifact_rechecks() {
     let job = tempfile::tempdir().unwrap();
     let growler = env!("CARGO_BIN_EXE_growler");
-    let command = "test --workload cas-register --bug condition-ignored --faults none --rate 100 --fail-fast";
+    let command =
+        "test --workload cas-register --bug condition-ignored --nodes 1 --faults none --rate 100 --fail-fast";
     let inputs = [("INPUT_BINARY", growler), ("INPUT_COMMAND", command), ("INPUT_ARTIFACT", "red")];
     let step = Step::run(job.path(), &["python3", "run.py"], &inputs);
     assert_eq!((step.code, step.output("verdict")), (Some(1), "violation"), "{}", step.log);

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::support::{code, json, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, json, latest, stderr, stdout};
 
 #[test]
 fn bursts_wait_at_a_paused_node_follow_a_restart_and_keep_to_the_rate() {
@@ -13,10 +13,8 @@ fn bursts_wait_at_a_paused_node_follow_a_restart_and_keep_to_the_rate() {
     ]});
     let plan = out.path().join("plan.json");
     std::fs::write(&plan, faults.to_string()).unwrap();
-    let test = ["test", "--workload", "cas-register", "--time", "7s", "--rate", "40", "--seed", "1"];
-    let little = ["--min-ok", "10", "--min-exposure", "0", "--min-sensitivity", "0"];
-    let files = ["--plan", plan.to_str().unwrap(), "--out", out.path().to_str().unwrap()];
-    let run = run(&[&test[..], &little, &files].concat());
+    let options = "--nodes 3 --workload cas-register --time 7s --rate 40 --seed 1 --min-ok 10";
+    let run = TestRun::new(&out).option("--plan", &plan).options(options).output();
     assert_eq!(code(run.status), 0, "{}{}", stdout(&run), stderr(&run));
 
     let of_run = latest(out.path());

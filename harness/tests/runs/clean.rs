@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 
 use crate::support::store::Store;
-use crate::support::{Running, code, eventually, growler, json, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, eventually, growler, json, latest, run, stderr, stdout};
 
 /// Passes requests on to `target`, but denies `DeleteTable`.
 fn denying(target: &str) -> String {
@@ -109,19 +109,7 @@ fn a_run_that_may_not_delete_its_tables_passes_and_says_what_it_left() {
     let store = Store::start(&["--nodes", "1"]);
     let url = denying(store.url());
     let out = tempfile::tempdir().unwrap();
-    let finished = run(&[
-        "test",
-        "--endpoint",
-        &url,
-        "--time",
-        "2s",
-        "--min-ok",
-        "50",
-        "--min-sensitivity",
-        "0",
-        "--out",
-        out.path().to_str().unwrap(),
-    ]);
+    let finished = TestRun::new(&out).endpoint(&url).options("--min-ok 50").output();
     let said = stdout(&finished);
     assert_eq!(code(finished.status), 0, "{said}{}", stderr(&finished));
     let left = store.tables();
@@ -249,15 +237,7 @@ fn without_an_endpoint_it_says_one_line_for_each_thing() {
 fn a_run_marks_itself_as_alive() {
     let store = Store::start(&["--nodes", "1"]);
     let out = tempfile::tempdir().unwrap();
-    let mut running = Running::start(&[
-        "test",
-        "--endpoint",
-        store.url(),
-        "--time",
-        "20s",
-        "--out",
-        out.path().to_str().unwrap(),
-    ]);
+    let mut running = TestRun::new(&out).endpoint(store.url()).options("--time 20s").start();
     running.wait_for_line("main");
     let canary = store.tables().into_iter().find(|table| table.ends_with("-canary")).unwrap();
     let key = format!(r#"{{"TableName":"{canary}","Key":{{"pk":{{"S":"alive"}}}},"ConsistentRead":true}}"#);

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::runs::namespaces::is_skipped;
-use crate::support::{code, growler, json, latest, stderr, stdout};
+use crate::support::{TestRun, code, growler, json, latest, stderr, stdout};
 
 const CLIENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/file_client.py");
 
@@ -30,7 +30,7 @@ ready = "touch {{ node }}.ready"
 [nodes.n3]
 "#;
 
-const LITTLE: &str = "--workload set --concurrency 3 --rate 50 --min-ok 1 --min-sensitivity 0 --recovery 60s";
+const LITTLE: &str = "--workload set --concurrency 3 --rate 50 --recovery 60s";
 
 const VARS: &str = r#"
 after-start = "ls *.ready >>started; echo '{{ vars.mode }} {{ vars.size + 1 }}{% if vars.sync %} sync{% endif %}' >>seen"
@@ -72,7 +72,8 @@ impl Cluster {
     }
 
     fn test(&self, expected: i32, more: &str) -> String {
-        self.growler(expected, &format!("test --cluster c.toml {LITTLE} {more}"))
+        let test = TestRun::new("runs").options("--cluster c.toml").options(LITTLE).options(more);
+        self.growler(expected, &format!("test {}", test.arguments().join(" ")))
     }
 
     fn recorded(&self, name: &str) -> Value {

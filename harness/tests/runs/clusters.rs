@@ -9,7 +9,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 use crate::support::ports::reserve_address;
-use crate::support::{Running, SHORT, code, json, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, json, latest, run, stderr, stdout};
 
 /// A single node of the bundled store that somebody else keeps: growler may only run commands.
 struct Elsewhere {
@@ -74,16 +74,14 @@ impl Drop for Elsewhere {
 const KILL: &str = "kill -s KILL -- -$(cat pid) || true";
 
 fn test(file: &Path, out: &TempDir, more: &[&str]) -> (i32, serde_json::Value, String) {
-    let fixed =
-        ["test", "--cluster", file.to_str().unwrap(), "--seed", "1", "--out", out.path().to_str().unwrap()];
-    let output = run(&[&fixed[..], more].concat());
+    let output = TestRun::new(out).option("--cluster", file).options("--seed 1").args(more).output();
     let results = json(&latest(out.path()).join("results.json"));
     (code(output.status), results, stderr(&output) + &stdout(&output))
 }
 
 /// The plan of a run that must pass, and of which little is asked.
 fn passes(file: &Path, out: &TempDir, more: &[&str]) -> serde_json::Value {
-    let little = ["--min-ok", "50", "--min-exposure", "0", "--min-sensitivity", "0", "--recovery", "60s"];
+    let little = ["--min-ok", "50", "--recovery", "60s"];
     let (code, results, said) = test(file, out, &[more, &little].concat());
     assert_eq!(code, 0, "{said} {results:#}");
     json(&latest(out.path()).join("plan.json"))
@@ -131,7 +129,7 @@ fn what_a_command_says_is_not_believed() {
         let text = fs::read_to_string(&file).unwrap().replace("'20s'", "'2s'");
         fs::write(&file, text).unwrap();
         let out = tempfile::tempdir().unwrap();
-        let more = ["--time", "6s", "--faults", "kill", "--min-ok", "1", "--min-exposure", "0"];
+        let more = ["--time", "6s", "--faults", "kill"];
         let (code, results, said) = test(&file, &out, &more);
         assert!([3, 4].contains(&code), "{kill}: {code} {said} {results:#}");
         assert!(!results.to_string().contains("node-crashed"), "{results:#}");
@@ -150,11 +148,11 @@ fn a_pause_that_no_status_shows_ends_all_the_same() {
     let text = fs::read_to_string(&file).unwrap().replace("'20s'", "'2s'");
     fs::write(&file, text + blind).unwrap();
     let out = tempfile::tempdir().unwrap();
-    let more = ["--time", "8s", "--faults", "pause", "--min-ok", "1", "--min-exposure", "0"];
+    let more = ["--time", "8s", "--faults", "pause"];
     let (code, results, said) = test(&file, &out, &more);
     assert_eq!(code, 3, "no fault can be shown: {said} {results:#}");
     assert!(there.path("resumed").exists() && !there.path("cluster.broken.json").exists(), "{said}");
-    let (code, results, said) = test(&file, &out, &[&SHORT[..], &["--faults", "none"]].concat());
+    let (code, results, said) = test(&file, &out, &["--min-ok", "50"]);
     assert_eq!(code, 0, "it goes on: {said} {results:#}");
 }
 
@@ -165,26 +163,13 @@ fn what_a_killed_harness_broke_is_mended_by_the_next_one() {
     let begin = "[faults.sign]\nbegin = 'touch broken'\nend = 'rm -f broken'\nproof = 'test -e broken'";
     let file = there.file(KILL, begin);
     let out = tempfile::tempdir().unwrap();
-    let (cluster, folder) = (file.to_str().unwrap(), out.path().to_str().unwrap());
-    let long = [
-        "test",
-        "--cluster",
-        cluster,
-        "--faults",
-        "custom",
-        "--time",
-        "60s",
-        "--fault-window",
-        "20s",
-        "--out",
-        folder,
-    ];
-    let running = Running::start(&long);
+    let options = "--faults custom --time 60s --fault-window 20s --rate 20";
+    let running = TestRun::new(&out).option("--cluster", &file).options(options).start();
     crate::support::eventually("the fault", || there.path("broken").exists());
     nix::sys::signal::kill(running.pid(), nix::sys::signal::Signal::SIGKILL).unwrap();
     running.wait();
     assert!(there.path("broken").exists() && there.path("cluster.broken.json").exists());
-    let (_, _, said) = test(&file, &out, &[&SHORT[..], &["--faults", "none"]].concat());
+    let (_, _, said) = test(&file, &out, &["--min-ok", "50"]);
     assert!(!there.path("broken").exists() && !there.path("cluster.broken.json").exists(), "{said}");
     assert!(there.listens(), "it was there before, and stays");
 }
@@ -221,18 +206,7 @@ fn a_run_ends_when_the_cluster_s_own_condition_says_so() {
     let there = Elsewhere::new();
     let file = there.file(KILL, "halt-when = 'grep alarm alarms'");
     let out = tempfile::tempdir().unwrap();
-    let folder = out.path().to_str().unwrap();
-    let mut running = Running::start(&[
-        "test",
-        "--cluster",
-        file.to_str().unwrap(),
-        "--faults",
-        "none",
-        "--time",
-        "300s",
-        "--out",
-        folder,
-    ]);
+    let mut running = TestRun::new(&out).option("--cluster", &file).options("--time 300s").start();
     running.wait_for_line("main");
     fs::write(there.path("alarms"), "an alarm: the disk is full\n").unwrap();
     let (status, said) = running.wait();

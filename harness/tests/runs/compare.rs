@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use crate::support::fixture::unpack;
 use crate::support::schema::Schema;
 use crate::support::{code, json as read, latest, run, stderr, stdout};
 
@@ -23,17 +24,6 @@ const SUITE: &str = r#"
 
 fn compare(a: &Path, b: &Path, options: &[&str]) -> std::process::Output {
     run(&[&["compare", a.to_str().unwrap(), b.to_str().unwrap()], options].concat())
-}
-
-/// Unpacks the runs of a release, which have no figures in results.json.
-fn released_runs() -> tempfile::TempDir {
-    let directory = tempfile::tempdir().unwrap();
-    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/releases/fixtures/b6563cb/runs.tar.zst");
-    let tar = directory.path().join("runs.tar");
-    std::fs::write(&tar, zstd::decode_all(std::fs::File::open(archive).unwrap()).unwrap()).unwrap();
-    let mut unpack = std::process::Command::new("tar");
-    assert!(unpack.args(["-xmf", "runs.tar"]).current_dir(&directory).status().unwrap().success());
-    directory
 }
 
 /// A copy of a run in which everything took `factor` times as long.
@@ -73,7 +63,8 @@ fn slowed(run: &Path, factor: u64) -> PathBuf {
 
 #[test]
 fn runs_of_an_earlier_release_are_compared_by_their_histories() {
-    let runs = released_runs();
+    // These have no figures in results.json.
+    let runs = unpack("b6563cb", "runs");
     let (healthy, broken) = (runs.path().join("bank"), runs.path().join("bank+torn-transaction"));
     let same = compare(&healthy, &healthy, &[]);
     assert_eq!(code(same.status), 0, "{}", stdout(&same));

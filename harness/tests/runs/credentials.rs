@@ -13,7 +13,7 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use crate::support::store::Store;
-use crate::support::{code, growler, json, latest, stderr, stdout};
+use crate::support::{SKIP_SENSITIVITY, TestRun, code, growler, json, latest, stderr, stdout};
 
 /// Logs its call, and issues numbered credentials, or fails from call `FAIL_FROM` on. Every secret contains `Hush`.
 const CLI: &str = r#"#!/bin/sh
@@ -23,8 +23,6 @@ n=$(wc -l < "$0.calls")
 echo "{\"Version\": 1, \"AccessKeyId\": \"HushAccessKeyId$n\", \"SecretAccessKey\": \"HushSecretKey$n\",
   \"SessionToken\": \"HushSessionToken$n\", \"Expiration\": \"2099-01-01T00:00:00+00:00\"}"
 "#;
-
-const LIGHT: [&str; 8] = ["--rate", "200", "--min-ok", "1", "--min-exposure", "0", "--min-sensitivity", "0"];
 
 /// A user's home, with the mock CLI and the single sign-on profile `work`.
 struct Home(TempDir);
@@ -54,7 +52,13 @@ impl Home {
     }
 
     fn test(&self, url: &str, more: &[&str]) -> Command {
-        self.growler(&[&["test", "--endpoint", url], &LIGHT[..], more].concat())
+        self.test_of(&["--endpoint", url], more)
+    }
+
+    fn test_of(&self, target: &[&str], more: &[&str]) -> Command {
+        let mut command = self.growler(&["test"]);
+        command.args(TestRun::new("runs").args(target).args(more).arguments()).env(SKIP_SENSITIVITY, "1");
+        command
     }
 
     fn calls(&self) -> Vec<String> {
@@ -308,8 +312,7 @@ fn variables_alone_never_make_a_local_run_leave_its_target() {
         "ALL_PROXY",
     ];
     for target in [&["--endpoint", store.url()], &["--cluster", "cluster.toml"], &["--nodes", "1"]] {
-        let mut test =
-            home.growler(&[&["test", "--time", "1s", "--faults", "none"], &target[..], &LIGHT].concat());
+        let mut test = home.test_of(target, &["--time", "1s"]);
         let output =
             test.envs(names.map(|name| (name, &elsewhere))).env("AWS_PROFILE", "work").output().unwrap();
         assert_eq!(code(output.status), 0, "{}", said(&output));
@@ -320,7 +323,10 @@ fn variables_alone_never_make_a_local_run_leave_its_target() {
 #[test]
 fn a_remote_endpoint_is_reached_through_the_proxy_also_under_faults() {
     let (home, (proxy, requests)) = (Home::new(), refusing_server());
-    let mut test = home.test("https://db.invalid", &["--allow-remote", "--faults", "delay", "--wait", "1s"]);
+    let mut test = home.test(
+        "https://db.invalid",
+        &["--allow-remote", "--faults", "delay", "--time", "30s", "--wait", "1s"],
+    );
     let output = test.env("HTTPS_PROXY", proxy.replace("//", "//me:Hush@")).output().unwrap();
     assert_eq!(code(output.status), 4, "{}", said(&output));
     assert!(stdout(&output).contains("(through HTTPS_PROXY)"), "{}", said(&output));

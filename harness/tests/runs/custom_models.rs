@@ -9,7 +9,10 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
-use crate::support::{Running, code, eventually, growler, json, latest, processes_with, run, stderr, stdout};
+use crate::support::oracle_scale::times;
+use crate::support::{
+    Running, TestRun, code, eventually, growler, json, latest, processes_with, run, stderr, stdout,
+};
 
 const REGISTER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/register_model.py");
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples");
@@ -77,12 +80,11 @@ fn draw_history(key: u64, rng: &mut ChaCha8Rng, lines: &mut Vec<String>) {
     }
 }
 
-/// Each key is a history. `CUSTOM_TIMES=100` makes 100,000.
+/// Each key is a history. `ORACLE_TIMES=50` makes 100,000.
 #[test]
 fn a_register_as_a_custom_model_gives_the_verdicts_of_the_built_in_one() {
     const KEYS: u64 = 1_000;
-    let times: u64 = std::env::var("CUSTOM_TIMES").map_or(2, |times| times.parse().unwrap());
-    for seed in 0..times {
+    for seed in 0..2 * times() {
         let (place, mut rng, mut lines) = (tempdir().unwrap(), ChaCha8Rng::seed_from_u64(seed), Vec::new());
         (0..KEYS).for_each(|key| draw_history(key, &mut rng, &mut lines));
         let history = store(&place, &lines);
@@ -168,10 +170,10 @@ fn a_model_ends_with_growler() {
 /// A short run of the example.
 fn test_fenced_log(out: &TempDir, model: &str, more: &[&str]) -> (i32, String) {
     let cluster = format!("{EXAMPLES}/clusters/fenced-log.toml");
-    let options = "--workload custom --seed 1 --concurrency 3 --rate 100 --keys 2 --ops-per-key 40 --min-ok 20 \
-                   --recovery 30s";
-    let own = ["test", "--cluster", &cluster, "--model-command", model, "--out", text(out.path())];
-    let output = growler(&own).args(options.split_whitespace()).args(more).output().unwrap();
+    let options =
+        "--workload custom --seed 1 --concurrency 3  --keys 2 --ops-per-key 40 --min-ok 20 --recovery 30s";
+    let test = TestRun::new(out).option("--cluster", cluster).option("--model-command", model);
+    let output = test.options(options).args(more).without("--min-exposure --min-sensitivity").output();
     (code(output.status), stdout(&output) + &stderr(&output))
 }
 
@@ -179,7 +181,7 @@ fn fenced_log() -> String {
     format!("python3 -S {EXAMPLES}/models/fenced_log.py")
 }
 
-const CALM: [&str; 6] = ["--time", "2s", "--faults", "none", "--check-time", "90s"];
+const CALM: [&str; 2] = ["--check-time", "90s"];
 
 #[test]
 fn a_correct_log_passes_and_its_stored_command_runs_only_when_given_again() {
@@ -208,7 +210,7 @@ fn a_log_that_ignores_its_fences_gives_a_short_counterexample() {
     // Fences go to another log. The example's own bug needs load after a restart, which a busy machine may not leave time for.
     let misdirect = r#"sed -u '/"f":"fence"/s/"key":"/&other/'"#;
     let client = format!("{misdirect} | python3 -S {EXAMPLES}/clients/fenced_log_client.py");
-    let broken = ["--client", &client, "--faults", "none", "--time", "3s", "--check-time", "90s"];
+    let broken = ["--client", &client, "--time", "3s", "--check-time", "90s"];
     let (code, said) = test_fenced_log(&out, &fenced_log(), &broken);
     assert_eq!(code, 1, "{said}");
     let results = json(&latest(out.path()).join("results.json"));
@@ -231,7 +233,7 @@ fn a_run_whose_model_crashes_can_be_checked_with_a_corrected_one() {
 fn a_slow_model_counts_towards_the_time_for_checking() {
     let out = tempdir().unwrap();
     let delay = r#"while read -r line; do sleep 1; echo "$line"; done"#;
-    let options = ["--time", "2s", "--faults", "none", "--check-time", "2s"];
+    let options = ["--check-time", "2s"];
     let (code, said) = test_fenced_log(&out, &format!("{delay} | {}", fenced_log()), &options);
     assert!(code == 2 && said.contains("did not finish within 2.0 s"), "{said}");
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::support::skip::skip;
-use crate::support::{code, run, stderr, stdout};
+use crate::support::{TestRun, code, stderr, stdout};
 
 const CLUSTER: &str = include_str!("../../../examples/clusters/growler.toml");
 
@@ -19,12 +19,11 @@ fn run_fault(fault: &str, targets: &Value) -> Option<(i32, String)> {
     // So short that often no operation is invoked before the heal. Those that follow still test the fault.
     let plan = json!({ "faults": [{ "fault": fault, "targets": targets, "planned": [0, 1_000_000] }] });
     std::fs::write(path("plan.json"), plan.to_string()).unwrap();
-    let files =
-        ["test", "--cluster", &path("cluster.toml"), "--plan", &path("plan.json"), "--out", &path("out")];
+    let test = TestRun::new(path("out"))
+        .option("--cluster", path("cluster.toml"))
+        .option("--plan", path("plan.json"));
     let recovery = if fault == "corrupt" { "60s" } else { "1s" };
-    let load =
-        ["--time", "4s", "--rate", "100", "--min-ok", "1", "--min-exposure", "0", "--recovery", recovery];
-    let output = run(&[&files[..], &load, &["--min-sensitivity", "0"]].concat());
+    let output = test.options("--time 4s").option("--recovery", recovery).output();
     let said = stdout(&output) + &stderr(&output);
     if let Some(line) = said.lines().find(|line| line.contains("does not work on this machine")) {
         skip("fuse", line);

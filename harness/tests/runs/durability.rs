@@ -8,7 +8,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::runs::namespaces::is_skipped;
-use crate::support::{growler, json, latest, stderr, stdout};
+use crate::support::{TestRun, json, latest, stderr, stdout};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
@@ -33,21 +33,11 @@ const ONE_POWER_LOSS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/p
 
 /// Runs a plan of 4 s. Returns the results and the output.
 fn run_plan(directory: &Path, cluster: &str, plan: &str, options: &[&str]) -> (Value, String) {
-    let output = growler(&["test", "--workload", "set", "--cluster", cluster, "--plan", plan])
-        .args([
-            "--time",
-            "4s",
-            "--rate",
-            "100",
-            "--concurrency",
-            "2",
-            "--recovery",
-            "60s",
-            "--check-time",
-            "60s",
-        ])
-        .args(["--keys", "2", "--min-ok", "1", "--min-exposure", "0", "--min-sensitivity", "0"])
+    let output = TestRun::new("runs")
+        .args(&["--cluster", cluster, "--plan", plan])
+        .options("--workload set --time 4s --concurrency 2 --keys 2 --recovery 60s --check-time 60s")
         .args(options)
+        .command()
         .current_dir(directory)
         .output()
         .unwrap();

@@ -5,21 +5,22 @@
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use crate::support::fixture::recorded_run;
 use crate::support::ports::reserve_address;
 use crate::support::store::Store;
-use crate::support::{Running, SHORT, code, eventually, growler, json, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, eventually, json, latest, run, stderr, stdout};
 use nix::sys::signal::Signal;
+use serde_json::json;
 
 /// A test of this endpoint with these further arguments, run to its end.
 fn test(url: &str, out: &Path, more: &[&str]) -> Output {
-    let fixed = ["test", "--endpoint", url, "--seed", "1", "--out", out.to_str().unwrap()];
-    run(&[&fixed[..], more].concat())
+    TestRun::new(out).endpoint(url).options("--seed 1").args(more).output()
 }
 
 #[test]
@@ -34,10 +35,8 @@ fn tables_carry_the_runs_id_and_are_removed_also_after_ctrl_c_in_each_phase() {
         ("tear-down", "none"),
     ] {
         let out = tempfile::tempdir().unwrap();
-        let folder = out.path().to_str().unwrap();
-        let arguments =
-            ["test", "--endpoint", store.url(), "--time", "4s", "--faults", faults, "--out", folder];
-        let mut running = Running::start(&arguments);
+        let mut running =
+            TestRun::new(&out).endpoint(store.url()).args(&["--time", "4s", "--faults", faults]).start();
         running.wait_for_line(phase);
         if phase == "main" {
             let run = latest(out.path());
@@ -57,8 +56,11 @@ fn tables_carry_the_runs_id_and_are_removed_also_after_ctrl_c_in_each_phase() {
 fn a_run_that_is_not_interrupted_removes_its_tables_too_and_keeps_no_secret() {
     let store = Store::start(&["--nodes", "1"]);
     let out = tempfile::tempdir().unwrap();
-    let folder = out.path().to_str().unwrap();
-    let finished = growler(&[&["test", "--endpoint", store.url(), "--out", folder], &SHORT[..]].concat())
+    let finished = TestRun::new(&out)
+        .endpoint(store.url())
+        .options("--workload cas-register --min-ok 50")
+        .measuring_sensitivity()
+        .command()
         .env("AWS_ACCESS_KEY_ID", "AKIDTEST")
         .env("AWS_SECRET_ACCESS_KEY", "verysecret")
         .env("AWS_SESSION_TOKEN", "alsosecret")
@@ -67,6 +69,7 @@ fn a_run_that_is_not_interrupted_removes_its_tables_too_and_keeps_no_secret() {
         .unwrap();
     assert_eq!(code(finished.status), 0, "{}", stderr(&finished));
     assert_eq!(store.tables(), Vec::<String>::new());
+    assert_is_summary(&stdout(&finished));
     let mut texts = vec![stdout(&finished), stderr(&finished)];
     for entry in std::fs::read_dir(latest(out.path())).unwrap().flatten() {
         if entry.file_type().unwrap().is_file() {
@@ -77,24 +80,18 @@ fn a_run_that_is_not_interrupted_removes_its_tables_too_and_keeps_no_secret() {
     assert!(!texts.iter().any(|text| text.contains("verysecret") || text.contains("alsosecret")));
 }
 
-#[test]
-fn a_pass_prints_a_summary_and_the_details_on_request() {
-    let store = Store::start(&["--nodes", "1"]);
-    let out = tempfile::tempdir().unwrap();
-    let arguments = [
-        "test",
-        "--workload",
-        "cas-register",
-        "--endpoint",
-        store.url(),
-        "--out",
-        out.path().to_str().unwrap(),
-    ];
-    let summary = stdout(&run(&[&arguments[..], &SHORT[..]].concat()));
+#[track_caller]
+fn assert_is_summary(summary: &str) {
     assert!(summary.starts_with("verdict: pass\n") && !summary.contains("cas fail: "), "{summary}");
     let sensitivity = summary.lines().find(|line| line.starts_with("sensitivity: ")).unwrap();
     assert!(sensitivity.len() < 80, "{summary}");
-    let details = stdout(&run(&["check", "-v", latest(out.path()).to_str().unwrap()]));
+}
+
+#[test]
+fn a_pass_prints_a_summary_and_the_details_on_request() {
+    let (_copy, folder) = recorded_run("cas-register");
+    assert_is_summary(&stdout(&run(&["check", folder.to_str().unwrap()])));
+    let details = stdout(&run(&["check", "-v", folder.to_str().unwrap()]));
     assert!(details.contains("\n  stale-read ") && details.contains("\n  cas fail: "), "{details}");
 }
 
@@ -102,7 +99,7 @@ fn a_pass_prints_a_summary_and_the_details_on_request() {
 fn the_bank_is_refused_by_name_where_there_are_no_transactions() {
     let store = Store::start(&["--store", "quorum"]);
     let out = tempfile::tempdir().unwrap();
-    let refused = test(store.url(), out.path(), &["--workload", "bank", "--time", "2s"]);
+    let refused = test(store.url(), out.path(), &["--workload", "bank"]);
     assert_eq!(code(refused.status), 254, "{}", stdout(&refused));
     let said = stdout(&refused);
     assert!(said.contains("cannot run the bank workload: it does not support Transact"), "{said}");
@@ -114,8 +111,7 @@ fn the_bank_is_refused_by_name_where_there_are_no_transactions() {
 fn carts_are_refused_by_name_where_no_versions_are_kept() {
     let store = Store::start(&["--nodes", "1"]);
     let out = tempfile::tempdir().unwrap();
-    let refused =
-        test(store.url(), out.path(), &["--workload", "cart", "--promise", "eventual", "--time", "2s"]);
+    let refused = test(store.url(), out.path(), &["--workload", "cart", "--promise", "eventual"]);
     assert_eq!(code(refused.status), 254, "{}", stdout(&refused));
     assert!(stdout(&refused).contains("keeps no versions"), "{}", stdout(&refused));
     let results = json(&latest(out.path()).join("results.json"));
@@ -127,9 +123,8 @@ fn carts_are_refused_by_name_where_no_versions_are_kept() {
 fn faults_that_the_target_cannot_take_are_skipped_and_told_where_that_is_asked_for() {
     let store = Store::start(&["--nodes", "1"]);
     let out = tempfile::tempdir().unwrap();
-    let more = [&SHORT[..], &["--min-sensitivity", "0"]].concat();
     let finished =
-        test(store.url(), out.path(), &[&more[..], &["--faults", "kill", "--skip-impossible"]].concat());
+        test(store.url(), out.path(), &["--min-ok", "50", "--faults", "kill", "--skip-impossible"]);
     let said = stdout(&finished);
     assert_eq!(code(finished.status), 0, "{said}");
     assert!(said.contains("note: the fault kill needs") && said.contains("skipped"), "{said}");
@@ -140,11 +135,8 @@ fn an_endpoint_that_goes_away_is_no_violation_whether_or_not_faults_were_in_forc
     for faults in ["none", "partition"] {
         let store = Store::start(&["--nodes", "1"]);
         let out = tempfile::tempdir().unwrap();
-        let folder = out.path().to_str().unwrap();
-        let arguments =
-            ["test", "--endpoint", store.url(), "--time", "4s", "--recovery", "2s", "--min-ok", "1"];
-        let mut running =
-            Running::start(&[arguments.as_slice(), &["--faults", faults, "--out", folder]].concat());
+        let options = ["--time", "4s", "--recovery", "2s", "--faults", faults];
+        let mut running = TestRun::new(&out).endpoint(store.url()).args(&options).start();
         running.wait_for_line("main");
         drop(store);
         let (status, said) = running.wait();
@@ -155,18 +147,41 @@ fn an_endpoint_that_goes_away_is_no_violation_whether_or_not_faults_were_in_forc
     }
 }
 
+/// Writes a plan that delays the clients' requests in these periods, and returns its path.
+fn plan_of_delays(directory: &Path, seconds: &[[u64; 2]]) -> PathBuf {
+    let detail = json!({"links": {"n1": ["clients"]}, "delay_ms": 5});
+    let faults = seconds.iter().map(|period| {
+        let planned = period.map(|second| second * 1_000_000_000);
+        json!({"fault": "delay", "targets": ["n1"], "detail": detail, "planned": planned})
+    });
+    let file = directory.join("delays.json");
+    std::fs::write(&file, json!({"main_start_ns": 0, "faults": Vec::from_iter(faults)}).to_string()).unwrap();
+    file
+}
+
 #[test]
 fn a_spent_cap_ends_the_load_and_says_nothing_against_the_endpoint() {
     let store = Store::start(&["--nodes", "1"]);
-    for (cap, min_ok, faults, expected) in
-        [("30", "500", "none", 3), ("400", "300", "none", 0), ("400", "300", "delay", 0)]
-    {
+    // Delays, in seconds of the main phase. The cap is spent during the first, and long before the second.
+    const REACHED: [u64; 2] = [0, 500];
+    const UNREACHED: [u64; 2] = [550, 560];
+    for (cap, min_ok, delays, expected) in [
+        ("30", "500", &[][..], 3),
+        ("400", "300", &[], 0),
+        ("400", "300", &[UNREACHED], 3),
+        ("600", "300", &[REACHED, UNREACHED], 0),
+    ] {
         let out = tempfile::tempdir().unwrap();
-        let more = ["--time", "20s", "--max-requests", cap, "--min-ok", min_ok, "--faults", faults];
-        let finished = test(store.url(), out.path(), &more);
+        let mut test = TestRun::new(&out).endpoint(store.url()).options("--seed 1 --time 10m --timeout 30s");
+        if !delays.is_empty() {
+            test = test.option("--plan", plan_of_delays(out.path(), delays));
+        }
+        let finished = test.args(&["--max-requests", cap, "--min-ok", min_ok]).output();
         let results = json(&latest(out.path()).join("results.json"));
-        let allowed = if faults == "none" { expected..=expected } else { expected..=3 };
-        assert!(allowed.contains(&code(finished.status)), "{cap} {faults}: {results}");
+        assert_eq!(code(finished.status), expected, "{cap} {delays:?}: {results}");
+        let is_untested =
+            results["reasons"].to_string().contains("before the requested fault delay could take effect");
+        assert_eq!(is_untested, delays == [UNREACHED], "{results}");
         assert_eq!(results["valid"], true, "{cap}: {results}");
         let ok = results["stats"]["ok"].as_u64().unwrap();
         assert!(ok <= cap.parse().unwrap(), "{results}");
@@ -176,7 +191,7 @@ fn a_spent_cap_ends_the_load_and_says_nothing_against_the_endpoint() {
         let told = [stdout(&finished), page("results.json"), page("summary.md"), page("index.html")];
         assert!(told.iter().all(|text| text.contains(&cost)), "{told:?}");
         let unreached = "planned faults that were not reached: ";
-        assert!(faults == "none" || results["notes"].to_string().contains(unreached), "{results}");
+        assert!(delays.is_empty() || results["notes"].to_string().contains(unreached), "{results}");
     }
 }
 
@@ -247,7 +262,7 @@ fn a_table_that_is_made_after_the_user_interrupted_is_removed_too() {
     let slow = Slow::start(Duration::from_millis(500));
     let out = tempfile::tempdir().unwrap();
     let url = format!("http://{}", slow.address);
-    let running = Running::start(&["test", "--endpoint", &url, "--out", out.path().to_str().unwrap()]);
+    let running = TestRun::new(&out).endpoint(&url).start();
     eventually("a table is asked for", || slow.asked.load(Ordering::SeqCst));
     running.signal(Signal::SIGINT);
     let (status, said) = running.wait();

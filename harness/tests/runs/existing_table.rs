@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use crate::support::store::Store;
-use crate::support::{SHORT, code, run, stderr, stdout};
+use crate::support::{TestRun, code, run, stderr, stdout};
 
 /// Makes a table with these key attributes, all strings, and writes one item that is nobody's business.
 fn make(store: &Store, table: &str, key: &[(&str, &str)]) {
@@ -45,9 +45,8 @@ fn a_run_leaves_the_table_as_it_was_and_makes_none() {
         ("sorted", "register", "dynamodb-region"),
         ("sorted", "set", "eventual"),
     ] {
-        let fixed = ["test", "--endpoint", store.url(), "--table", table, "--workload", workload];
-        let more = ["--promise", promise, "--min-sensitivity", "0", "--out", out.path().to_str().unwrap()];
-        let finished = run(&[&fixed[..], &more, &SHORT].concat());
+        let options = ["--table", table, "--workload", workload, "--promise", promise, "--min-ok", "50"];
+        let finished = TestRun::new(&out).endpoint(store.url()).args(&options).output();
         let said = stdout(&finished);
         assert_eq!(code(finished.status), 0, "{workload}: {said}{}", stderr(&finished));
         assert!(!said.contains("LEFT BEHIND"), "{said}");
@@ -71,9 +70,8 @@ fn a_table_that_does_not_fit_is_refused_with_what_is_needed() {
         ("plain", "set", "has the key pk; it needs a partition key `pk` and a sort key `sk`"),
         ("nowhere", "register", "has no table nowhere"),
     ] {
-        let fixed = ["test", "--endpoint", store.url(), "--table", table, "--workload", workload];
-        let more = ["--promise", "eventual", "--out", out.path().to_str().unwrap()];
-        let refused = run(&[&fixed[..], &more, &SHORT].concat());
+        let options = ["--table", table, "--workload", workload, "--promise", "eventual"];
+        let refused = TestRun::new(&out).endpoint(store.url()).args(&options).output();
         let said = format!("{}{}", stdout(&refused), stderr(&refused));
         assert_eq!(code(refused.status), 254, "{said}");
         assert!(said.contains(why), "{said}");

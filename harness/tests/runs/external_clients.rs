@@ -4,12 +4,13 @@ mod objects;
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
+use std::process::Output;
 
 use nix::sys::signal::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{Running, code, eventually, json, latest, processes_with, run, stderr, stdout};
+use crate::support::{TestRun, code, eventually, json, latest, processes_with, run, stderr, stdout};
 
 const CLIENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/file_client.py");
 const WORKLOADS: [&str; 7] =
@@ -36,23 +37,19 @@ impl Place {
         format!("files://me:hunter2@{}", self.listener.local_addr().unwrap())
     }
 
-    /// The arguments of a short run on two nodes.
-    fn arguments(&self, client: &str, more: &str) -> Vec<String> {
-        let (url, out) = (self.url(), self.out.path().display());
-        let defaults = ["--time 2s", "--concurrency 3", "--min-ok 20", "--min-sensitivity 0"];
-        let is_given = |default: &&str| more.split(' ').any(|word| default.split(' ').next() == Some(word));
-        let defaults =
-            defaults.into_iter().filter(|default| !is_given(default)).collect::<Vec<_>>().join(" ");
-        let options = format!(
-            "test --endpoint {url} --endpoint {url} --out {out} --seed 1 --keys 4 \
-             --min-exposure 0 --check-time 60s {defaults} {more} --client"
-        );
-        options.split_whitespace().chain([client]).map(str::to_owned).collect()
+    /// A short run on two nodes.
+    fn test_run(&self, client: &str, more: &str) -> TestRun {
+        let test =
+            TestRun::new(&self.out).endpoint(&self.url()).endpoint(&self.url()).option("--client", client);
+        test.options("--seed 1 --keys 4 --check-time 60s")
+            .options(more)
+            .or_default("--concurrency", "3")
+            .or_default("--min-ok", "20")
     }
 
     /// The exit code of a run, and all that it printed.
     fn test(&self, client: &str, more: &str) -> (i32, String) {
-        outcome(&self.arguments(client, more).iter().map(String::as_str).collect::<Vec<_>>())
+        outcome_of(&self.test_run(client, more).output())
     }
 
     fn run_directory(&self) -> PathBuf {
@@ -70,8 +67,11 @@ impl Place {
 }
 
 fn outcome(arguments: &[&str]) -> (i32, String) {
-    let output = run(arguments);
-    (code(output.status), stdout(&output) + &stderr(&output))
+    outcome_of(&run(arguments))
+}
+
+fn outcome_of(output: &Output) -> (i32, String) {
+    (code(output.status), stdout(output) + &stderr(output))
 }
 
 fn files(directory: &Path) -> Vec<PathBuf> {
@@ -83,7 +83,8 @@ fn files(directory: &Path) -> Vec<PathBuf> {
 fn a_correct_client_passes_every_workload() {
     for workload in WORKLOADS {
         let place = Place::new();
-        let (code, said) = place.test(&place.client("honest"), &format!("--workload {workload}"));
+        let test = place.test_run(&place.client("honest"), &format!("--workload {workload}"));
+        let (code, said) = outcome_of(&test.measuring_sensitivity().output());
         assert!(code == 0 && !said.contains("client-"), "{workload}: {said}");
         let names = files(place.data.path());
         for f in ["set-up", "tear-down"] {
@@ -187,9 +188,8 @@ fn a_client_that_cannot_serve_ends_the_run() {
 #[test]
 fn a_broken_client_is_not_blamed_on_the_store() {
     let place = Place::new();
-    let (client, out) = (place.client("garbage-from-load"), place.out.path().to_str().unwrap());
-    let options = "test --nodes 1 --faults none --time 1s --concurrency 1 --recovery 3s".split(' ');
-    let (code, said) = outcome(&options.chain(["--out", out, "--client", &client]).collect::<Vec<_>>());
+    let test = TestRun::new(&place.out).option("--client", place.client("garbage-from-load"));
+    let (code, said) = outcome_of(&test.options("--time 1s --concurrency 1 --recovery 3s").output());
     assert!(code == 4 && said.contains("recovery was not measured"), "{code}: {said}");
 }
 
@@ -222,8 +222,7 @@ fn what_needs_growlers_own_client_is_refused() {
 fn clients_end_with_growler() {
     for signal in [Signal::SIGKILL, Signal::SIGINT] {
         let place = Place::new();
-        let arguments = place.arguments(&format!("{}; true", place.client("silence")), "--time 10m");
-        let running = Running::start(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
+        let running = place.test_run(&format!("{}; true", place.client("silence")), "--time 10m").start();
         eventually("a client ignores its input", || place.data.path().join("silent").exists());
         assert!(place.has_clients());
         running.signal(signal);
@@ -240,7 +239,7 @@ fn a_cluster_file_and_a_suite_name_a_client() {
     let text = format!("client = \"python3 -S {CLIENT} .\"\n[nodes.n1]\nendpoint = \"{}\"\n", place.url());
     std::fs::write(&cluster, text).unwrap();
     let text = format!(
-        "name = \"s\"\n[defaults]\ncluster = {cluster:?}\ntime = \"1s\"\nconcurrency = 2\nmin-ok = 1\n\
+        "name = \"s\"\n[defaults]\ncluster = {cluster:?}\ntime = \"1s\"\nrate = 100\nconcurrency = 2\nmin-ok = 1\n\
          min-exposure = 0\nmin-sensitivity = 0\n[[test]]\nname = \"file\"\n[[test]]\nname = \"option\"\n\
          expect-verdict = \"environment\"\nmatrix.client = [\"false --token swordfish\"]\n"
     );

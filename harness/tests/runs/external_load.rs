@@ -7,11 +7,10 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::{code, json, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, json, latest, stderr, stdout};
 
 const SUPPORT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support");
-const LENIENT: &str =
-    "--seed 1 --keys 4 --min-ok 1 --min-exposure 0 --min-sensitivity 0 --check-time 60s --timeout 20s";
+const LENIENT: &str = "--seed 1 --keys 4 --check-time 60s --timeout 20s";
 
 /// A finished run.
 struct Ran {
@@ -22,8 +21,8 @@ struct Ran {
 
 impl Ran {
     fn new(home: TempDir, options: &str, client: &str) -> Self {
-        let options = format!("test --out {}/out {LENIENT} {options} --client", home.path().display());
-        let output = run(&options.split_whitespace().chain([client]).collect::<Vec<_>>());
+        let test = TestRun::new(home.path().join("out")).option("--client", client);
+        let output = test.options(LENIENT).options(options).output();
         Self { code: code(output.status), said: stdout(&output) + &stderr(&output), home }
     }
 
@@ -71,8 +70,7 @@ fn plan(home: &TempDir, fault: &str, detail: &Value) -> String {
 fn replicas(habit: &str, cut: Option<&str>, options: &str) -> Ran {
     let (home, listener) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").unwrap());
     let (data, address) = (home.path().display().to_string(), listener.local_addr().unwrap());
-    let faults =
-        cut.map_or("--faults none --time 2s".to_owned(), |_| plan(&home, "custom", &json!({"name": "cut"})));
+    let faults = cut.map_or(String::new(), |_| plan(&home, "custom", &json!({"name": "cut"})));
     let cut = cut.unwrap_or("cut");
     let file = format!(
         "failover = '300ms'\n[node]\nendpoint = 'files://{address}'\n[nodes.n1]\n[nodes.n2]\n[faults.cut]\n\
@@ -149,8 +147,7 @@ fn each_session_has_its_own_processes_and_client_from_its_first_operation_on() {
 fn workers_with_sessions_stay_at_their_node_during_its_outage() {
     let home = tempfile::tempdir().unwrap();
     let plan = plan(&home, "pause", &json!({}));
-    let options =
-        format!("--nodes 3 --workload register --promise sequential --concurrency 6 --rate 100 {plan}");
+    let options = format!("--nodes 3 --workload register --promise sequential --concurrency 6 {plan}");
     let client = format!("python3 -S {SUPPORT}/file_client.py {}", home.path().display());
     let ran = Ran::new(home, &options, &client);
     let main = ran.main_phase();
@@ -178,7 +175,7 @@ fn only_a_certain_conflict_counts_as_served() {
 fn counters(habit: &str, mishaps: &[&str]) -> Ran {
     let home = tempfile::tempdir().unwrap();
     let plan = plan(&home, "request", &json!({"mishaps": mishaps, "every": 3, "delay_ms": 50}));
-    let options = format!("--nodes 1 --workload counter --concurrency 4 --rate 150 {plan}");
+    let options = format!("--workload counter --concurrency 4 --rate 150 {plan}");
     Ran::new(home, &options, &format!("python3 -S {SUPPORT}/counter_client.py {habit}"))
 }
 

@@ -5,20 +5,18 @@
 
 use std::path::Path;
 
-use crate::support::{code, json, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, json, latest, run, stderr, stdout};
 use serde_json::Value;
 
-fn fail_fast(out: &Path, arguments: &[&str]) -> std::process::Output {
-    let mut all = vec!["test", "--fail-fast", "--json", "--seed", "1", "--out", out.to_str().unwrap()];
-    all.extend(arguments);
-    run(&all)
+fn fail_fast(out: &Path, arguments: &[&str]) -> TestRun {
+    TestRun::new(out).options("--fail-fast --json --seed 1").args(arguments)
 }
 
 #[test]
 fn a_planted_bug_ends_the_run_early_and_the_whole_check_proves_it() {
     let out = tempfile::tempdir().unwrap();
     let bug = ["--bug", "condition-ignored", "--workload", "cas-register", "--faults", "partition"];
-    let output = fail_fast(out.path(), &[bug.as_slice(), &["--time", "60s"]].concat());
+    let output = fail_fast(out.path(), &bug).options("--nodes 3 --time 60s").output();
     let verdict: Value = serde_json::from_str(&stdout(&output)).unwrap();
     assert_eq!(code(output.status), 1, "{verdict:#}");
     let told = stderr(&output);
@@ -59,8 +57,8 @@ fn a_planted_bug_ends_the_run_early_and_the_whole_check_proves_it() {
 fn transactions_and_counters_are_watched_by_their_own_checks() {
     for (bug, workload) in [("token-seen-late", "list-append"), ("add-not-atomic", "counter")] {
         let out = tempfile::tempdir().unwrap();
-        let bug = ["--bug", bug, "--workload", workload, "--faults", "none", "--time", "120s"];
-        let output = fail_fast(out.path(), &bug);
+        let bug = ["--bug", bug, "--workload", workload, "--nodes", "3", "--time", "120s"];
+        let output = fail_fast(out.path(), &bug).unthrottled().output();
         assert_eq!(code(output.status), 1, "{}", stderr(&output));
         let told = stderr(&output);
         assert!(told.contains("was certain: the run is stopped early"), "{told}");
@@ -72,7 +70,7 @@ fn transactions_and_counters_are_watched_by_their_own_checks() {
 #[test]
 fn an_honest_run_is_not_touched() {
     let out = tempfile::tempdir().unwrap();
-    let output = fail_fast(out.path(), &["--faults", "none", "--time", "4s", "--min-ok", "1"]);
+    let output = fail_fast(out.path(), &["--time", "4s"]).unthrottled().output();
     assert_eq!(code(output.status), 0, "{}{}", stdout(&output), stderr(&output));
     assert!(!stderr(&output).contains("--fail-fast"), "{}", stderr(&output));
     let test = json(&latest(out.path()).join("test.json"));
@@ -88,7 +86,7 @@ fn what_cannot_be_seen_early_is_refused() {
     let refused: [(&[&str], &str); 2] =
         [(&eventual, "stronger --promise"), (&["--allow", "stale-read"], "--allow stale-read")];
     for (arguments, said) in refused {
-        let output = fail_fast(out.path(), arguments);
+        let output = fail_fast(out.path(), arguments).output();
         assert_eq!(code(output.status), 254, "{}", stderr(&output));
         let told = stderr(&output);
         assert!(told.contains("--fail-fast") && told.contains(said), "{told}");

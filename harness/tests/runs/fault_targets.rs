@@ -7,7 +7,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::runs::namespaces::is_skipped;
-use crate::support::{self, growler, latest, stderr, stdout};
+use crate::support::{self, TestRun, latest, stderr, stdout};
 
 /// Each fault, and what its node must notice. The node has the fault's name.
 const SYMPTOMS: [(&str, &[&str]); 13] = [
@@ -69,9 +69,10 @@ fn each_fault_hits_the_node_that_the_plan_records() {
     fs::write(path("cluster.toml"), cluster).unwrap();
     let plan = json!({ "main_start_ns": 0, "faults": names().map(planned).collect::<Vec<_>>() });
     fs::write(path("plan.json"), plan.to_string()).unwrap();
-    let output = growler(&["test", "--workload", "set", "--cluster", "cluster.toml", "--plan", "plan.json"])
-        .args(["--time", "5s", "--rate", "20", "--concurrency", "2", "--recovery", "60s"])
-        .args(["--keys", "2", "--min-ok", "1", "--min-exposure", "0", "--min-sensitivity", "0"])
+    let output = TestRun::new("runs")
+        .options("--workload set --cluster cluster.toml --plan plan.json")
+        .options("--time 5s --rate 20 --concurrency 2 --keys 2 --recovery 60s")
+        .command()
         .current_dir(directory.path())
         .output()
         .unwrap();

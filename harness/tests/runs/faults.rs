@@ -1,15 +1,13 @@
 //! Faults that are asked for by name, those that only clients feel, and those that somebody else makes.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
-use crate::support::{Running, code, json, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, json, latest, run, stderr, stdout};
 
 #[test]
 fn requests_go_wrong_and_what_is_told_meanwhile_stands_beside_it() {
     let out = tempfile::tempdir().unwrap();
-    let folder = out.path().to_str().unwrap();
-    let test = ["test", "--seed", "2", "--faults", "request", "--workload", "bank", "--time", "10s"];
-    let little = ["--min-ok", "50", "--min-exposure", "0", "--min-sensitivity", "0", "--out", folder];
-    let mut running = Running::start(&[&test[..], &little].concat());
+    let options = "--seed 2 --faults request --workload bank --time 10s --rate 50 --min-ok 50";
+    let mut running = TestRun::new(&out).options(options).start();
     running.wait_for_line("main");
     let of_run = latest(out.path());
     let mark = |more: &[&str]| run(&[&["mark", "--run", of_run.to_str().unwrap()], more].concat());
@@ -53,12 +51,13 @@ fn requests_go_wrong_and_what_is_told_meanwhile_stands_beside_it() {
 fn a_write_that_arrives_twice_is_two_operations() {
     let out = tempfile::tempdir().unwrap();
     let detail = r#"{"mishaps":["twice"],"every":5,"delay_ms":10}"#;
-    let window = format!(r#""targets":["n1","n2","n3"],"detail":{detail},"planned":[0,600000000000]"#);
+    let window = format!(r#""targets":["n1"],"detail":{detail},"planned":[0,600000000000]"#);
     let plan = out.path().join("twice.json");
     std::fs::write(&plan, format!(r#"{{"seed":1,"faults":[{{"fault":"request",{window}}}]}}"#)).unwrap();
-    let test = ["test", "--workload", "counter", "--time", "6s", "--plan", plan.to_str().unwrap()];
-    let little = ["--min-ok", "50", "--min-exposure", "0", "--min-sensitivity", "0"];
-    let run = run(&[&test[..], &little, &["--out", out.path().to_str().unwrap()]].concat());
+    let run = TestRun::new(&out)
+        .option("--plan", &plan)
+        .options("--workload counter --time 6s --min-ok 50")
+        .output();
     assert_eq!(code(run.status), 0, "{}{}", stdout(&run), stderr(&run));
     let of_run = latest(out.path());
     let copies =

@@ -4,25 +4,23 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::path::Path;
-use std::process::Output;
 use std::time::Duration;
 
 use crate::support::hostile::{Habit, Hostile, Since};
-use crate::support::{code, json, latest, run, stdout};
+use crate::support::{TestRun, code, json, latest, stdout};
 use serde_json::Value;
 
 /// A run against this server, with these further options, whose folder is under `out`.
-fn test(server: &Hostile, out: &Path, more: &[&str]) -> Output {
+fn test(server: &Hostile, out: &Path, more: &[&str]) -> TestRun {
     let time = if more.contains(&"--fail-fast") { "120s" } else { "3s" };
-    let fixed = ["test", "--endpoint", server.url(), "--seed", "1", "--time", time, "--recovery", "2s"];
-    let small = ["--concurrency", "8", "--keys", "8", "--min-ok", "50", "--out", out.to_str().unwrap()];
-    run(&[&fixed[..], &small, more].concat())
+    let options = "--seed 1 --recovery 2s --concurrency 8 --keys 8 --min-ok 50";
+    TestRun::new(out).endpoint(server.url()).option("--time", time).options(options).args(more)
 }
 
 /// The exit code and the results of a run against a server with this habit.
 fn outcome(habit: Habit, versions: bool, more: &[&str]) -> (i32, Value) {
     let out = tempfile::tempdir().unwrap();
-    let finished = test(&Hostile::start(habit, versions), out.path(), more);
+    let finished = test(&Hostile::start(habit, versions), out.path(), more).output();
     let results = results(out.path());
     eprintln!("{habit:?} {more:?}: {}", stdout(&finished));
     (code(finished.status), results)
@@ -55,8 +53,7 @@ const EVENTUAL: &[&str] = &["--promise", "eventual"];
 #[test]
 fn a_server_without_a_bad_habit_passes() {
     for (versions, more) in [(false, &[][..]), (false, CAS), (false, EVENTUAL), (true, EVENTUAL)] {
-        let more = [more, &["--min-sensitivity", "0"]].concat();
-        let (code, results) = outcome(Habit::Honest, versions, &more);
+        let (code, results) = outcome(Habit::Honest, versions, more);
         assert_eq!(code, 0, "{more:?}: {results:#}");
     }
 }
@@ -65,8 +62,7 @@ fn a_server_without_a_bad_habit_passes() {
 #[test]
 fn odd_shapes_that_can_only_mean_one_thing_are_told_and_judged_as_that() {
     for more in [&[][..], CAS] {
-        let (code, results) =
-            outcome(Habit::WritesOddly, false, &[more, &["--min-sensitivity", "0"]].concat());
+        let (code, results) = outcome(Habit::WritesOddly, false, more);
         assert_eq!(code, 0, "{more:?}: {results:#}");
         let notes = results["notes"].to_string();
         for odd in [
@@ -84,7 +80,7 @@ fn odd_shapes_that_can_only_mean_one_thing_are_told_and_judged_as_that() {
 fn refusals_under_load_are_told_by_reason_and_prove_nothing() {
     let server = Hostile::start(Habit::KnowsNoConditionsOf("UpdateItem", Since::Load), false);
     let out = tempfile::tempdir().unwrap();
-    let finished = test(&server, out.path(), CAS);
+    let finished = test(&server, out.path(), CAS).output();
     let results = results(out.path());
     assert_eq!(code(finished.status), 3, "{results:#}");
     let said = "ValidationException (unsupported ConditionExpression)";
@@ -182,10 +178,9 @@ fn conditions_that_are_always_refused_or_never_looked_at_are_found() {
 fn what_is_allowed_hides_nothing_and_proves_nothing() {
     let stale = ["--allow", "stale-image"];
     let sensitivity = |results: &Value| results["sensitivity"]["stale-read"].as_f64().unwrap();
-    let (code, honest) = outcome(Habit::Honest, false, &["--min-sensitivity", "0"]);
+    let (code, honest) = outcome(Habit::Honest, false, &["--min-sensitivity", "0.1"]);
     assert_eq!(code, 0, "{honest:#}");
-    let (code, results) =
-        outcome(Habit::ReturnsStaleImages, false, &[&stale[..], &["--min-sensitivity", "0"]].concat());
+    let (code, results) = outcome(Habit::ReturnsStaleImages, false, &stale);
     assert_eq!(code, 0, "nothing but its images is wrong: {results:#}");
     assert!(sensitivity(&results) > sensitivity(&honest) - 0.2, "{results:#}");
     let notes = results["notes"].to_string();
@@ -229,7 +224,7 @@ fn answers_that_are_none_leave_a_run_without_meaning() {
 /// Half of all answers is an error: slow, and harmless, if what is answered is right.
 #[test]
 fn a_server_that_fails_every_second_time_is_judged_by_what_it_answers() {
-    let (code, results) = outcome(Habit::FailsEverySecond, false, &["--min-sensitivity", "0"]);
+    let (code, results) = outcome(Habit::FailsEverySecond, false, &[]);
     assert!([0, 3, 4].contains(&code), "{results:#}");
     assert_eq!(results["valid"], true, "{results:#}");
 }
@@ -252,7 +247,7 @@ fn wrong_old_images_are_findings_and_missing_ones_are_told() {
     }
     for more in [&[][..], CAS] {
         let (code, results) =
-            outcome(Habit::ReturnsNoImages, false, &[more, &["--min-exposure", "0"]].concat());
+            outcome(Habit::ReturnsNoImages, false, &[more, &["--min-sensitivity", "0.5"]].concat());
         assert_eq!(code, 0, "the sensitivity stays above its minimum, {more:?}: {results:#}");
         let notes = results["notes"].to_string();
         assert!(notes.contains("not tested: ReturnValues") && notes.contains("PutItem"), "{notes}");
@@ -269,6 +264,6 @@ fn a_server_that_refuses_conditions_from_the_start_cannot_run_a_workload_that_ne
         must_end(refuses, false, CAS, &[254], "ValidationException: unsupported ConditionExpression");
     }
     let refuses = Habit::KnowsNoConditionsOf("PutItem", Since::Ever);
-    let (code, results) = outcome(refuses, false, &["--min-sensitivity", "0"]);
+    let (code, results) = outcome(refuses, false, &[]);
     assert_eq!(code, 0, "registers need no conditions: {results:#}");
 }

@@ -1,12 +1,12 @@
 //! `growler runs` and `growler export --format perfetto`, on the runs that releases recorded.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::support::fixture::unpack_into;
 use crate::support::schema::Schema;
 use crate::support::{code, growler, json, run, stderr, stdout};
 
@@ -15,11 +15,7 @@ fn recorded(release: &str) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let runs = directory.path().join("runs");
     fs::create_dir(&runs).unwrap();
-    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases/fixtures");
-    let archive = File::open(fixtures.join(release).join("runs.tar.zst")).unwrap();
-    let mut tar = Command::new("tar").arg("-xC").arg(&runs).stdin(Stdio::piped()).spawn().unwrap();
-    zstd::stream::copy_decode(archive, tar.stdin.take().unwrap()).unwrap();
-    assert!(tar.wait().unwrap().success());
+    unpack_into(&runs, release, "runs", ".");
     directory
 }
 

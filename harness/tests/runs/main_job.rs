@@ -6,25 +6,24 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::support::{code, json, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, json, latest, run, stderr, stdout};
 use serde_json::{Value, json};
 
-/// A test run in a folder of its own: exit code, verdict, and the run's folder.
-fn test(out: &Path, arguments: &[&str]) -> (i32, Value, std::path::PathBuf) {
-    let mut all = vec!["test", "--json", "--out", out.to_str().unwrap()];
-    all.extend(arguments);
-    let output = run(&all);
+/// The exit code and the verdict of a run.
+fn test(run: TestRun) -> (i32, Value) {
+    let output = run.options("--json").output();
     let verdict = serde_json::from_str(&stdout(&output)).unwrap_or_else(|e| {
         panic!("standard output is not JSON ({e}): {}{}", stdout(&output), stderr(&output))
     });
-    (code(output.status), verdict, latest(out))
+    (code(output.status), verdict)
 }
 
 #[test]
 fn the_main_job_passes_with_evidence_of_every_fault_and_can_be_judged_again() {
     let out = tempfile::tempdir().unwrap();
-    let (exit, verdict, folder) =
-        test(out.path(), &["--seed", "1", "--time", "10s", "--min-ok", "50", "--min-exposure", "0"]);
+    let default_test = TestRun::new(&out).without("--nodes --faults --rate --min-sensitivity");
+    let (exit, verdict) = test(default_test.options("--seed 1 --time 10s --min-ok 50"));
+    let folder = latest(out.path());
     assert_eq!(exit, 0, "{verdict:#}");
     assert_eq!(verdict["verdict"], "pass");
     assert_eq!(verdict["valid"], true);
@@ -67,9 +66,9 @@ fn the_main_job_passes_with_evidence_of_every_fault_and_can_be_judged_again() {
 #[test]
 fn a_planted_bug_is_a_violation_with_a_certificate_and_an_expected_one_is_not() {
     let out = tempfile::tempdir().unwrap();
-    let bug =
-        ["--bug", "condition-ignored", "--workload", "cas-register", "--faults", "none", "--time", "4s"];
-    let (exit, verdict, folder) = test(out.path(), &bug);
+    let bug = TestRun::new(&out).options("--bug condition-ignored --workload cas-register --time 4s");
+    let (exit, verdict) = test(bug.clone());
+    let folder = latest(out.path());
     assert_eq!(exit, 1, "{verdict:#}");
     let anomalies = verdict["checks"]["linearizable"]["anomalies"].as_array().unwrap();
     assert!(!anomalies.is_empty());
@@ -79,8 +78,7 @@ fn a_planted_bug_is_a_violation_with_a_certificate_and_an_expected_one_is_not() 
         assert!(!anomaly["explanation"].as_str().unwrap().is_empty());
     }
     assert!(std::fs::read_to_string(folder.join("junit.xml")).unwrap().contains("<failure"));
-    let expected = [bug.as_slice(), &["--expect", "nonlinearizable"]].concat();
-    let (exit, verdict, _) = test(out.path(), &expected);
+    let (exit, verdict) = test(bug.options("--expect nonlinearizable"));
     assert_eq!(exit, 0, "{verdict:#}");
     assert_eq!(verdict["valid"], false, "expectations change the verdict, never the answer");
 }
@@ -90,9 +88,10 @@ fn the_bundled_store_agrees_with_the_reference_model() {
     for (workload, check) in [("api", "api"), ("api-concurrent", "linearizable")] {
         let out = tempfile::tempdir().unwrap();
         let options =
-            "--seed 1 --nodes 1 --faults none --time 3s --timeout 30s --recovery 60s --min-ok 50 --workload";
-        let (exit, verdict, folder) =
-            test(out.path(), &options.split(' ').chain([workload]).collect::<Vec<_>>());
+            format!("--workload {workload} --seed 1 --time 3s --timeout 30s --recovery 60s --min-ok 50");
+        let (exit, verdict) =
+            test(TestRun::new(&out).options(&options).without("--rate --min-exposure --min-sensitivity"));
+        let folder = latest(out.path());
         assert_eq!(exit, 0, "{verdict:#}");
         let mut notes = verdict["typed_notes"].as_array().into_iter().flatten();
         assert_eq!(notes.find(|note| note["kind"] == "remark"), None, "a warning");
@@ -105,7 +104,7 @@ fn the_bundled_store_agrees_with_the_reference_model() {
 #[test]
 fn a_run_that_proves_nothing_is_vacuous() {
     let out = tempfile::tempdir().unwrap();
-    let (exit, verdict, _) = test(out.path(), &["--faults", "none", "--time", "2s", "--min-ok", "1000000"]);
+    let (exit, verdict) = test(TestRun::new(&out).options("--min-ok 1000000"));
     assert_eq!(exit, 3, "{verdict:#}");
     assert_eq!(verdict["verdict"], "vacuous");
 }
@@ -113,9 +112,8 @@ fn a_run_that_proves_nothing_is_vacuous() {
 #[test]
 fn a_run_that_would_have_shown_too_little_is_vacuous() {
     let out = tempfile::tempdir().unwrap();
-    // A busy machine may do little in that time: how much is not the question here.
-    let little = ["--faults", "none", "--time", "3s", "--min-ok", "1", "--min-exposure", "0"];
-    let (exit, verdict, folder) = test(out.path(), &little);
+    let (exit, verdict) = test(TestRun::new(&out).options("--time 3s --keys 4").without("--min-sensitivity"));
+    let folder = latest(out.path());
     assert_eq!(exit, 0, "{verdict:#}");
     // What runs show they mostly show well, so the share of one kind is made smaller where the run keeps it.
     let file = folder.join("test.json");
@@ -138,16 +136,15 @@ fn a_run_that_would_have_shown_too_little_is_vacuous() {
 #[test]
 fn a_run_in_which_too_little_raced_is_vacuous_and_one_client_is_not_asked_to() {
     let out = tempfile::tempdir().unwrap();
-    let little = ["--faults", "none", "--time", "3s", "--min-ok", "1"];
-    let (exit, verdict, _) = test(out.path(), &[&little[..], &["--min-exposure", "1000000"]].concat());
+    let closed_loop = TestRun::new(&out).unthrottled().without("--min-exposure");
+    let (exit, verdict) = test(closed_loop.clone().options("--min-exposure 1000000"));
     assert_eq!(exit, 3, "{verdict:#}");
     let reason = verdict["reasons"][0].as_str().unwrap();
     assert!(
         reason.contains("overlapped another write of their key") && reason.contains("1000000"),
         "{reason}"
     );
-    let alone = [&little[..], &["--concurrency", "1"]].concat();
-    let (exit, verdict, _) = test(out.path(), &alone);
+    let (exit, verdict) = test(closed_loop.options("--concurrency 1"));
     assert_eq!(exit, 0, "{verdict:#}");
     assert_eq!(verdict["exposure"]["blind"]["overlapped"], 0);
     assert!(verdict["exposure"]["blind"]["operations"].as_u64().unwrap() > 0);

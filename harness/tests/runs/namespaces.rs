@@ -8,7 +8,9 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 
 use crate::support::skip::skip;
-use crate::support::{Running, code, eventually, growler, json, latest, processes_with, run, stderr, stdout};
+use crate::support::{
+    Running, TestRun, code, eventually, growler, json, latest, processes_with, run, stderr, stdout,
+};
 
 /// Whether one of these backends is missing here, in which case the test is reported as skipped.
 pub(crate) fn is_skipped(backends: &[&str]) -> bool {
@@ -84,10 +86,11 @@ fn a_power_loss_finds_a_missing_fsync() {
     for (flags, verdict) in [("--bug no-fsync", "violation"), ("", "pass")] {
         let directory = tempfile::tempdir().unwrap();
         let file = example("growler-namespaces.toml", directory.path(), &[]);
-        let output = growler(&["test", "--workload", "set", "--plan", "power-loss-all", "--seed", "1"])
-            .args(["--time", "10s", "--rate", "300", "--recovery", "60s", "--check-time", "60s"])
-            .args(["--min-ok", "20", "--min-exposure", "0", "--min-sensitivity", "0", "--cluster"])
-            .arg(file)
+        let output = TestRun::new("runs")
+            .option("--cluster", file)
+            .options("--workload set --plan power-loss-all --seed 1")
+            .options("--time 10s --recovery 60s --check-time 60s --min-ok 20")
+            .command()
             .current_dir(directory.path())
             .env("STORE_FLAGS", flags)
             .env("TMPDIR", directory.path())
@@ -110,9 +113,11 @@ fn nothing_survives_a_killed_growler() {
     let daemon =
         [("exec {{ growler }}", "setsid sh -c 'sleep 600; :' {{ data }}/daemon &\nexec {{ growler }}")];
     let file = example("growler-namespaces.toml", directory.path(), &daemon);
-    let mut command =
-        growler(&["test", "--time", "60s", "--rate", "50", "--faults", "power-loss", "--cluster"]);
-    command.arg(file).current_dir(directory.path()).env("TMPDIR", directory.path());
+    let mut command = TestRun::new("runs")
+        .option("--cluster", file)
+        .options("--time 60s --rate 50 --faults power-loss")
+        .command();
+    command.current_dir(directory.path()).env("TMPDIR", directory.path());
     let running = Running::of(command);
     let scratch = directory.path().join("growler-scratch-").display().to_string();
     eventually("the nodes and their daemons run", || processes_with(&scratch).len() >= 6);
@@ -144,8 +149,8 @@ fn a_node_that_exits_before_it_is_ready_is_not_waited_for() {
         ("failover =", "deadline = '60s'\nfailover ="),
     ];
     let file = example("growler.toml", directory.path(), &changes);
-    let mut command = growler(&["test", "--faults", "none", "--cluster"]);
-    let output = command.arg(file).current_dir(directory.path()).output().unwrap();
+    let mut command = TestRun::new("runs").option("--cluster", file).command();
+    let output = command.current_dir(directory.path()).output().unwrap();
     assert_eq!(code(output.status), 4);
     assert!(stdout(&output).contains("it exited before it"), "{}", stdout(&output));
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::support::{code, json, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, json, latest, stderr, stdout};
 
 const SECOND: u64 = 1_000_000_000;
 /// A fault that lasts the whole main phase, however long a busy machine takes to get there.
@@ -16,10 +16,8 @@ const THROUGHOUT: [u64; 2] = [0, 600 * SECOND];
 fn test(out: &Path, options: &[&str], faults: &Value) -> (PathBuf, Vec<Value>) {
     let plan = out.join("faults.json");
     fs::write(&plan, json!({ "seed": 1, "faults": faults }).to_string()).unwrap();
-    let paths = ["test", "--plan", plan.to_str().unwrap(), "--out", out.to_str().unwrap()];
-    let light = ["--rate", "100", "--concurrency", "4", "--recovery", "60s"];
-    let little = ["--min-ok", "1", "--min-exposure", "0", "--min-sensitivity", "0"];
-    let output = run(&[&paths[..], &light, &little, options].concat());
+    let test = TestRun::new(out).option("--plan", plan).options("--rate 30 --concurrency 4 --recovery 60s");
+    let output = test.args(options).output();
     assert_eq!(code(output.status), 0, "{}{}", stdout(&output), stderr(&output));
     assert!(!stderr(&output).contains("INFO"), "{}", stderr(&output));
     let directory = latest(out);
@@ -92,7 +90,7 @@ fn a_failover_is_recorded_on_the_runs_clock_while_the_nodes_clocks_are_wrong() {
         "detail": { "clocks": { "n1": skew, "n2": skew, "n3": skew } },
         "planned": THROUGHOUT,
     });
-    let options = ["--time", "7s", "--set", "partitions=1"];
+    let options = ["--nodes", "3", "--time", "7s", "--set", "partitions=1"];
     let (directory, faults) = test(out.path(), &options, &json!([clock, kill_leader()]));
     let (kill, during) = (&faults[1], window(&faults[1]));
     let (killed, successor) = (kill["targets"][0].as_str().unwrap(), successor(&directory, "p0", kill));

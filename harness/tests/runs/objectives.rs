@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::support::hostile::{Habit, Hostile};
 use crate::support::ports::reserve_address;
-use crate::support::{Running, code, eventually, json as read, latest, run, stderr, stdout};
+use crate::support::{Running, TestRun, code, eventually, json as read, latest, run, stderr, stdout};
 
 fn check(path: &Path, arguments: &[&str]) -> (i32, String) {
     let output = run(&[&["check", path.to_str().unwrap()], arguments].concat());
@@ -20,9 +20,7 @@ fn check(path: &Path, arguments: &[&str]) -> (i32, String) {
 #[test]
 fn a_run_keeps_its_objectives_and_a_recheck_agrees() {
     let out = tempfile::tempdir().unwrap();
-    let options = "test --faults none --time 2s --rate 100 --min-ok 1 --min-exposure 0 --min-sensitivity 0 \
-                   --slo throughput>1000000 --slo read.max<1h --out";
-    let output = run(&[options.split(' ').collect(), vec![out.path().to_str().unwrap()]].concat());
+    let output = TestRun::new(&out).options("--slo throughput>1000000 --slo read.max<1h").output();
     let folder = latest(out.path());
     let kept = |name: &str| std::fs::read_to_string(folder.join(name)).unwrap();
     let results = read(&folder.join("results.json"));
@@ -201,9 +199,8 @@ fn a_watch_decides_objectives_across_windows() {
 #[test]
 fn throttling_that_was_asked_for_is_no_failure() {
     let out = tempfile::tempdir().unwrap();
-    let options = "test --nodes 1 --faults none --time 3s --rate 200 --keys 2 --timeout 30s --set capacity=5 \
-                   --min-ok 1 --min-exposure 0 --min-sensitivity 0 --out";
-    let output = run(&options.split_whitespace().chain(out.path().to_str()).collect::<Vec<_>>());
+    let output =
+        TestRun::new(&out).options("--time 3s --rate 200 --keys 2 --timeout 30s --set capacity=5").output();
     let results = read(&latest(out.path()).join("results.json"));
     assert!(
         results["failures"].to_string().contains("ProvisionedThroughputExceededException"),

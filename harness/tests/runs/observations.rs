@@ -5,17 +5,19 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::support::{code, latest, run, stdout};
+use crate::support::fixture::recorded_run;
+use crate::support::{TestRun, code, latest, run, stdout};
 
 /// The lines of a short run that has to pass.
 fn record(workload: &str, out: &Path) -> Vec<Value> {
-    let options = "--nodes 1 --faults none --time 2s --timeout 30s --concurrency 4 --seed 1 \
-                   --min-ok 1 --min-exposure 0 --min-sensitivity 0";
-    let mut arguments = vec!["test", "--workload", workload, "--out", out.to_str().unwrap()];
-    arguments.extend(options.split_whitespace());
-    let output = run(&arguments);
+    let options = "--timeout 30s --concurrency 4 --seed 1";
+    let output = TestRun::new(out).option("--workload", workload).options(options).output();
     assert_eq!(code(output.status), 0, "{output:?}");
-    let history = std::fs::read_to_string(latest(out).join("history.jsonl")).unwrap();
+    history_of(&latest(out))
+}
+
+fn history_of(run: &Path) -> Vec<Value> {
+    let history = std::fs::read_to_string(run.join("history.jsonl")).unwrap();
     history.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
@@ -40,7 +42,8 @@ fn a_page_is_cut_at_one_megabyte_and_checked_again_from_the_history() {
 
 #[test]
 fn a_lost_record_matches_its_own_name_and_its_former_ones() {
-    let mut lines = record("stream", tempfile::tempdir().unwrap().path());
+    let (_copy, folder) = recorded_run("stream");
+    let mut lines = history_of(&folder);
     let poll = lines.iter_mut().find(|line| line["f"] == "poll" && line["value"][0].is_object()).unwrap();
     poll["value"].as_array_mut().unwrap().remove(0);
     for (name, expected) in [("lost-stream-record", 0), ("G0-key-realtime", 0), ("stale-image", 1)] {

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use crate::support::store::{Answer, Store};
-use crate::support::{code, eventually, latest, run, stderr};
+use crate::support::{TestRun, code, eventually, latest, stderr};
 use serde_json::{Value, json};
 
 const CREATE: &str = r#"{"TableName": "carts", "BillingMode": "PAY_PER_REQUEST",
@@ -92,8 +92,7 @@ fn its_nodes_find_each_other_and_keep_siblings_until_a_client_reconciles_them() 
 fn what_it_says_of_its_versions_stands_in_the_history() {
     let store = Store::start(&["--store", "quorum", "--nodes", "3", "--set", "resolve=lww"]);
     let out = tempfile::tempdir().unwrap();
-    let endpoint = ["test", "--endpoint", store.url(), "--seed", "1", "--time", "2s", "--min-ok", "20"];
-    let finished = run(&[&endpoint[..], &["--out", out.path().to_str().unwrap()]].concat());
+    let finished = TestRun::new(&out).endpoint(store.url()).options("--seed 1 --min-ok 20").output();
     // Linearizable it need not be.
     assert!([0, 1, 3].contains(&code(finished.status)), "{}", stderr(&finished));
     let history = std::fs::read_to_string(latest(out.path()).join("history.jsonl")).unwrap();

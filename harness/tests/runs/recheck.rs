@@ -4,33 +4,20 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::support::{code, json as read, latest, run, stderr, stdout};
+use crate::support::fixture::recorded_run;
+use crate::support::{TestRun, code, json as read, latest, run, stderr, stdout};
 use serde_json::{Value, json};
-
-/// A short run, in which nothing is broken.
-const SHORT: [&str; 10] = [
-    "--seed",
-    "1",
-    "--faults",
-    "none",
-    "--time",
-    "2s",
-    "--concurrency",
-    "4",
-    "--min-sensitivity=0",
-    "--min-exposure=0",
-];
 
 /// Runs a test: its exit code, what it printed, and its folder.
 fn test(out: &Path, arguments: &[&str]) -> (i32, Value, PathBuf) {
-    let output = run(&[&["test", "--json", "--out", out.to_str().unwrap()], arguments].concat());
+    let output = TestRun::new(out)
+        .options("--json --seed 1 --concurrency 4")
+        .args(arguments)
+        .measuring_sensitivity()
+        .output();
     let results =
         serde_json::from_str(&stdout(&output)).unwrap_or_else(|e| panic!("{e}: {}", stderr(&output)));
     (code(output.status), results, latest(out))
-}
-
-fn short(out: &Path, arguments: &[&str]) -> (i32, Value, PathBuf) {
-    test(out, &[&SHORT[..], arguments].concat())
 }
 
 /// Checks a run or a history again.
@@ -49,7 +36,7 @@ fn edit(file: &Path, change: impl FnOnce(&mut Value)) {
 #[test]
 fn a_run_that_passed_passes_by_every_name_and_says_the_same() {
     let out = tempfile::tempdir().unwrap();
-    let (exit, results, folder) = short(out.path(), &["--min-ok=1"]);
+    let (exit, results, folder) = test(out.path(), &[]);
     assert_eq!(exit, 0, "{results:#}");
     let link = out.path().join("link.jsonl");
     std::os::unix::fs::symlink(folder.join("history.jsonl"), &link).unwrap();
@@ -69,7 +56,7 @@ fn a_run_that_passed_passes_by_every_name_and_says_the_same() {
 #[test]
 fn a_vacuous_run_stays_vacuous_and_its_bare_history_is_held_to_less() {
     let out = tempfile::tempdir().unwrap();
-    let (exit, results, folder) = short(out.path(), &["--min-ok=1000000"]);
+    let (exit, results, folder) = test(out.path(), &["--min-ok=1000000"]);
     assert_eq!((exit, check(&folder, &[])), (3, (3, results.clone())));
     // Model and promise change the checks only.
     let (exit, other) = check(&folder, &["--model", "cas-register", "--promise", "dynamodb-region"]);
@@ -99,9 +86,8 @@ fn a_run_that_could_not_begin_shows_no_checks_now_or_later() {
 
 #[test]
 fn what_befell_a_run_is_a_violation_again_unless_it_is_allowed() {
-    let out = tempfile::tempdir().unwrap();
-    let (exit, _, folder) = short(out.path(), &["--min-ok=1"]);
-    assert_eq!(exit, 0);
+    let (_copy, folder) = recorded_run("register");
+    assert_eq!(check(&folder, &[]).0, 0);
     let crash = json!({"node": "n2", "at_ns": 5, "reason": "signal 6"});
     edit(&folder.join("test.json"), |test| test["end"]["crashed"] = json!([crash]));
     let (exit, results) = check(&folder, &[]);
@@ -131,7 +117,7 @@ fn what_befell_a_run_is_a_violation_again_unless_it_is_allowed() {
 #[test]
 fn a_refuted_run_is_refuted_again_and_an_expected_violation_is_expected_again() {
     let out = tempfile::tempdir().unwrap();
-    let (exit, results, folder) = short(out.path(), &["--min-ok=1"]);
+    let (exit, results, folder) = test(out.path(), &[]);
     assert_eq!((exit, check(&folder, &[])), (0, (0, results.clone())));
     // Somebody reads what nobody wrote.
     let index = 2 * results["stats"]["ops"].as_u64().unwrap() + 1_000;
@@ -162,6 +148,6 @@ fn a_refuted_run_is_refuted_again_and_an_expected_violation_is_expected_again() 
 fn a_run_of_a_planted_bug_is_judged_again_as_it_was() {
     let out = tempfile::tempdir().unwrap();
     let (exit, results, folder) =
-        short(out.path(), &["--bug=condition-ignored", "--workload=cas-register", "--keys=2"]);
+        test(out.path(), &["--bug=condition-ignored", "--workload=cas-register", "--keys=2"]);
     assert_eq!(check(&folder, &[]), (exit, results));
 }

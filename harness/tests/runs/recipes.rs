@@ -8,7 +8,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::support::ports::reserve_address;
-use crate::support::{SHORT, code, growler, stderr, stdout};
+use crate::support::{TestRun, code, growler, stderr, stdout};
 
 fn example(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../examples/clusters/{name}.toml"))
@@ -99,9 +99,8 @@ fn special_characters_in_paths_reach_no_shell() {
     let (bystander, temporary) = (root.path().join("my"), root.path().join("my files' $HOME"));
     fs::write(&bystander, "kept").unwrap();
     fs::create_dir(&temporary).unwrap();
-    let mut test = growler(&[&["test", "--faults", "none"], &SHORT[..]].concat());
-    test.arg("--cluster").arg(example("growler")).arg("--out").arg(root.path().join("my runs"));
-    let output = test.env("TMPDIR", &temporary).output().unwrap();
+    let test = TestRun::new(root.path().join("my runs")).option("--cluster", example("growler"));
+    let output = test.options("--min-ok 50").command().env("TMPDIR", &temporary).output().unwrap();
     assert_eq!(code(output.status), 0, "{}", stderr(&output));
     assert_eq!(fs::read_to_string(bystander).unwrap(), "kept");
     assert_eq!(fs::read_dir(temporary).unwrap().count(), 0);

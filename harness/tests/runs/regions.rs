@@ -6,7 +6,7 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use crate::support::store::Store;
-use crate::support::{Running, code, eventually, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, eventually, latest, run, stderr, stdout};
 
 /// Runs these words, which must exit with this code, and returns all output.
 fn said(words: &str, more: &[&str], expected: i32) -> String {
@@ -19,9 +19,9 @@ fn said(words: &str, more: &[&str], expected: i32) -> String {
 /// A short test that asks little must pass, and pass again in `growler check`. Returns its options and its faults.
 fn passes(options: &str) -> (Value, Vec<Value>) {
     let out = tempfile::tempdir().unwrap();
-    let lenient = "--seed 1 --rate 60 --concurrency 6 --keys 8 --recovery 60s --table-wait 60s --check-time 60s \
-                   --min-ok 20 --min-exposure 0 --min-sensitivity 0";
-    said(&format!("test {lenient} {options}"), &["--out", out.path().to_str().unwrap()], 0);
+    let lenient = "--seed 1 --rate 60 --concurrency 6 --keys 8 --recovery 60s --table-wait 60s --check-time 60s --min-ok 20";
+    let output = TestRun::new(&out).options(lenient).options(options).output();
+    assert_eq!(code(output.status), 0, "{options}: {}{}", stdout(&output), stderr(&output));
     let directory = latest(out.path());
     said("check", &[directory.to_str().unwrap()], 0);
     let read = |name: &str| crate::support::json(&directory.join(name));
@@ -31,7 +31,7 @@ fn passes(options: &str) -> (Value, Vec<Value>) {
 #[test]
 fn a_global_table_converges_after_faults_of_regions() {
     let faults = "region,region-partition,region-delay,region-clock";
-    let (options, plan) = passes(&format!("--workload global-table --nodes 1 --time 16s --faults {faults}"));
+    let (options, plan) = passes(&format!("--workload global-table --time 16s --faults {faults}"));
     assert_eq!(options["regions"], 3);
     for kind in faults.split(',') {
         let installed = plan.iter().find(|fault| fault["fault"] == kind && fault["outcome"] == "installed");
@@ -41,12 +41,12 @@ fn a_global_table_converges_after_faults_of_regions() {
 
 #[test]
 fn a_strong_global_table_is_linearizable_while_a_region_is_cut_off() {
-    passes("--workload global-table-strong --nodes 1 --time 8s --timeout 5s --faults region-partition");
+    passes("--workload global-table-strong --time 8s --timeout 5s --faults region-partition");
 }
 
 #[test]
 fn the_bundled_store_restores_to_the_requested_time() {
-    let (options, _) = passes("--workload restore --nodes 1 --time 10s --faults none");
+    let (options, _) = passes("--workload restore --time 10s");
     assert_eq!(
         (&options["restore-tolerance"], &options["restore-transactions"]),
         (&json!("100ms"), &json!(true))
@@ -89,9 +89,8 @@ fn clean_removes_the_replicas_and_backups_of_killed_runs() {
     let backups = || store.ask(0, "ListBackups", "{}", &[]).body["BackupSummaries"].take();
     let restore = format!("restore --restore-tolerance 100ms --endpoint {}", store.url());
     for workload in [format!("global-table{all}"), format!("global-table-strong{all}"), restore] {
-        let words = format!("test --time 10m --rate 10 --timeout 30s --faults none --workload {workload}");
-        let words: Vec<_> = words.split_whitespace().chain(["--out", out.path().to_str().unwrap()]).collect();
-        let mut running = Running::start(&words);
+        let options = format!("--time 10m --rate 10 --timeout 30s --workload {workload}");
+        let mut running = TestRun::new(&out).options(&options).start();
         running.wait_for_line("main");
         eventually("a backup", || {
             !workload.starts_with("restore") || backups()[0]["BackupStatus"] == "AVAILABLE"

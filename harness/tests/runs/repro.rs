@@ -10,7 +10,7 @@ use crate::support::schema::Schema;
 use crate::support::skip::skip;
 use crate::support::store::Store;
 use crate::support::wire::{self, Lie};
-use crate::support::{code, growler, json, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, json, latest, run, stderr, stdout};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -22,9 +22,8 @@ fn python(arguments: &[&str]) -> std::io::Result<Output> {
 /// Finds the planted bug, and runs the script of the first finding with and without it.
 fn reproduce(bug: &str, workload: &str) {
     reproduce_run(bug, |broken, out| {
-        let place = ["--endpoint", broken.url(), "--out", out.to_str().unwrap()];
-        let found =
-            run(&[&["test", "--workload", workload, "--fail-fast", "--time", "60s"][..], &place].concat());
+        let options = ["--workload", workload, "--fail-fast", "--time", "60s"];
+        let found = TestRun::new(out).endpoint(broken.url()).args(&options).output();
         assert_eq!(code(found.status), 1, "{}", stderr(&found));
         latest(out)
     });
@@ -132,8 +131,10 @@ fn exchanges_reach_every_artifact_as_text_and_without_credentials() {
     let response = wire::answer("x-amzn-RequestId: <i>R17\r\n", body);
     let server = Hostile::lying((Since::Load, Arc::new(move || Lie::Say(response.clone()))));
     let out = tempfile::tempdir().unwrap();
-    let found = growler(&["test", "--time", "1s", "--concurrency", "2", "--endpoint", server.url(), "--out"])
-        .arg(out.path())
+    let found = TestRun::new(&out)
+        .options("--time 1s --concurrency 2")
+        .endpoint(server.url())
+        .command()
         .envs([("AWS_ACCESS_KEY_ID", KEY_ID), ("AWS_SECRET_ACCESS_KEY", "unused")])
         .output()
         .unwrap();

@@ -7,7 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use serde_json::{Value, json};
 
 use crate::support::store::Store;
-use crate::support::{children_of, code, eventually, latest, processes_with, run, stderr, stdout};
+use crate::support::{TestRun, children_of, code, eventually, latest, processes_with, run, stderr, stdout};
 
 const CREATE: &str = r#"{"TableName": "items", "BillingMode": "PAY_PER_REQUEST",
     "AttributeDefinitions": [{"AttributeName": "pk", "AttributeType": "S"}],
@@ -174,11 +174,9 @@ fn removing_a_crashed_node_does_not_stop_the_collection_of_tombstones() {
 /// A short run must pass, with each of these faults in its plan and its shape recorded.
 fn passes(options: &[&str], faults: &str) {
     let out = tempfile::tempdir().unwrap();
-    let load =
-        ["--time", "8s", "--rate", "100", "--min-ok", "20", "--min-exposure", "0", "--recovery", "60s"];
+    let load = "--seed 1 --time 8s --rate 50 --min-ok 20 --recovery 60s";
     let shape = ["--nodes", "3", "--zones", "3", "--spare-nodes", "1", "--faults", faults];
-    let place = ["test", "--seed", "1", "--min-sensitivity", "0", "--out", out.path().to_str().unwrap()];
-    let output = run(&[&place[..], &load, &shape, options].concat());
+    let output = TestRun::new(&out).options(load).args(&shape).args(options).output();
     assert_eq!(code(output.status), 0, "{}{}", stdout(&output), stderr(&output));
     let read = |name: &str| crate::support::json(&latest(out.path()).join(name));
     let (test, plan) = (read("test.json"), read("plan.json"));

@@ -1,14 +1,14 @@
 //! The JSON Schemas in docs/schemas say what runs write: no field more, none less.
 //!
 //! Those of whole files are derived from the types that are written. So a field that is new, gone or changed makes the
-//! first test red until the schemas are written again (`WRITE_SCHEMAS=1 cargo test -p growler --test harness runs::schemas::`), and the
+//! first test red until the schemas are written again (`WRITE_SCHEMAS=1 cargo test --test harness runs::schemas::`), and the
 //! change shows in their diff. That of a history's lines is written by hand, as its reader and writer are.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::support::schema::Schema;
-use crate::support::{code, json as read, latest, run, stderr};
+use crate::support::{SKIP_SENSITIVITY, code, growler, json as read, latest, run, stderr};
 use growler_checker::dynamodb::call::{self, Call};
 use growler_checker::dynamodb::item::Layout;
 use growler_checker::dynamodb::recording::observe;
@@ -30,6 +30,7 @@ const SUITE: &str = r#"
     name = "schemas"
     [defaults]
     time = "2s"
+rate = 100
     min-ok = 50
     recovery = "60s"
     min-exposure = 0
@@ -147,7 +148,7 @@ fn schemas_are_those_of_the_types_that_are_written() {
         let written = read(&path(name));
         assert!(
             written == schema,
-            "docs/schemas/{name}.schema.json is not what is written: run WRITE_SCHEMAS=1 cargo test -p growler --test \
+            "docs/schemas/{name}.schema.json is not what is written: run WRITE_SCHEMAS=1 cargo test --test \
              harness runs::schemas::, look at the diff, and see docs/reference/interface.md#versions"
         );
     }
@@ -158,7 +159,8 @@ fn what_runs_write_is_what_the_schemas_say() {
     let out = tempfile::tempdir().unwrap();
     let file = out.path().join("suite.toml");
     std::fs::write(&file, SUITE).unwrap();
-    let ended = run(&["suite", file.to_str().unwrap(), "--out", out.path().to_str().unwrap()]);
+    let mut command = growler(&["suite", file.to_str().unwrap(), "--out", out.path().to_str().unwrap()]);
+    let ended = command.env_remove(SKIP_SENSITIVITY).output().unwrap();
     assert_eq!(code(ended.status), 0, "{}", stderr(&ended));
     let folder = latest(out.path());
     let suite = read(&folder.join("suite.json"));

@@ -5,7 +5,7 @@ mod control_plane;
 mod healthy;
 mod modes;
 
-use std::process::{Command, Output};
+use std::process::Output;
 
 use clap::Parser;
 use growler_zoo::{Options, Proxy};
@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use crate::support::store::Store;
-use crate::support::{code, growler, json, latest, stderr, stdout};
+use crate::support::{TestRun, code, json, latest, stderr, stdout};
 
 /// A store with a proxy in front of it.
 struct Service {
@@ -37,17 +37,14 @@ impl Service {
         Self { proxy, runtime, store, out: tempfile::tempdir().unwrap() }
     }
 
-    /// `growler test` through the proxy. It asks little, since a busy machine may not do more.
-    fn command(&self, options: &str) -> Command {
-        let lenient = "--seed 1 --timeout 30s --recovery 60s --min-ok 1 --min-exposure 0 --min-sensitivity 0";
-        let out = self.out.path().to_str().unwrap();
-        let mut command = growler(&["test", "--endpoint", self.proxy.url(), "--out", out]);
-        command.args(lenient.split_whitespace()).args(options.split_whitespace());
-        command
+    /// `growler test` through the proxy. It is patient, since the machine may be busy.
+    fn test_run(&self, options: &str) -> TestRun {
+        let test = TestRun::new(&self.out).endpoint(self.proxy.url());
+        test.options("--seed 1 --timeout 30s --recovery 60s").options(options)
     }
 
     fn test(&self, options: &str) -> Output {
-        self.command(options).output().unwrap()
+        self.test_run(options).output()
     }
 
     /// Asserts that the run ended with this exit code and removed its tables.

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use crate::support::skip::skip;
-use crate::support::{Running, children_of, code, growler, json, latest, run, stderr, stdout};
+use crate::support::{Running, TestRun, children_of, code, growler, json, latest, run, stderr, stdout};
 use nix::unistd::Pid;
 
 /// The binary with these arguments, after a line of shell.
@@ -39,10 +39,8 @@ fn a_run_that_may_need_more_descriptors_than_there_are_is_refused_with_the_numbe
 #[test]
 fn a_soft_limit_is_raised_to_the_hard_one() {
     let out = tempfile::tempdir().unwrap();
-    let folder = out.path().to_str().unwrap();
-    let fixed = ["test", "--time", "2s", "--faults", "none", "--min-ok", "1", "--min-sensitivity", "0"];
-    let more = ["--min-exposure", "0", "--concurrency", "10", "--out", folder];
-    let raised = after("ulimit -S -n 64", &[&fixed[..], &more].concat());
+    let test = TestRun::new(&out).options("--nodes 3 --concurrency 10");
+    let raised = after("ulimit -S -n 64", &[vec!["test"], test.arguments()].concat());
     assert_eq!(code(raised.status), 0, "{}{}", stdout(&raised), stderr(&raised));
 }
 
@@ -54,13 +52,15 @@ fn open_files(pid: Pid) -> u64 {
 #[test]
 fn what_is_counted_before_covers_what_is_open_at_the_peak() {
     let out = tempfile::tempdir().unwrap();
-    let folder = out.path().to_str().unwrap();
     for (options, clients) in [
         (&["--time", "8s", "--seed", "3"][..], "40"),
         (&["--time", "8s", "--seed", "5", "--timeout", "500ms", "--faults", "partition"], "20"),
     ] {
-        let fixed = ["test", "--concurrency", clients, "--out", folder];
-        let arguments = [&fixed[..], options].concat();
+        let test = TestRun::new(&out)
+            .without("--nodes --faults --rate")
+            .option("--concurrency", clients)
+            .args(options);
+        let arguments = [vec!["test"], test.arguments()].concat();
         let refused = stderr(&after("ulimit -n 30", &arguments));
         let number = |before: &str| -> u64 {
             let rest = refused.split_once(before).unwrap_or_else(|| panic!("{refused}")).1;
@@ -120,7 +120,10 @@ impl Drop for Disk {
 fn a_disk_that_is_full_before_the_nodes_start_is_no_fault_of_the_store() {
     let Some(disk) = Disk::new("1m") else { return };
     let out = tempfile::tempdir().unwrap();
-    let finished = growler(&["test", "--time", "8s", "--out", out.path().to_str().unwrap()])
+    let finished = TestRun::new(&out)
+        .options("--time 8s")
+        .without("--nodes --faults")
+        .command()
         .env("TMPDIR", disk.0.path())
         .output()
         .unwrap();
@@ -133,7 +136,7 @@ fn a_disk_that_is_full_before_the_nodes_start_is_no_fault_of_the_store() {
 fn a_disk_that_becomes_full_under_the_nodes_is_no_fault_of_the_store() {
     let Some(disk) = Disk::new("64m") else { return };
     let out = tempfile::tempdir().unwrap();
-    let mut command = growler(&["test", "--time", "20s", "--out", out.path().to_str().unwrap()]);
+    let mut command = TestRun::new(&out).options("--time 20s").without("--nodes --faults --rate").command();
     command.env("TMPDIR", disk.0.path());
     let mut running = Running::of(command);
     running.wait_for_line("main");
@@ -150,14 +153,10 @@ fn a_disk_that_becomes_full_under_the_nodes_is_no_fault_of_the_store() {
 fn a_run_to_which_nobody_listens_goes_on_to_its_end() {
     for verbose in ["", "-v"] {
         let out = tempfile::tempdir().unwrap();
-        let folder = out.path().to_str().unwrap();
-        let mut arguments =
-            vec!["test", "--time", "3s", "--faults", "none", "--min-ok", "1", "--out", folder];
-        arguments.extend(["--min-sensitivity", "0"]);
-        arguments.extend(Some(verbose).filter(|v| !v.is_empty()));
+        let mut command = TestRun::new(&out).options(verbose).command();
         let (heard, said) = std::io::pipe().unwrap();
         drop(heard);
-        let mut running = growler(&arguments).stdout(said.try_clone().unwrap()).stderr(said).spawn().unwrap();
+        let mut running = command.stdout(said.try_clone().unwrap()).stderr(said).spawn().unwrap();
         assert_eq!(code(running.wait().unwrap()), 0, "{verbose}");
         let run = latest(out.path());
         assert_eq!(json(&run.join("results.json"))["verdict"], "pass");

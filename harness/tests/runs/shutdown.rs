@@ -5,7 +5,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::support::{code, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, latest, stderr, stdout};
 
 const SERVER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/snapshot_server.py");
 
@@ -18,9 +18,8 @@ fn test(fault: &str, keys: Option<&str>) -> (i32, String, Value) {
     let faults =
         json!([{"fault": fault, "targets": ["n1"], "planned": [2_000_000_000_u64, 2_500_000_000_u64]}]);
     fs::write(&plan, json!({"seed": 1, "main_start_ns": 0, "faults": faults}).to_string()).unwrap();
-    let options = "test --workload set --time 6s --rate 100 --concurrency 2 --keys 2 --recovery 60s --min-ok 20 \
-                   --min-exposure 0 --min-sensitivity 0";
-    let mut arguments: Vec<&str> = options.split(' ').chain(["--plan", &plan, "--out", &out]).collect();
+    let options = "--workload set --time 6s --concurrency 2 --keys 2 --recovery 60s --min-ok 20";
+    let mut test = TestRun::new(&out).option("--plan", plan).options(options).without("--nodes");
     if let Some(keys) = keys {
         // No `exec`: the signal must reach the server behind the shell.
         let text = format!(
@@ -28,9 +27,9 @@ fn test(fault: &str, keys: Option<&str>) -> (i32, String, Value) {
              run = 'python3 -S {SERVER} {{{{ port.client }}}} {{{{ data }}}}/saved; exit'\n"
         );
         fs::write(&cluster, text).unwrap();
-        arguments.extend(["--cluster", &cluster]);
+        test = test.option("--cluster", cluster);
     }
-    let output = run(&arguments);
+    let output = test.output();
     let plan = crate::support::json(&latest(out.as_ref()).join("plan.json"));
     (code(output.status), stdout(&output) + &stderr(&output), plan["faults"][0].clone())
 }

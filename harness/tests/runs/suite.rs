@@ -43,6 +43,7 @@ fn two_short_rows_give_one_verdict_and_every_file() {
         [defaults]
         time = "3s"
         nodes = 1
+        rate = 100
         faults = "none"
         min-ok = 1
         min-sensitivity = 0
@@ -159,6 +160,7 @@ fn a_run_that_something_kills_is_the_environments_fault_and_the_others_go_on() {
         name = "killed run"
         [defaults]
         nodes = 1
+        rate = 100
         faults = "none"
         min-ok = 1
         min-sensitivity = 0

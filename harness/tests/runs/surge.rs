@@ -10,7 +10,7 @@ use growler_results::{Judgement, Results, TestFile, Verdict};
 use serde_json::{Value, json};
 
 use crate::support::store::Store;
-use crate::support::{json as read, latest, run, stderr, stdout};
+use crate::support::{TestRun, json as read, latest, run, stderr, stdout};
 
 const MS: u64 = 1_000_000;
 const THROTTLED: &str = "ProvisionedThroughputExceededException";
@@ -245,8 +245,7 @@ fn a_run_that_allows_or_expects_its_miss_still_passes_on_a_busy_machine() {
 #[test]
 fn outside_cpu_is_measured_for_a_server_that_growler_did_not_start() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
-    let place = ["--endpoint", store.url(), "--out", out.path().to_str().unwrap()];
-    let output = run(&[&["test", "--faults", "none", "--time", "2s", "--rate", "20"][..], &place].concat());
+    let output = TestRun::new(&out).endpoint(store.url()).options("--rate 20").output();
     let measured = &read(&latest(out.path()).join("test.json"))["outside_cpu"]["measured_ns"];
     assert!(measured.as_u64() > Some(0), "{}{}", stdout(&output), stderr(&output));
 }
@@ -296,9 +295,7 @@ fn only_requests_to_live_nodes_for_a_live_cell_must_be_served() {
 #[test]
 fn a_run_of_neighbours_uses_both_tables_and_a_recheck_agrees() {
     let out = tempfile::tempdir().unwrap();
-    let options = "test --workload noisy-neighbour --nodes 1 --faults none --time 2s --rate 50 --min-ok 1 --min-exposure 0 \
-                   --min-sensitivity 0 --out";
-    let output = run(&[options.split(' ').collect(), vec![out.path().to_str().unwrap()]].concat());
+    let output = TestRun::new(&out).options("--workload noisy-neighbour --rate 50").output();
     let folder = latest(out.path());
     let results = read(&folder.join("results.json"));
     assert_eq!(results["checks"]["linearizable"]["valid"], true, "{}{}", stdout(&output), stderr(&output));

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::runs::namespaces::is_skipped;
 use crate::support::skip::skip;
-use crate::support::{self, growler, latest, stderr, stdout};
+use crate::support::{self, TestRun, latest, stderr, stdout};
 
 /// Isolates n3 from its peers, and returns the verdict and the anomalies' types.
 fn partitioned(client_flags: &str) -> (Value, Vec<Value>) {
@@ -29,10 +29,13 @@ fn partitioned(client_flags: &str) -> (Value, Vec<Value>) {
     }] });
     fs::write(out.path().join("plan.json"), plan.to_string()).unwrap();
 
-    let output = growler(&["test", "--cluster", "etcd.toml", "--plan", "plan.json", "--seed", "1"])
-        .args(["--client", &format!("exec /usr/bin/python3 client.py {client_flags}")])
-        .args(["--time", "9s", "--concurrency", "6", "--keys", "2", "--timeout", "1s", "--recovery", "60s"])
-        .args(["--min-ok", "20", "--min-exposure", "0", "--min-sensitivity", "0", "--check-time", "60s"])
+    let output = TestRun::new("runs")
+        .options("--cluster etcd.toml --plan plan.json --seed 1")
+        .option("--client", format!("exec /usr/bin/python3 client.py {client_flags}"))
+        .options(
+            "--time 9s --concurrency 6 --keys 2 --timeout 1s --recovery 60s --min-ok 20 --check-time 60s",
+        )
+        .command()
         .current_dir(out.path())
         .output()
         .unwrap();

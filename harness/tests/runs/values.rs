@@ -7,7 +7,7 @@ use std::path::Path;
 use serde_json::json;
 
 use crate::support::store::Store;
-use crate::support::{code, growler, json, latest, stderr, stdout};
+use crate::support::{TestRun, code, growler, json, latest, stderr, stdout};
 
 /// Runs a command in `home`, which must exit with `expected` and print every fragment. `_` stands for a space.
 pub(super) fn expect(home: &Path, line: &str, expected: i32, fragments: &[&str]) -> String {
@@ -76,9 +76,9 @@ fn usual_spellings_and_long_runs_are_accepted() {
     }
     expect(home.path(), "test --time 99999999999d --fault-window 1ms", 4, &["raise --fault-window"]);
     expect(home.path(), "audit --dry-run --time 99999999999d", 0, &[]);
-    let until_the_cap = "--time 99999999999d --faults none --nodes 1 --max-requests 300";
-    let floors = "--min-ok 1 --min-exposure 0 --min-sensitivity 0";
-    expect(home.path(), &format!("test {until_the_cap} {floors}"), 0, &[]);
+    let until_the_cap =
+        TestRun::new(&home).options("--time 99999999999d --max-requests 300").unthrottled().output();
+    assert_eq!(code(until_the_cap.status), 0, "{until_the_cap:?}");
     fs::write(home.path().join("s.toml"), "name = 's'\n[[test]]\nname = 'a'").unwrap();
     expect(home.path(), "suite s.toml --dry-run --seeds 1-3,7", 0, &["total: 4 runs"]);
     expect(home.path(), "runs . --verdict pass,_vacuous", 0, &[]);
@@ -88,9 +88,8 @@ fn usual_spellings_and_long_runs_are_accepted() {
 fn a_stored_run_names_its_build_keeps_its_values_and_is_never_overwritten() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
-    let short =
-        "--nodes 1 --faults none --time 1s --rate 200 --min-ok 1 --min-exposure 0 --min-sensitivity 0";
-    expect(home, &format!("test {short}"), 0, &[]);
+    let output = TestRun::new("runs").options("--time 1s").command().current_dir(home).output().unwrap();
+    assert_eq!(code(output.status), 0, "{output:?}");
     let run = latest(&home.join("runs"));
     let mut test = json(&run.join("test.json"));
     let build = test["versions"]["growler-build"].as_str().unwrap().to_owned();

@@ -6,14 +6,14 @@ use std::process::{Command, Output};
 
 use crate::runs::clean::answering;
 use crate::support::store::Store;
-use crate::support::{code, latest, run, stderr, stdout};
+use crate::support::{TestRun, code, latest, run, stderr, stdout};
 
 fn test(url: &str, out: &Path, options: &str) -> Output {
-    let mut arguments = vec!["test", "--endpoint", url, "--out", out.to_str().unwrap()];
-    let short =
-        "--time 1s --rate 100 --concurrency 4 --timeout 30s --min-ok 1 --min-exposure 0 --min-sensitivity 0";
-    arguments.extend(short.split_whitespace().chain(options.split_whitespace()));
-    run(&arguments)
+    TestRun::new(out)
+        .endpoint(url)
+        .options("--time 1s --concurrency 4 --timeout 30s")
+        .options(options)
+        .output()
 }
 
 fn rejecting(url: &str, operation: &'static str, error: &str) -> String {

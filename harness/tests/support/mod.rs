@@ -1,13 +1,17 @@
 //! What the end-to-end tests share: the binary, runs in a folder of their own, and conditions to wait for.
 #![allow(clippy::unwrap_used, dead_code, unreachable_pub, reason = "each test file uses its own part")]
 
+pub mod fixture;
 pub mod hostile;
+#[path = "../../../tools/test-support/oracle_scale.rs"]
+pub mod oracle_scale;
 #[path = "../../../tools/test-support/ports.rs"]
 pub mod ports;
 pub mod schema;
 #[path = "../../../tools/test-support/skip.rs"]
 pub mod skip;
 pub mod store;
+mod test_run;
 pub mod wire;
 
 use std::io::{BufRead, BufReader, Read};
@@ -19,8 +23,10 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-/// A short run, of which little is asked: a busy machine may do no more in that time.
-pub const SHORT: [&str; 6] = ["--time", "2s", "--min-ok", "50", "--min-exposure", "0"];
+pub use test_run::TestRun;
+
+/// Spares a run with `--min-sensitivity 0` the measurement. The runs of a suite or an audit inherit it.
+pub const SKIP_SENSITIVITY: &str = "GROWLER_TEST_SKIP_SENSITIVITY";
 
 /// Generous: these tests share two cores with others.
 pub const PATIENCE: Duration = Duration::from_secs(90);
@@ -28,7 +34,11 @@ pub const PATIENCE: Duration = Duration::from_secs(90);
 /// The `growler` binary with these arguments.
 pub fn growler(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_growler"));
-    command.args(arguments).env_remove("GITHUB_STEP_SUMMARY").env_remove("RUST_LOG");
+    command
+        .args(arguments)
+        .env_remove("GITHUB_STEP_SUMMARY")
+        .env_remove("RUST_LOG")
+        .env(SKIP_SENSITIVITY, "1");
     command
 }
 

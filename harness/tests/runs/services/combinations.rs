@@ -19,13 +19,13 @@ fn test(service: &Service, options: &str) -> Output {
 
 fn passes(combination: &str, workload: &str) {
     let service = Service::with_store(combination, &["--set", "ttl-delay=48h"]);
-    service.assert_ended(&test(&service, &format!("--workload {workload} --time 2s --rate 200")), 0);
+    service.assert_ended(&test(&service, &format!("--workload {workload}")), 0);
 }
 
 /// The run ends at its first violation, long before its time unless the machine is very busy.
 fn finds(combination: &str, bug: &str, workload: &str, anomalies: &[&str]) {
     let service = Service::with_store(combination, &["--bug", bug]);
-    let output = test(&service, &format!("--workload {workload} --time 60s --rate 200 --fail-fast"));
+    let output = test(&service, &format!("--workload {workload} --time 60s --fail-fast"));
     service.assert_ended(&output, 1);
     assert!(anomalies.iter().any(|name| stdout(&output).contains(name)), "{}", stdout(&output));
 }
@@ -96,7 +96,7 @@ fn a_run_outlives_tokens_that_expire_but_not_a_session_that_ends() {
     assert!(Command::new("install").args([path("script"), path("aws")]).status().unwrap().success());
     let search_path = format!("{}:{}", home.path().display(), std::env::var("PATH").unwrap());
     let run = |service: &Service, time: &str| {
-        let mut command = service.command(&format!("--profile work --rate 100 --time {time}"));
+        let mut command = service.test_run(&format!("--profile work --time {time}")).command();
         command.env_clear().env("HOME", home.path()).env("PATH", &search_path).output().unwrap()
     };
 

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{Proxy, Service, proxy_options};
-use crate::support::{code, growler, run, stdout};
+use crate::support::{TestRun, code, growler, run, stdout};
 
 const INDEX: &str = "--workload index --allow-remote --time 8s --rate 50";
 
@@ -20,7 +20,7 @@ fn a_short_remote_run_adds_no_index_and_says_so() {
     let service = Service::start("--mode slow-index=600");
     // Growler takes this address for a remote one, and Linux connects it to loopback.
     let remote = service.proxy.url().replace("127.0.0.1", "0.0.0.0");
-    let local = service.command(INDEX);
+    let local = service.test_run(INDEX).command();
     let arguments = local.get_args().map(|word| word.to_str().unwrap().replace(service.proxy.url(), &remote));
     let mut command = growler(&[]);
     command.args(arguments).envs([("AWS_ACCESS_KEY_ID", "made-up"), ("AWS_SECRET_ACCESS_KEY", "made-up")]);
@@ -53,9 +53,9 @@ fn the_printed_clean_command_works_under_the_printed_policy() {
         actions.map(|one| one.as_str().unwrap().trim_start_matches("dynamodb:")).collect();
     let allowing = under(&actions);
     actions.retain(|action| *action != "DeleteTable");
-    let (denying, out) = (under(&actions), service.out.path().to_str().unwrap());
+    let denying = under(&actions);
     let said =
-        stdout(&run(&["test", "--endpoint", denying.url(), "--time", "1s", "--rate", "20", "--out", out]));
+        stdout(&TestRun::new(&service.out).endpoint(denying.url()).options("--time 1s --rate 20").output());
     let (_, command) = said.lines().find_map(|line| line.split_once("; to clean up: growler ")).unwrap();
     let command = format!("{} --watch 10ms", command.replace(denying.url(), allowing.url()));
     let cleaned = run(&Vec::from_iter(command.split_whitespace()));

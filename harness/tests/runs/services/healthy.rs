@@ -6,7 +6,8 @@ use crate::support::stdout;
 /// Runs a workload that has to pass, although it gets all of these errors.
 fn passes(modes: &str, options: &str, errors: &[&str]) {
     let service = Service::start(&format!("--mode {modes}"));
-    let output = service.test(&format!("--time 2s --concurrency 8 {options}"));
+    // The proxy's latency limits the rate.
+    let output = service.test_run(options).options("--concurrency 8").unthrottled().output();
     if modes.contains("throttle") {
         service.assert_passed_unless_throttled(&output);
     } else {

@@ -1,0 +1,27 @@
+//! The results of `growler app` from each release that has the command.
+
+use crate::support::fixture::{path, releases, unpack};
+use crate::support::{code, growler, json, stdout};
+
+fn has_app(release: &str) -> bool {
+    json(&path(release, "interface.json"))["commands"]["app"].is_array()
+}
+
+#[test]
+fn a_stored_finding_is_reported_and_replays() {
+    let releases = Vec::from_iter(releases().into_iter().filter(|release| has_app(release)));
+    assert!(!releases.is_empty());
+    for release in releases {
+        let project = unpack(&release, "app");
+
+        let reported = growler(&["report", "results"]).current_dir(&project).output().unwrap();
+        assert_eq!(code(reported.status), 0, "{release}: {reported:?}");
+        let page = std::fs::read_to_string(project.path().join("results/index.html")).unwrap();
+        assert!(page.contains("attribute_not_exists(pk)"), "{release}");
+
+        let mut replay = growler(&["replay", "results", "--allow-commands", "--repeat", "2"]);
+        let replayed = replay.current_dir(&project).output().unwrap();
+        assert_eq!(code(replayed.status), 1, "{release}: {replayed:?}");
+        assert!(stdout(&replayed).contains("in 2 of 2 runs"), "{release}: {replayed:?}");
+    }
+}
