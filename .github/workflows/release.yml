@@ -1,5 +1,5 @@
 # A tag `v1.2.3` makes a release with an archive and a wheel for any Linux of each architecture, and for macOS.
-# A run by hand on a branch only tries macOS, and publishes nothing.
+# A run by hand on a branch only compares the API and tries macOS, and publishes nothing.
 name: release
 on:
   push:
@@ -10,7 +10,28 @@ permissions:
   contents: write
 
 jobs:
+  verify:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        # The comparison reads the released commits.
+        with: { fetch-depth: 0 }
+      # cargo-public-api reads the rustdoc JSON of few compiler versions.
+      - run: .ci/toolchain
+      - name: compare the version with the tag
+        if: github.ref_type == 'tag'
+        run: |
+          version=$(cargo pkgid growler | sed 's/.*@//')
+          if [ "$GITHUB_REF_NAME" != "v$version" ]; then
+            echo "::error::the tag is $GITHUB_REF_NAME, but the version in Cargo.toml is $version"
+            exit 1
+          fi
+      - run: cargo install cargo-public-api --version 0.52.0 --locked
+      - run: tools/releases/api.py
+
   package:
+    needs: verify
     if: github.ref_type == 'tag'
     strategy:
       matrix:
@@ -33,6 +54,7 @@ jobs:
 
   # No job waits for this one, so a failure here costs only the packages for macOS.
   macos:
+    needs: verify
     runs-on: macos-latest
     timeout-minutes: 60
     steps:
