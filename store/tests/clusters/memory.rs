@@ -162,7 +162,8 @@ async fn bytes_after_aging(mut cluster: LeaderCluster) -> usize {
     cluster.member("n1").groups()[1].propose(Command::Age { by_ms: 48 * 3_600_000 }).await.unwrap();
     cluster.sleep(Duration::from_secs(3)).await;
     cluster.end("n1").await;
-    let mut snapshot = recover(cluster.disk("n1"), "n1").snapshot(1);
+    let engine = recover(cluster.disk("n1"), "n1");
+    let mut snapshot = engine.snapshot(1);
     std::iter::from_fn(|| snapshot.next_chunk(1 << 20).unwrap()).map(|chunk| chunk.len()).sum()
 }
 
