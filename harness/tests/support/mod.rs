@@ -17,6 +17,7 @@ pub mod wire;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::sync::LazyLock;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
@@ -39,8 +40,20 @@ pub fn growler(arguments: &[&str]) -> Command {
         .env_remove("GITHUB_STEP_SUMMARY")
         .env_remove("RUST_LOG")
         .env(SKIP_SENSITIVITY, "1");
+    command.env("PATH", &*SEARCH_PATH);
     command
 }
+
+/// `PATH`, after the directory of the real `python3`. Tests start many clients, and a shim such as pyenv's takes longer to
+/// start than Python does.
+static SEARCH_PATH: LazyLock<String> = LazyLock::new(|| {
+    let path = std::env::var("PATH").unwrap();
+    let script = "import os, sys; print(os.path.dirname(sys.executable), end='')";
+    match Command::new("python3").args(["-c", script]).output() {
+        Ok(output) if output.status.success() => format!("{}:{path}", stdout(&output)),
+        _ => path,
+    }
+});
 
 /// Runs it to its end.
 pub fn run(arguments: &[&str]) -> Output {
@@ -128,9 +141,12 @@ impl Running {
 /// Waits until something holds.
 pub fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
     let deadline = Instant::now() + PATIENCE;
+    let mut pause_ms = 20;
     while !holds() {
         assert!(Instant::now() < deadline, "never: {what}");
-        std::thread::sleep(Duration::from_millis(20));
+        std::thread::sleep(Duration::from_millis(pause_ms));
+        // Many conditions start a process or open a connection.
+        pause_ms = (pause_ms + 10).min(100);
     }
 }
 
