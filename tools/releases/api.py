@@ -36,7 +36,7 @@ RUSTDOC = """#!/bin/sh
 RUSTC_BOOTSTRAP=1 exec rustdoc -Z unstable-options --output-format json --document-hidden-items --cap-lints allow "$@"
 """
 # Not part of the API, or not relied on by callers.
-IGNORED = re.compile(r"^impl.*( !core::|UnwindSafe|Freeze|UnsafeUnpin|StructuralPartialEq)|\bgrowler\w*::internal\b")
+IGNORED = re.compile(r"^impl.*( !core::|UnwindSafe|Freeze|UnsafeUnpin|StructuralPartialEq)")
 
 
 class Api(TypedDict):
@@ -97,7 +97,7 @@ def describe(source: Path) -> dict[str, Api]:
 
 
 def released(revision: str) -> dict[str, Api]:
-    """The API at a commit, cached for each compiler version."""
+    """The promised API of a commit, cached for each compiler version."""
     commit = subprocess.check_output(["git", "rev-parse", "--short=7", revision], cwd=ROOT, text=True).strip()
     compiler = subprocess.check_output(["rustc", "--version"], text=True).split()[1]
     cache = TARGET / f"api/{commit}-{compiler}.json"
@@ -110,7 +110,7 @@ def released(revision: str) -> dict[str, Api]:
             manifest.write_text(re.sub(r"(?m)^version = .*", f'version = "0.0.0-g{commit}"', manifest.read_text()))
             cache.write_text(json.dumps(describe(Path(source))))
     api: dict[str, Api] = json.loads(cache.read_text())
-    return api
+    return {crate: promised(api[crate]) for crate in CRATES}
 
 
 def unqualified(text: str) -> str:
@@ -121,12 +121,38 @@ def unqualified(text: str) -> str:
 def signature(item: str) -> str:
     """An item without attributes. Only the path that it declares keeps its modules."""
     item = re.sub(r"#\[.*?\] ", "", item)
+    # Serde's derives call their type parameters `__D` and `__S`.
+    item = re.sub(r"\b__(?=[A-Z]\b)", "", item)
     if method := re.match(r"pub fn (\S+)::\w+\(", item):
         # A derived method spells out the type that a written one calls `Self`.
         item = re.sub(r"\bSelf$", method[1], item)
     declared = re.match(r"pub (struct|enum|trait|type|const|static) (?:[a-z_0-9]+::)+\w+\b(?!::)", item)
     end = declared.end() if declared else 0
     return item[:end] + unqualified(item[end:])
+
+
+def owner(path: str) -> str:
+    """The type of a member, without its modules. A type, function or module is its own owner."""
+    short = unqualified(path)
+    type_name = re.match(r"growler\w*::[A-Z]\w*", short)
+    return type_name[0] if type_name else short
+
+
+def subject(item: str) -> str:
+    """The path that an item declares, or the type that it implements a trait for."""
+    path = re.search(r"growler\w*(::\w+)*", item.split(" for ")[-1] if item.startswith("impl") else item)
+    return path[0] if path else ""
+
+
+def promised(api: Api) -> Api:
+    """An API without what only its `internal` module exports."""
+    paths = [subject(item) for item in api["items"]]
+    public = {owner(path) for path in paths if "internal" not in path.split("::")}
+    internal = {owner(path) for path in paths} - public
+    return Api(
+        items=[item for item in api["items"] if owner(subject(item)) not in internal],
+        members={path: names for path, names in api["members"].items() if owner(path) not in internal},
+    )
 
 
 def breaks(old: Api, new: Api, may_grow: set[str]) -> list[str]:

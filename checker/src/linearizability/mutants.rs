@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::collections::index_sort::IndexSort;
 use crate::history::{Event, EventType, Operation};
 use crate::sensitivity::{
     AMID_WRITES, CONCURRENT, INDETERMINATE, NO_LATER_READ, Reason, Sampled, Sensitivity, SensitivityPlan,
@@ -86,7 +85,7 @@ pub(crate) fn copied<'o, 'h: 'o>(
         }
     }
 
-    events.index_sort_by_key(|(position, _)| *position);
+    events.sort_by_key(|(position, _)| *position);
     events.into_iter().map(|(_, event)| event).collect()
 }
 
