@@ -9,8 +9,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 if [ -z "${GROWLER:-}" ]; then
-    cargo build --quiet -p growler
-    GROWLER=$PWD/target/debug/growler
+    cargo build --release --quiet
+    GROWLER=$PWD/target/release/growler
 fi
 out=$(mktemp -d)
 trap 'rm -rf "$out"' EXIT
