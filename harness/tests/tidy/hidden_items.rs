@@ -29,6 +29,11 @@ fn is_public(visibility: &Visibility) -> bool {
     matches!(visibility, Visibility::Public(_))
 }
 
+fn type_name(block: &syn::ItemImpl) -> Option<&Ident> {
+    let syn::Type::Path(name) = &*block.self_ty else { return None };
+    Some(&name.path.segments.last()?.ident)
+}
+
 impl Collector<'_> {
     fn collect(&mut self) {
         let syntax = syn::parse_file(&self.sources[self.file]).unwrap();
@@ -85,13 +90,25 @@ impl Collector<'_> {
             }
             UseTree::Group(group) => group.items.iter().for_each(|tree| self.record_reexports(tree, parent)),
             UseTree::Glob(_) => self.follow(parent),
-            UseTree::Name(leaf) => {
-                self.record(&leaf.ident.to_string());
-                self.follow(&parent.join(leaf.ident.to_string()));
-            }
-            UseTree::Rename(leaf) => {
-                self.record(&leaf.rename.to_string());
-                self.follow(&parent.join(leaf.ident.to_string()));
+            UseTree::Name(leaf) => self.record_reexport(parent, &leaf.ident, &leaf.ident),
+            UseTree::Rename(leaf) => self.record_reexport(parent, &leaf.ident, &leaf.rename),
+        }
+    }
+
+    /// A hidden re-export also hides the items of a module, or the methods of a type.
+    fn record_reexport(&mut self, parent: &Path, original: &Ident, exported: &Ident) {
+        self.record(&exported.to_string());
+        self.follow(&parent.join(original.to_string()));
+
+        let file = parent.with_extension("rs");
+        let Some(text) = self.sources.get(&file) else { return };
+        let mut collector =
+            Collector { sources: self.sources, file: &file, is_hidden: true, found: self.found };
+        for item in syn::parse_file(text).unwrap().items {
+            if let syn::Item::Impl(block) = item
+                && type_name(&block) == Some(original)
+            {
+                collector.visit_item_impl(&block);
             }
         }
     }
@@ -120,12 +137,21 @@ impl Visit<'_> for Collector<'_> {
         visit_item_struct(ItemStruct, ident);
         visit_item_trait(ItemTrait, ident);
         visit_item_type(ItemType, ident);
-        visit_impl_item_const(ImplItemConst, ident);
-        visit_impl_item_fn(ImplItemFn, sig.ident);
     }
 
     fn visit_item_impl(&mut self, item: &syn::ItemImpl) {
-        self.within(&item.attrs, |collector| visit::visit_item_impl(collector, item));
+        let Some(owner) = type_name(item) else { return };
+        for member in &item.items {
+            let (attributes, visibility, name) = match member {
+                syn::ImplItem::Const(constant) => (&constant.attrs, &constant.vis, &constant.ident),
+                syn::ImplItem::Fn(method) => (&method.attrs, &method.vis, &method.sig.ident),
+                _ => continue,
+            };
+            let is_hidden = self.is_hidden || item.attrs.iter().chain(attributes).any(hides);
+            if is_hidden && is_public(visibility) {
+                self.record(&format!("{owner}::{name}"));
+            }
+        }
     }
 
     fn visit_item_mod(&mut self, item: &syn::ItemMod) {
@@ -198,21 +224,24 @@ fn only_released_items_are_hidden_outside_internal() {
 fn an_item_is_hidden_by_its_own_attribute_or_by_that_of_its_module() {
     let library = "#[doc(hidden)] pub mod internal { pub fn exempt() {} }
                    #[doc(hidden)] pub mod module;
-                   #[doc(hidden)] pub use private::{moved as renamed};
+                   #[doc(hidden)] pub use private::{Type, moved as renamed};
                    pub struct Shown { #[doc(hidden)] pub field: u8 }
                    impl Shown { #[doc(hidden)] pub fn method() {} pub fn shown() {} }";
     let files = [
         ("a/src/lib.rs", library),
         ("a/src/module.rs", "pub fn inherited() {} pub(crate) fn private() {}"),
+        ("a/src/private.rs", "impl Type { pub fn new() {} } impl Other { pub fn new() {} }"),
         ("a/src/private/moved.rs", "pub const REEXPORTED: u8 = 0;"),
     ];
     let sources = Sources::from(files.map(|(file, text)| (file.into(), text.to_owned())));
     let expected = [
+        "a/src/lib.rs Shown::method",
+        "a/src/lib.rs Type",
         "a/src/lib.rs field",
-        "a/src/lib.rs method",
         "a/src/lib.rs module",
         "a/src/lib.rs renamed",
         "a/src/module.rs inherited",
+        "a/src/private.rs Type::new",
         "a/src/private/moved.rs REEXPORTED",
     ];
     assert_eq!(Vec::from_iter(hidden_items(&sources)), expected);
