@@ -27,7 +27,8 @@ fn ended(url: &str, more: &[&str]) -> (i32, String) {
     let out = tempfile::tempdir().unwrap();
     let options = "--seed 1 --concurrency 4 --keys 4 --time 1s --timeout 300ms --recovery 500ms";
     let run = TestRun::new(&out).endpoint(url).options(options).args(more);
-    let (status, said) = run.without("--min-ok --min-exposure --min-sensitivity").start().wait();
+    let (status, said) =
+        run.unthrottled().without("--min-ok --min-exposure --min-sensitivity").start().wait();
     // The greatest child so far: it is this one, or one beside it.
     let memory_kib = getrusage(UsageWho::RUSAGE_CHILDREN).unwrap().max_rss();
     eprintln!("{memory_kib} KiB at most, {url}");

@@ -25,12 +25,16 @@ fn agrees_with_the_oracle_on_a_slice_of_random_histories() {
     let mut tally = Tally::default();
     let how = Thoroughness { certificates: 1, smallest: 0, every_weakening: false };
     let sorts = Sorts::named("").expect("all sorts");
-    let series = Series { seed: 3, histories: 6 * random::BLOCK, largest: 10, sorts };
-    for block in 0..6 {
+    let blocks = 6 * times();
+    let series = Series { seed: 3, histories: blocks * random::BLOCK, largest: 10, sorts };
+    for block in 0..blocks {
         series.block(block, how, &mut tally);
     }
     agree(&tally);
-    assert!(tally.invalid > 1_000 && tally.invalid < 5_000, "the slice shows both answers: {tally}");
+    assert!(
+        tally.invalid > 1_000 * times() && tally.invalid < 5_000 * times(),
+        "the slice shows both answers: {tally}"
+    );
     assert!(tally.by_size().keys().all(|&size| size <= 12), "{tally}");
 }
 
@@ -61,14 +65,14 @@ fn agrees_with_the_oracle_on_a_slice_of_the_histories_of_three_operations() {
 #[test]
 fn the_engines_agree_on_larger_histories() {
     let mut tally = Tally::default();
-    for number in 0..40 {
+    for number in 0..40 * times() {
         let mut rng = ChaCha8Rng::seed_from_u64(5);
         rng.set_stream(number);
         let (events, changed) = larger::history(&mut rng);
         larger::compare(number, &events, changed, Budget { steps: 20_000, bytes: 1 << 24 }, &mut tally);
     }
     agree(&tally);
-    assert!(tally.invalid > 8 && tally.invalid < 32, "both answers: {tally}");
+    assert!(tally.invalid > 8 * times() && tally.invalid < 32 * times(), "both answers: {tally}");
 }
 
 /// The oracle's reader and its writer are each other's inverse: what is judged is what the checker reads.

@@ -171,7 +171,7 @@ fn a_model_ends_with_growler() {
 fn test_fenced_log(out: &TempDir, model: &str, more: &[&str]) -> (i32, String) {
     let cluster = format!("{EXAMPLES}/clusters/fenced-log.toml");
     let options =
-        "--workload custom --seed 1 --concurrency 3  --keys 2 --ops-per-key 40 --min-ok 20 --recovery 30s";
+        "--workload custom --seed 1 --concurrency 3 --keys 2 --ops-per-key 40 --min-ok 20 --recovery 30s";
     let test = TestRun::new(out).option("--cluster", cluster).option("--model-command", model);
     let output = test.options(options).args(more).without("--min-exposure --min-sensitivity").output();
     (code(output.status), stdout(&output) + &stderr(&output))

@@ -26,6 +26,15 @@ fn outcome(habit: Habit, versions: bool, more: &[&str]) -> (i32, Value) {
     (code(finished.status), results)
 }
 
+/// The results of a run that must pass at full speed, with growler's own values for these minimums.
+fn must_pass(server: &Hostile, more: &[&str], minimums: &'static str) -> Value {
+    let out = tempfile::tempdir().unwrap();
+    let finished = test(server, out.path(), more).unthrottled().without(minimums).output();
+    let results = results(out.path());
+    assert_eq!(code(finished.status), 0, "{more:?} {minimums}: {results:#}");
+    results
+}
+
 fn results(out: &Path) -> Value {
     json(&latest(out).join("results.json"))
 }
@@ -53,8 +62,7 @@ const EVENTUAL: &[&str] = &["--promise", "eventual"];
 #[test]
 fn a_server_without_a_bad_habit_passes() {
     for (versions, more) in [(false, &[][..]), (false, CAS), (false, EVENTUAL), (true, EVENTUAL)] {
-        let (code, results) = outcome(Habit::Honest, versions, more);
-        assert_eq!(code, 0, "{more:?}: {results:#}");
+        must_pass(&Hostile::start(Habit::Honest, versions), more, "--min-exposure");
     }
 }
 
@@ -246,9 +254,7 @@ fn wrong_old_images_are_findings_and_missing_ones_are_told() {
         }
     }
     for more in [&[][..], CAS] {
-        let (code, results) =
-            outcome(Habit::ReturnsNoImages, false, &[more, &["--min-sensitivity", "0.5"]].concat());
-        assert_eq!(code, 0, "the sensitivity stays above its minimum, {more:?}: {results:#}");
+        let results = must_pass(&Hostile::start(Habit::ReturnsNoImages, false), more, "--min-sensitivity");
         let notes = results["notes"].to_string();
         assert!(notes.contains("not tested: ReturnValues") && notes.contains("PutItem"), "{notes}");
     }

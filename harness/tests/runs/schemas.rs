@@ -30,7 +30,7 @@ const SUITE: &str = r#"
     name = "schemas"
     [defaults]
     time = "2s"
-rate = 100
+    rate = 100
     min-ok = 50
     recovery = "60s"
     min-exposure = 0
