@@ -23,3 +23,12 @@ jobs:
       # Without this, Ubuntu's AppArmor makes the tests of namespaces and disks skip.
       - run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
+
+  # The README's first command. The gate builds only the tests' profile.
+  first-run:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v6
+      - run: .ci/toolchain
+      - run: cargo run --locked -- test
