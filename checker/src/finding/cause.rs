@@ -1,0 +1,110 @@
+//! Names the cause of a wrong response, in every data model.
+//!
+//! A model collects [`Evidence`], and [`causes`] decides. It is the table in `docs/checks/core-checks.md#names`.
+
+use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, NONLINEARIZABLE, RESURRECTED, STALE_READ};
+
+/// What a history shows about responses that lack a write, or have one too many.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Evidence {
+    /// Whether the responses returned a state that once existed, and no write acted on it.
+    pub(crate) is_old_state: bool,
+    pub(crate) persistence: Persistence,
+    /// The write whose loss would explain the responses.
+    pub(crate) missed: Option<MissedWrite>,
+    /// Whether a failed write would explain them, had it been applied.
+    pub(crate) failed_write_fits: bool,
+    /// Whether a write would explain them, had it been applied twice.
+    pub(crate) repetition: Option<Repetition>,
+}
+
+/// Whether the wrong state lasted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Persistence {
+    /// A later response is right again.
+    Temporary,
+    /// The history does not show it.
+    Unknown,
+    /// It lasted to the end.
+    Permanent,
+}
+
+impl Persistence {
+    /// The persistence of a state that this many responses showed, and that no later one contradicts. A single response
+    /// may come from a lagging replica, and a write that was overwritten cannot be seen again.
+    pub(crate) fn without_recovery(responses: usize, is_overwritten: bool) -> Self {
+        if responses >= Self::RESPONSES && !is_overwritten { Self::Permanent } else { Self::Unknown }
+    }
+
+    /// The number of responses that it takes to show a permanent state.
+    pub(crate) const RESPONSES: usize = 2;
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MissedWrite {
+    /// It stored or changed something.
+    Update,
+    /// It deleted an item or removed an element.
+    Delete,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Repetition {
+    /// It fits, and nothing else suggests it.
+    Possible,
+    /// The write was indeterminate or retried, and its effect had been observed before.
+    Likely,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cause {
+    Lag,
+    FailedWrite,
+    UndoneDelete,
+    RepeatedWrite,
+    LostWrite,
+    /// None of the others fits, so the finding keeps the general name of its check.
+    Unexplained,
+}
+
+impl Cause {
+    /// Its anomaly. A model may have a special case of it, such as `lost-increment`.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Lag => STALE_READ,
+            Self::FailedWrite => ABORTED_READ,
+            Self::UndoneDelete => RESURRECTED,
+            Self::RepeatedWrite => DOUBLE_APPLY,
+            Self::LostWrite => LOST_WRITE,
+            Self::Unexplained => NONLINEARIZABLE,
+        }
+    }
+}
+
+/// The causes that fit some evidence.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Causes {
+    /// The one that names the finding.
+    pub(crate) main: Cause,
+    pub(crate) also_fits: Vec<Cause>,
+}
+
+/// The causes that fit. The first row that does names the finding.
+pub(crate) fn causes(evidence: Evidence) -> Causes {
+    let Evidence { is_old_state, persistence, missed, failed_write_fits, repetition } = evidence;
+    let may_pass = persistence != Persistence::Permanent;
+    let may_last = persistence != Persistence::Temporary;
+
+    let table = [
+        (Cause::Lag, may_pass && is_old_state),
+        (Cause::FailedWrite, may_last && failed_write_fits),
+        (Cause::UndoneDelete, may_last && missed == Some(MissedWrite::Delete)),
+        (Cause::RepeatedWrite, may_last && repetition == Some(Repetition::Likely)),
+        (Cause::LostWrite, may_last && missed == Some(MissedWrite::Update)),
+        (Cause::RepeatedWrite, may_last && repetition == Some(Repetition::Possible)),
+    ];
+
+    let mut fitting = table.into_iter().filter_map(|(cause, fits)| fits.then_some(cause));
+    let main = fitting.next().unwrap_or(Cause::Unexplained);
+    Causes { main, also_fits: fitting.collect() }
+}
