@@ -60,7 +60,7 @@ pub mod internal {
         pub use crate::model::api::{FINAL_READS, outcome};
     }
     pub use crate::collections::index_sort::IndexSort;
-    pub use crate::convergence::faults::fault_periods;
+    pub use crate::convergence::faults::{Fault, faults};
     pub use crate::dynamodb::diagnosis::diagnose_findings;
     pub use crate::evaluation::{Finished, Plan, Progress};
     pub use crate::finding::{Op, facts};

@@ -36,6 +36,7 @@ mod bank;
 mod cart;
 pub mod counter;
 pub(crate) mod descriptor;
+mod fencing_token;
 mod global_table;
 mod inference;
 pub mod kv;

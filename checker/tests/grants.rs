@@ -44,6 +44,63 @@ fn with_clock_fault(mut events: Vec<Event>) -> Vec<Event> {
     events
 }
 
+/// Inserts Jepsen's events for a clock fault before one position, and for its heal before another.
+fn with_skew(mut events: Vec<Event>, from: usize, to: usize) -> Vec<Event> {
+    for (position, f) in
+        [(to, "reset-clock"), (to, "reset-clock"), (from, "bump-clock"), (from, "bump-clock")]
+    {
+        events.insert(position, Event::new(Process::Nemesis, EventType::Info, f, Value::Null));
+    }
+    events.into_iter().zip(0..).map(|(event, index)| Event { index, ..event }).collect()
+}
+
+#[test]
+fn a_clock_fault_excuses_only_the_leases_that_it_overlaps() {
+    for (from, to, excuses) in [(0, 0, false), (0, 1, true), (2, 2, true), (3, 4, true), (4, 4, false)] {
+        let events = with_skew(acquire(held(), 1, 2, 20).events(), from, to);
+        assert_eq!(names(&events).is_empty(), excuses, "{from} {to}");
+    }
+}
+
+#[test]
+fn a_fault_with_recorded_effects_counts_from_the_start_of_its_injection() {
+    for (injection_ms, excuses) in [(1, false), (990, true)] {
+        let value = json!({"fault": 0, "effects": ["moves-clocks"], "injection_ns": injection_ms * MS});
+        let mut events = acquire(held(), 1, 2, 20).events();
+        events.push(Event {
+            index: 4,
+            time: 1_000 * MS,
+            ..Event::new(Process::Nemesis, EventType::Info, "warp", value)
+        });
+        assert_eq!(names(&events).is_empty(), excuses);
+    }
+}
+
+#[test]
+fn a_grant_within_another_hold_is_wrong_even_if_its_own_lease_is_over() {
+    let slow = call(held(), 1, "acquire", (json!({"lease_ms": 1}), json!(2)), 20);
+    assert_eq!(names(&slow.events()), [HELD_TWICE]);
+}
+
+#[test]
+fn a_token_that_cannot_be_compared_is_reported() {
+    for (model, lease) in [("mutex", Value::Null), ("leased-mutex", json!({"lease_ms": 100}))] {
+        for (token, is_number) in
+            [(json!(2.5), true), (json!("18446744073709551617N"), true), (json!("4"), false)]
+        {
+            let first = call(HistoryBuilder::new(), 0, "acquire", (lease.clone(), json!(5)), 10);
+            let released = call(first, 0, "release", (json!(5), json!(5)), 20);
+            let events = call(released, 1, "acquire", (lease.clone(), token.clone()), 30).events();
+
+            let evaluation = evaluated(Some(model), &events);
+            assert_eq!(evaluation.passes(&[]), !is_number, "{model} {token}");
+            assert!(
+                is_number || evaluation.notes().any(|note| note.text.contains("not checked for order: 1"))
+            );
+        }
+    }
+}
+
 #[test]
 fn a_lease_counts_from_the_invocation() {
     let evaluation = evaluated(None, &acquire(held(), 1, 2, 108).events());

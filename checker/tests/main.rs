@@ -8,6 +8,7 @@ mod copies;
 mod dynamodb;
 mod eventual;
 mod evidence;
+mod faults;
 mod grants;
 mod isolation;
 mod items;

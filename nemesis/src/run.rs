@@ -5,6 +5,7 @@
 //! complete, so no active faults means healed. The stage's holds are released at the end, whatever happens to the tasks. A nemesis
 //! that is dropped during its run still tries to release them.
 
+mod events;
 pub(crate) mod log_trigger;
 
 use std::sync::{Arc, OnceLock};
@@ -16,8 +17,10 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use self::events::{heal_value, start_value};
 use self::log_trigger::{LOGGED_BY, LogTrigger};
 use crate::cluster::{CLIENTS, Cluster, ClusterError, Grudge, LoadControl, NemesisEvent, NodeName};
+use crate::fault::properties::Property;
 use crate::fault::{Evidence, Fault, FaultKind, OnLinks, OnProcesses, build, find};
 use crate::plan::{Condition, Outcome, Plan, PlannedFault};
 use crate::roster::Roster;
@@ -298,18 +301,27 @@ impl Executor {
         stop: &mut watch::Receiver<bool>,
     ) -> Vec<ClusterError> {
         self.begins(index, planned);
+        let invoked = self.stage.now();
         let injected = fault.inject(&self.stage).await;
         let begun = self.stage.now();
+        let injection_ns = begun.saturating_sub(invoked);
+        // A failed injection may have moved the clocks of some nodes, and the check of leases must know.
+        let is_recorded = injected.is_ok() || kind.has(Property::MovesClocks);
         let mut waiting = None;
         match &injected {
             Ok(found) => {
                 (planned.targets, planned.detail) = (found.targets.clone(), found.detail.clone());
                 self.stage.record_targets(index, &found.targets);
                 self.set_targets(index, &found.targets);
-                self.emit(kind.name, index, planned);
+                self.emit(kind.name, start_value(index, planned, kind, injection_ns));
                 waiting = self.until_heal(index, fault, planned, stop).await;
             }
-            Err(e) => tracing::warn!("cannot inject {}: {e}", planned.fault),
+            Err(e) => {
+                tracing::warn!("cannot inject {}: {e}", planned.fault);
+                if is_recorded {
+                    self.emit(kind.name, start_value(index, planned, kind, injection_ns));
+                }
+            }
         }
         let errors = fault.heal(&self.stage).await;
         if let Some(observer) = self.observer.get() {
@@ -320,8 +332,8 @@ impl Executor {
             fields.insert("burst_waiting".to_owned(), waiting.into());
         }
         planned.actual = Some([begun, self.stage.now()]);
-        if injected.is_ok() {
-            self.emit(kind.heal, index, planned);
+        if is_recorded {
+            self.emit(kind.heal, heal_value(index, planned));
         }
         record_outcome(planned, injected.err(), evidence);
         self.ends(index);
@@ -458,11 +470,8 @@ impl Executor {
         self.in_force.send_modify(|all| all.retain(|fault| fault.index != index));
     }
 
-    /// Records a history event with the fault's detail, targets and index.
-    fn emit(&self, f: &str, index: FaultId, planned: &PlannedFault) {
-        let mut value = if planned.detail.is_object() { planned.detail.clone() } else { json!({}) };
-        value["targets"] = json!(planned.targets);
-        value["fault"] = json!(index);
+    /// Records a history event.
+    fn emit(&self, f: &str, value: Value) {
         (self.sink)(NemesisEvent { f: f.to_owned(), value });
     }
 }

@@ -1,269 +1,243 @@
-//! When each fault was active, according to the nemesis' events.
+//! The faults of a history: when each was active, and what it can do. Checks and reports take them from here.
 //!
-//! Growler writes two events for a fault, and both have its number in their `value`, as `fault`. Events without numbers are
-//! paired by their names, as Jepsen's nemeses use them:
-//!
-//! | begins a fault | ends it |
-//! |---|---|
-//! | `start-partition`, `partition`; likewise `packet` or any other word | `stop-partition`, `heal-partition` |
-//! | `start` | `stop` |
-//! | `kill`, `kill-db` | `start`, `restart`, `start-db` |
-//! | `pause` | `resume` |
-//! | `bump-clock`, `strobe-clock`, `clock` | `reset-clock` |
-//! | anything but a kill or a pause | `stop` |
-//! | anything | `heal`, `recover` |
-//! | `bitflip`, `truncate` | itself |
-//!
-//! Jepsen writes each operation of its nemesis twice, at its invocation and its completion. A fault ends with the completion.
+//! Growler writes two events for a fault. Their `value` has its number, as `fault`, and its `effects`. Other events are grouped
+//! into [`mod@actions`], and understood by their [`names`].
+
+mod actions;
+mod names;
+
+use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::history::{Event, Process};
+use crate::history::Event;
+use actions::{Action, actions};
+use names::Name;
 
+/// How long an injection is assumed to take, if the history does not tell.
+const ASSUMED_INJECTION_NS: u64 = 5_000_000_000;
+
+/// An allowance for the time between the end of an injection and its event.
+const RECORDING_NS: u64 = 100_000_000;
+
+/// A fault, according to the nemesis' events.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Fault<'h> {
-    /// Its kind: the function of the event, or growler's name for a fault of clocks or files.
-    pub(super) kind: &'h str,
-    /// The value of the event, which describes the fault and its targets.
-    pub(super) value: &'h Value,
-    /// The `index` of the event that began it.
-    pub(super) index: u64,
+pub struct Fault<'h> {
+    /// The function of the event that began it.
+    pub kind: &'h str,
+    /// The value of that event, which describes the fault and its targets.
+    pub value: &'h Value,
+    /// The `index` of that event.
+    pub(crate) index: u64,
     /// The position of that event in the history.
-    pub(crate) begun: usize,
+    pub begun: usize,
     /// The position of the event that ended it.
-    pub(crate) healed: Option<usize>,
+    pub healed: Option<usize>,
     /// Whether growler knows this kind, and so would have recognised its heal.
-    pub(super) is_known: bool,
+    pub(crate) is_known: bool,
+    /// False if it may have ended earlier than `healed` says, or may be no fault at all.
+    pub has_known_period: bool,
+    /// How long before its first event it may have taken effect. A single event may be written after the injection.
+    pub(crate) lead_ns: u64,
+    effects: Effects,
 }
 
-impl Fault<'_> {
-    /// Whether it keeps a node or link from responding. Clock faults do not.
-    pub(crate) fn keeps_from_answering(&self) -> bool {
-        !matches!(self.kind, "clock" | "region-clock")
+impl<'h> Fault<'h> {
+    fn begun_by(action: Action<'h>) -> Self {
+        let event = action.event;
+        let name = Name::of(&event.f);
+        let is_known = number(&event.value).is_some() || name.is_known();
+        let lead_ns = match event.value.get("injection_ns").and_then(Value::as_u64) {
+            Some(injection_ns) => injection_ns.saturating_add(RECORDING_NS),
+            None if action.invoked < action.completed => 0,
+            None => ASSUMED_INJECTION_NS,
+        };
+
+        Self {
+            kind: event.f.as_str(),
+            value: &event.value,
+            index: event.index,
+            begun: action.invoked,
+            healed: None,
+            is_known,
+            has_known_period: is_known || matches!(name, Name::Start(_)),
+            lead_ns,
+            effects: Effects::recorded(&event.value).unwrap_or_else(|| Effects::by_name(event)),
+        }
     }
 
-    /// Whether it has `clock` in its name. Users choose the names of their own faults and of Jepsen's nemeses.
-    pub(crate) fn may_move_clocks(&self) -> bool {
-        let own_name = self.value.get("name").and_then(Value::as_str).filter(|_| self.kind == "custom");
-        own_name.unwrap_or(self.kind).to_lowercase().contains("clock")
+    /// Whether it keeps a node or link from responding. Clock faults do not.
+    pub(crate) fn keeps_from_answering(&self) -> bool {
+        self.effects.disrupts
+    }
+
+    pub(crate) fn moves_clocks(&self) -> bool {
+        self.effects.moves_clocks
     }
 
     /// Whether it can destroy data stored on only one node, at some time between two positions.
-    pub(super) fn destroys_data(&self, from: usize, to: usize) -> bool {
-        ["replace", "power-loss", "corrupt"].contains(&self.kind)
-            && self.begun < to
-            && self.healed.is_none_or(|healed| healed > from)
+    pub(crate) fn destroys_data(&self, from: usize, to: usize) -> bool {
+        self.effects.destroys_data && self.is_active_between(from, to)
+    }
+
+    /// Whether it is active at some time between two positions.
+    pub(crate) fn is_active_between(&self, from: usize, to: usize) -> bool {
+        self.begun < to && self.healed.is_none_or(|healed| healed > from)
     }
 }
 
-/// The positions of each fault's first event and of its heal, and whether growler would have recognised a heal.
-pub fn fault_periods(events: &[Event]) -> impl Iterator<Item = (usize, Option<usize>, bool)> {
-    faults(events).into_iter().map(|fault| (fault.begun, fault.healed, fault.is_known))
+#[derive(Debug, Clone, Copy)]
+struct Effects {
+    disrupts: bool,
+    moves_clocks: bool,
+    destroys_data: bool,
+}
+
+impl Effects {
+    fn recorded(value: &Value) -> Option<Self> {
+        let effects = value.get("effects")?.as_array()?;
+        Some(Self {
+            disrupts: effects != &["moves-clocks"],
+            moves_clocks: effects.iter().any(|effect| effect == "moves-clocks"),
+            destroys_data: effects.iter().any(|effect| effect == "destroys-data"),
+        })
+    }
+
+    /// For the histories of other tools and of earlier releases, and for users' own faults.
+    fn by_name(event: &Event) -> Self {
+        let f = event.f.as_str();
+        let name = Name::of(f);
+        let users_name = event.value.get("name").and_then(Value::as_str).filter(|_| f == "custom");
+        Self {
+            disrupts: name != Name::Skew,
+            moves_clocks: name == Name::Skew || users_name.unwrap_or(f).to_lowercase().contains("clock"),
+            destroys_data: name == Name::Corrupt || matches!(f, "replace" | "power-loss" | "corrupt"),
+        }
+    }
 }
 
 /// All faults, in the order in which they began.
-pub(crate) fn faults(events: &[Event]) -> Vec<Fault<'_>> {
-    let nemesis: Vec<(usize, &Event)> =
-        events.iter().enumerate().filter(|(_, event)| event.process == Process::Nemesis).collect();
-    let mut all: Vec<Fault<'_>> = Vec::new();
-    // The last event and the faults that it ended, if it was the invocation of a heal.
-    let mut healing: Option<(&str, Vec<usize>)> = None;
-    for &(position, event) in &nemesis {
-        let (f, value) = (event.f.as_str(), &*event.value);
-        let fault = |kind, healed, is_known| Fault {
-            kind,
-            value,
-            index: event.index,
-            begun: position,
-            healed,
-            is_known,
-        };
-        if let Some(number) = value.get("fault") {
-            match all.iter().rposition(|fault| fault.value.get("fault") == Some(number)) {
-                Some(at) => all[at].healed = Some(position),
-                None => all.push(fault(f, None, true)),
-            }
-            continue;
+#[must_use]
+pub fn faults(events: &[Event]) -> Vec<Fault<'_>> {
+    let actions = actions(events);
+    let mut timeline = Timeline::default();
+    for &action in &actions {
+        if number(&action.event.value).is_some() {
+            timeline.apply_numbered(action);
+        } else {
+            timeline.apply_named(action, &actions);
         }
-        let name = Name::of(f);
-        let ended = ended_by(name, value, &all);
-        ended.iter().for_each(|&at| all[at].healed = Some(position));
-        if let Some((_, invoked)) = healing.take().filter(|(last, _)| *last == f) {
-            // If it ends a fault itself, it may be a second heal instead of the first one's completion.
-            if ended.is_empty() && value.get("targets").is_none() {
-                invoked.into_iter().for_each(|at| all[at].healed = Some(position));
-            }
-            continue;
+    }
+    timeline.faults
+}
+
+/// The number that growler gave a fault.
+fn number(value: &Value) -> Option<&Value> {
+    value.get("fault")
+}
+
+/// The faults up to some action.
+#[derive(Default)]
+struct Timeline<'h> {
+    faults: Vec<Fault<'h>>,
+    /// The nodes whose clocks are wrong, as far as the events name them. Jepsen resets only some nodes at a time.
+    skewed_nodes: BTreeSet<&'h str>,
+}
+
+impl<'h> Timeline<'h> {
+    fn apply_numbered(&mut self, action: Action<'h>) {
+        match self.faults.iter_mut().rfind(|fault| number(fault.value) == number(&action.event.value)) {
+            Some(fault) => fault.healed = Some(action.completed),
+            None => self.faults.push(Fault::begun_by(action)),
         }
+    }
+
+    fn apply_named(&mut self, action: Action<'h>, all: &[Action<'_>]) {
+        let name = Name::of(&action.event.f);
+        let value = &*action.event.value;
+        if name == Name::Stop("clock") && !self.reset_clocks(value) {
+            return;
+        }
+
+        let ended = self.ended_by(name, value);
+        if !ended.is_empty() {
+            self.heal(&ended, name, action.completed);
+            return;
+        }
+
+        let fault = Fault::begun_by(action);
         match name {
-            Name::Start(subject) if ended.is_empty() && !only_restarts(subject, value, &nemesis) => {
-                all.push(fault(
-                    f,
-                    None,
-                    matches!(subject, "" | "packet") || subject.starts_with("partition"),
-                ));
+            Name::Start(subject) if only_restarts(subject, value, all) => {}
+            Name::Start(_) | Name::Kill(_) | Name::Pause(_) | Name::Other(_) => self.faults.push(fault),
+            Name::Skew => {
+                self.skewed_nodes
+                    .extend(value.as_object().into_iter().flatten().map(|(node, _)| node.as_str()));
+                self.faults.push(fault);
             }
-            Name::Kill(_) | Name::Pause(_) => all.push(fault(f, None, true)),
-            Name::Skew => all.push(fault("clock", None, true)),
-            Name::Corrupt => all.push(fault("corrupt", Some(position), true)),
-            Name::Other(_) => all.push(fault(f, None, matches!(f, "partition" | "delay"))),
-            _ => healing = Some((f, ended)),
-        }
-    }
-    all
-}
-
-/// What the name of an event says, and about what: `stop-partition` is `Stop("partition")`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Name<'h> {
-    /// Ends a kill, or else begins a fault.
-    Start(&'h str),
-    Stop(&'h str),
-    Kill(&'h str),
-    Restart(&'h str),
-    Pause(&'h str),
-    Resume(&'h str),
-    HealAll,
-    Skew,
-    Corrupt,
-    /// Only measures, as `check-clock-offsets` does.
-    Check,
-    Other(&'h str),
-}
-
-impl<'h> Name<'h> {
-    fn of(f: &'h str) -> Self {
-        let (verb, subject) = match f.rsplit_once('-') {
-            Some((subject, verb @ ("start" | "stop" | "heal"))) => (verb, subject),
-            _ => f.split_once('-').unwrap_or((f, "")),
-        };
-        match (verb, subject) {
-            ("check", _) => Self::Check,
-            ("heal" | "recover", "" | "all") => Self::HealAll,
-            ("reset", "") => Self::Stop("clock"),
-            ("stop" | "heal", "network") => Self::Stop(""),
-            ("stop" | "heal" | "end" | "reset" | "restore" | "recover", _) => Self::Stop(subject),
-            ("clock" | "bump" | "strobe", _) | (_, "clock") => Self::Skew,
-            ("start", _) => Self::Start(subject),
-            ("kill" | "crash", _) => Self::Kill(subject),
-            ("restart", _) => Self::Restart(subject),
-            ("pause", _) => Self::Pause(subject),
-            ("resume" | "unpause", _) => Self::Resume(subject),
-            ("bitflip" | "truncate", _) | ("lose", "unfsynced-writes") => Self::Corrupt,
-            _ => Self::Other(f),
+            Name::Corrupt => self.faults.push(Fault { healed: Some(action.completed), ..fault }),
+            Name::Stop(_) | Name::Restart(_) | Name::Resume(_) | Name::HealAll | Name::Check => {}
         }
     }
 
-    /// Whether an event of this name ends a fault that began with the other one.
-    fn ends(self, fault: Self) -> bool {
-        match (self, fault) {
-            (Self::HealAll, _) | (Self::Stop("" | "clock"), Self::Skew) => true,
-            (Self::Start(subject) | Self::Restart(subject), Self::Kill(of))
-            | (Self::Resume(subject), Self::Pause(of))
-            | (Self::Stop(subject), Self::Start(of) | Self::Other(of)) => of.starts_with(subject),
-            (Self::Stop(subject), Self::Kill(_)) => subject == "kill",
-            (Self::Stop(subject), Self::Pause(_)) => subject == "pause",
-            _ => false,
+    /// Resets the clocks of the listed nodes, or else of all. Returns whether all clocks are right now.
+    fn reset_clocks(&mut self, nodes: &Value) -> bool {
+        match nodes.as_array() {
+            Some(nodes) => self.skewed_nodes.retain(|skewed| !nodes.iter().any(|node| node == skewed)),
+            None => self.skewed_nodes.clear(),
+        }
+        self.skewed_nodes.is_empty()
+    }
+
+    /// The places of the active faults that an action ends.
+    fn ended_by(&self, name: Name<'_>, value: &Value) -> Vec<usize> {
+        let mut ended: Vec<usize> = (0..self.faults.len())
+            .filter(|&at| self.faults[at].healed.is_none() && name.ends(Name::of(self.faults[at].kind)))
+            .collect();
+
+        if name == Name::Stop("") {
+            self.prefer(&mut ended, |fault| fault.kind == "start");
+            self.prefer(&mut ended, |fault| !fault.moves_clocks());
+        }
+        if !value.is_null() && value != "all" {
+            self.prefer(&mut ended, |fault| fault.value == value);
+        }
+        // Growler's earliest histories have `targets` and no numbers. There, each heal ends one fault.
+        if value.get("targets").is_some() {
+            ended.truncate(1);
+        }
+        ended
+    }
+
+    /// Keeps only the faults that match, if any does.
+    fn prefer(&self, places: &mut Vec<usize>, matches: impl Fn(&Fault<'_>) -> bool) {
+        if places.iter().any(|&at| matches(&self.faults[at])) {
+            places.retain(|&at| matches(&self.faults[at]));
         }
     }
-}
 
-/// The active faults that an event ends: those with its value, or else all that fit its name. Growler's earliest histories
-/// have `targets` and no numbers; there each heal ends one fault.
-fn ended_by(name: Name<'_>, value: &Value, all: &[Fault<'_>]) -> Vec<usize> {
-    let fits = |&at: &usize| all[at].healed.is_none() && name.ends(Name::of(all[at].kind));
-    let mut ended: Vec<usize> = (0..all.len()).filter(fits).collect();
-    if !value.is_null() && ended.iter().any(|&at| all[at].value == value) {
-        ended.retain(|&at| all[at].value == value);
+    fn heal(&mut self, ended: &[usize], heal: Name<'_>, position: usize) {
+        // In `isolate`, `rejoin`, `heal`, one unknown name may have ended the other.
+        let is_general = matches!(heal, Name::HealAll | Name::Stop(""));
+        let is_ambiguous =
+            is_general && ended.iter().any(|&at| self.faults[at].kind != self.faults[ended[0]].kind);
+
+        for &at in ended {
+            let fault = &mut self.faults[at];
+            fault.healed = Some(position);
+            fault.has_known_period |= !is_ambiguous;
+            if fault.moves_clocks() {
+                self.skewed_nodes.clear();
+            }
+        }
     }
-    if value.get("targets").is_some() {
-        ended.truncate(1);
-    }
-    ended
 }
 
 /// Whether a `start` that ends no kill only starts nodes that are running, as at the end of a test, and is no fault.
-fn only_restarts(subject: &str, value: &Value, nemesis: &[(usize, &Event)]) -> bool {
-    let has = |name: Name<'_>| nemesis.iter().any(|(_, event)| Name::of(&event.f) == name);
+fn only_restarts(subject: &str, value: &Value, all: &[Action<'_>]) -> bool {
     let names_nodes = subject.is_empty() && (value == "all" || value.get("targets").is_some());
-    !has(Name::Stop(subject)) && (names_nodes || has(Name::Kill(subject)))
+    !occurs(Name::Stop(subject), all) && (names_nodes || occurs(Name::Kill(subject), all))
 }
 
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-    use crate::history::EventType;
-
-    #[test]
-    fn two_events_with_the_same_number_are_one_fault_whatever_they_are_called() {
-        let event = |(f, number): (&str, u64)| {
-            Event::new(Process::Nemesis, EventType::Info, f, json!({"fault": number, "targets": []}))
-        };
-        let events = [("flood", 0), ("kill", 1), ("drain", 0), ("start", 1), ("kill", 2)].map(event);
-        let told: Vec<_> = faults(&events).iter().map(|fault| (fault.kind, fault.healed)).collect();
-        assert_eq!(told, [("flood", Some(2)), ("kill", Some(3)), ("kill", None)]);
-    }
-
-    #[test]
-    fn a_heal_closes_the_fault_that_it_names_else_the_oldest_of_its_kind() {
-        let event = |(f, target): (&str, &str)| {
-            Event::new(Process::Nemesis, EventType::Info, f, json!({"targets": [target]}))
-        };
-        let events: Vec<Event> = [
-            ("kill", "n1"),
-            ("kill", "n2"),
-            ("clock", "n3"),
-            ("start", "n2"),
-            ("start", "another"),
-            ("resume", "n9"),
-            ("meteor", "n4"),
-        ]
-        .map(event)
-        .into();
-        let told: Vec<_> = faults(&events).iter().map(|fault| (fault.kind, fault.healed)).collect();
-        let expected = [("kill", Some(4)), ("kill", Some(3)), ("clock", None), ("meteor", None)];
-        assert_eq!(told, expected);
-    }
-
-    /// Where the faults of these operations of Jepsen's nemesis end, counted in operations. Each is written twice.
-    fn ends(operations: &str) -> Vec<Option<usize>> {
-        let twice = |f: &str| {
-            let (f, value) = f.split_once(':').map_or((f, Value::Null), |(f, value)| (f, value.into()));
-            [value, json!({"n1": f})].map(|value| Event::new(Process::Nemesis, EventType::Info, f, value))
-        };
-        let events: Vec<Event> = operations.split(' ').flat_map(twice).collect();
-        let all = faults(&events);
-        let at_completion = |healed: usize| {
-            assert_eq!(healed % 2, 1, "{operations}");
-            healed / 2
-        };
-        all.chunks(2).map(|pair| Some(at_completion(pair[0].healed?.max(pair[1].healed?)))).collect()
-    }
-
-    #[test]
-    fn jepsens_names_end_its_faults() {
-        for pair in [
-            "start stop",
-            "start-partition:one stop-partition",
-            "start-partition-halves stop-partition",
-            "partition-start partition-stop",
-            "start-packet stop-packet",
-            "start-partition heal",
-            "partition stop",
-            "kill:all start:all",
-            "kill-db start-db",
-            "kill heal",
-            "pause:one resume:all",
-            "bump-clock reset-clock",
-            "strobe reset",
-        ] {
-            assert_eq!(ends(pair), [Some(1)], "{pair}");
-        }
-        assert_eq!(ends("kill:one kill:all start:all start:all"), [Some(2), Some(2)]);
-        assert_eq!(ends("check-clock-offsets stop-partition resume:all start:all"), []);
-        assert_eq!(ends("start stop start"), [Some(1), None]);
-        assert_eq!(ends("kill pause start-packet stop-partition stop"), [None, None, Some(4)]);
-    }
+fn occurs(name: Name<'_>, all: &[Action<'_>]) -> bool {
+    all.iter().any(|action| Name::of(&action.event.f) == name)
 }

@@ -33,7 +33,7 @@ use elements::Sets;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::faults::faults;
+use super::faults::{Fault, faults};
 use super::final_state::contents::{Agreement, agreement, first_seen, shows, written_twice};
 use super::final_state::replaced;
 use super::final_state::responses::{End, QuietPeriods};
@@ -90,7 +90,7 @@ impl Check for Resurrection {
         let quiet = QuietPeriods::new(history.events(), self.settle);
         let mut audit =
             Audit { index, rules: self.rules, findings: Findings::new(), counts: Counts::default() };
-        let is_skewed = faults(history.events()).iter().any(|fault| fault.kind == "clock");
+        let is_skewed = faults(history.events()).iter().any(Fault::moves_clocks);
         let mut sets = Sets::new(index, self.rules, is_skewed);
         for places in replaced::by_key(index).iter() {
             if self.is_set

@@ -5,26 +5,27 @@
 //! | `acquire` | `{"lease_ms": n}` | an integer fencing token, a string that only names the holder, or null |
 //! | `release` | the token, or null | ignored |
 //!
-//! The server starts a lease at an unknown moment of the `acquire`, and may keep it for longer. So a client is *certain* to
-//! hold the lock only from the acknowledgement until its release begins, or until the invocation plus the lease. Two rules
-//! follow:
+//! The server grants the lock at an unknown moment of the `acquire`, and may keep it for longer than the lease. So a hold has
+//! begun by its acknowledgement, and cannot end before its release begins, or before the invocation plus the lease. Between
+//! those, its holder is *certain*. A grant comes before another if it was acknowledged before the other's hold could end.
+//! Two rules follow:
 //!
-//! - No two holders are certain at once.
-//! - No token is granted twice, and a later grant has a greater one. A grant is later if it was invoked after the other was
-//!   acknowledged, or if its holder became certain after the other had ceased to be.
+//! - No two grants come before each other.
+//! - No token is granted twice, and a later grant has a greater one.
 //!
 //! A release may take effect until it completes, and an indeterminate one at any later time. So it also ends the later holds
 //! that it fits, as where a client has no token, or the same name each time.
 //!
-//! A clock fault can shorten a lease, so no holder is certain in a history that has one. A rejected or indeterminate
-//! `acquire` proves nothing. The check takes O(n log n).
+//! A clock fault can end any lease while it is active. A rejected or indeterminate `acquire` proves nothing.
+//! The check takes O(n log n).
 
 use std::collections::BTreeMap;
-use std::ops::Range;
+use std::ops::RangeInclusive;
 
 use serde_json::Value;
 
 use super::descriptor::{ANY, Access, Descriptor, Function, Initial, Shape, Staleness, one};
+use super::fencing_token::{Fenced, token};
 use crate::anomaly::STALE_FENCING_TOKEN;
 use crate::anomaly::dynamodb::LOCK_HELD_TWICE;
 use crate::collections::index_sort::IndexSort;
@@ -59,17 +60,13 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     validate: |_| Ok(()),
     promises: &["linearizable"],
     default_promise: "linearizable",
-    checks: |_| one(Leases),
+    checks: |_| one(Fenced(Leases)),
     replicated: None,
     provenance: None,
     staleness: Staleness::Undefined("a lock has no reads"),
     why_vacuous: |_| None,
     test_needs: "clients that compete for a lock",
 };
-
-fn token(value: &Value) -> Option<i128> {
-    value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from))
-}
 
 /// The check `leases`.
 struct Leases;
@@ -83,62 +80,133 @@ impl Check for Leases {
 
     fn examine(&self, history: &History<'_>, _: &Budget) -> Report {
         let mut findings = Findings::new();
-        let clock = clock(history.events());
-        if let Err(why) = clock {
-            findings
-                .blind_spot(&format!("{why}, so only fencing tokens are checked, and not who holds a lock"));
-        }
-        let (mut usage, mut certain, mut tokens, mut can_fail) = (Usage::default(), 0, 0, false);
-        let mut doubtful = 0;
+        let clock = Clock::new(history.events());
+        let mut coverage = Coverage::default();
         for operations in by_key(history.operations()).values() {
-            let grants = grants(operations, clock.as_deref().ok());
+            let grants = grants(operations, &clock);
             check_holders(&grants, &mut findings);
             check_tokens(&grants, &mut findings);
-            let holders = grants.iter().filter(|grant| !grant.hold.is_empty()).count();
-            let fenced = grants.iter().filter(|grant| grant.token.is_some()).count();
-            can_fail |= holders > 1 || fenced > 1;
-            doubtful += grants.iter().filter(|grant| grant.follows_open_release).count();
-            certain += holders;
-            tokens += fenced;
-            usage.examined += grants.len() as u64;
-            usage.context += operations.iter().filter(|op| op.f() == "release").count() as u64;
+            coverage.add(operations, &grants);
         }
-        if (tokens as u64) < usage.examined {
-            let unfenced = usage.examined - tokens as u64;
-            findings.blind_spot(&format!(
-                "grants without an integer token are not checked for order: {unfenced}"
-            ));
-        }
-        if doubtful > 0 && clock.is_ok() {
-            findings.blind_spot(&format!(
-                "an earlier release that was indeterminate or still open may have ended {doubtful} holds at once; a \
-                 new token for each grant rules that out"
-            ));
-        }
-        findings.stat("certain_holders", certain);
-        findings.stat("tokens", tokens);
-        let unchecked = (!can_fail).then(|| match clock {
-            Ok(_) => "no lock had two certain holders or two fencing tokens".to_owned(),
-            Err(why) => format!("{why}, and no lock had two fencing tokens"),
-        });
-        Report { usage: Some(usage), unchecked, ..findings.report() }
+        coverage.report(&clock, findings)
     }
 }
 
-/// The time at each position of the history, which never decreases. The error says why leases cannot be timed.
-fn clock(events: &[Event]) -> Result<Vec<u64>, &'static str> {
-    if faults(events).iter().any(Fault::may_move_clocks) {
-        return Err("a clock fault may have shortened leases");
+/// How much of a history the rules apply to.
+#[derive(Default)]
+struct Coverage {
+    usage: Usage,
+    certain_holders: usize,
+    tokens: usize,
+    /// Grants with neither a fencing token nor a name.
+    anonymous: u64,
+    after_open_release: usize,
+    under_clock_fault: usize,
+    can_fail: bool,
+}
+
+impl Coverage {
+    /// Adds one lock.
+    fn add(&mut self, operations: &[Operation<'_>], grants: &[Grant<'_, '_>]) {
+        let holders = grants.iter().filter(|grant| grant.acknowledged < grant.earliest_end).count();
+        let tokens = grants.iter().filter(|grant| grant.token.is_some()).count();
+        self.can_fail |= holders > 1 || tokens > 1;
+        self.certain_holders += holders;
+        self.tokens += tokens;
+
+        self.anonymous +=
+            grants.iter().filter(|grant| grant.acquire.result().is_none_or(Value::is_null)).count() as u64;
+        self.after_open_release += grants.iter().filter(|grant| grant.follows_open_release).count();
+        self.under_clock_fault += grants.iter().filter(|grant| grant.is_cut_by_clock_fault).count();
+        self.usage.examined += grants.len() as u64;
+        self.usage.context += operations.iter().filter(|op| op.f() == "release").count() as u64;
     }
-    let mut now = 0;
-    let advance = |event: &Event| {
-        if event.process != Process::Nemesis {
-            now = event.time.max(now);
+
+    fn report(self, clock: &Clock, mut findings: Findings) -> Report {
+        let untimed = if clock.has_times() {
+            (self.under_clock_fault > 0)
+                .then(|| format!("a clock fault may have shortened {} of the leases", self.under_clock_fault))
+        } else {
+            Some("the history has no times".to_owned())
+        };
+        if let Some(why) = &untimed {
+            findings.blind_spot(&format!(
+                "{why}; there, only fencing tokens are checked, and not who holds a lock"
+            ));
         }
-        now
-    };
-    let times: Vec<u64> = events.iter().map(advance).collect();
-    if now == 0 { Err("the history has no times") } else { Ok(times) }
+        if self.anonymous > 0 && self.anonymous == self.usage.examined {
+            findings.blind_spot("no grant has a fencing token, so grants are not checked for order");
+        }
+        if self.after_open_release > 0 && clock.has_times() {
+            findings.blind_spot(&format!(
+                "an earlier release that was indeterminate or still open may have ended {} holds at once; a \
+                 new token for each grant rules that out",
+                self.after_open_release
+            ));
+        }
+        findings.stat("certain_holders", self.certain_holders);
+        findings.stat("tokens", self.tokens);
+
+        let unchecked = (!self.can_fail && findings.count() == 0).then(|| match untimed {
+            None => "no lock had two certain holders or two fencing tokens".to_owned(),
+            Some(why) => format!("{why}, and no lock had two fencing tokens"),
+        });
+        Report { usage: Some(self.usage), unchecked, ..findings.report() }
+    }
+}
+
+/// Tells when a lease may expire.
+struct Clock {
+    /// The time at each position of the history, which never decreases.
+    times: Vec<u64>,
+    /// The positions at which the servers' clocks may be wrong, as disjoint periods in order.
+    skewed: Vec<RangeInclusive<usize>>,
+}
+
+impl Clock {
+    fn new(events: &[Event]) -> Self {
+        let mut times = Vec::with_capacity(events.len());
+        let mut now = 0;
+        for event in events {
+            if event.process != Process::Nemesis {
+                now = event.time.max(now);
+            }
+            times.push(now);
+        }
+
+        let mut skewed: Vec<RangeInclusive<usize>> = Vec::new();
+        for fault in faults(events).into_iter().filter(Fault::moves_clocks) {
+            let recorded_ns = events[fault.begun].time.max(times[fault.begun]);
+            let mut start = times[..fault.begun]
+                .partition_point(|time| time.saturating_add(fault.lead_ns) <= recorded_ns);
+            let mut end = fault.healed.unwrap_or(usize::MAX);
+            while let Some(overlapping) = skewed.pop_if(|last| *last.end() >= start) {
+                start = start.min(*overlapping.start());
+                end = end.max(*overlapping.end());
+            }
+            skewed.push(start..=end);
+        }
+        Self { times, skewed }
+    }
+
+    fn has_times(&self) -> bool {
+        self.times.last().is_some_and(|&time| time > 0)
+    }
+
+    /// The first position at which a lease may have expired, if all clocks are right.
+    fn expiry(&self, acquire: &Operation<'_>, lease_ms: u64) -> usize {
+        if !self.has_times() {
+            return acquire.call;
+        }
+        let deadline = acquire.start_ns().saturating_add(lease_ms.saturating_mul(1_000_000));
+        self.times.partition_point(|&time| time < deadline)
+    }
+
+    /// The first position, from this one on, at which a clock may be wrong.
+    fn next_skew(&self, position: usize) -> usize {
+        let next = self.skewed.partition_point(|period| *period.end() < position);
+        self.skewed.get(next).map_or(usize::MAX, |period| position.max(*period.start()))
+    }
 }
 
 /// An acknowledged `acquire`.
@@ -146,8 +214,11 @@ struct Grant<'a, 'h> {
     acquire: &'a Operation<'h>,
     token: Option<i128>,
     lease_ms: u64,
-    /// The positions at which its holder is certain. It starts at the acknowledgement, and may be empty.
-    hold: Range<usize>,
+    /// The position of the acknowledgement.
+    acknowledged: usize,
+    /// The first position at which the hold may be over. It precedes the acknowledgement if that was slow.
+    earliest_end: usize,
+    is_cut_by_clock_fault: bool,
     /// The `index` of the first release that may end it.
     release: Option<u64>,
     /// Whether that release began before the acquire.
@@ -181,9 +252,11 @@ impl<'h> Released<'h> {
     }
 }
 
-/// The grants of one lock, in order of acknowledgement.
-fn grants<'a, 'h>(operations: &'a [Operation<'h>], clock: Option<&[u64]>) -> Vec<Grant<'a, 'h>> {
-    let mut releases = BTreeMap::<Released<'h>, Vec<Release>>::new();
+/// The releases of one lock, by the holds that they may end.
+type Releases<'h> = BTreeMap<Released<'h>, Vec<Release>>;
+
+fn releases<'h>(operations: &[Operation<'h>]) -> Releases<'h> {
+    let mut releases = Releases::new();
     for release in operations.iter().filter(|op| op.f() == "release") {
         let client = release.session();
         let scopes = match Released::by_token(release.argument()) {
@@ -197,40 +270,59 @@ fn grants<'a, 'h>(operations: &'a [Operation<'h>], clock: Option<&[u64]>) -> Vec
             earlier.push(Release { call: release.call, index: release.index, until });
         }
     }
-    let grant = |acquire: &'a Operation<'h>| {
-        let (lease_ms, acknowledged) = (lease_ms(acquire.argument())?, acquire.ret?);
-        let (result, client) = (acquire.result()?, acquire.session());
-        let scopes =
-            [Released::by_token(result).unwrap_or(Released::Anonymous(client)), Released::All(client)];
-        let first_open = |scope: Released<'h>| {
-            let all = releases.get(&scope)?;
-            let first = all.get(all.partition_point(|release| release.until < acquire.call))?;
-            Some((first.call, first.index))
-        };
-        let release = scopes.into_iter().filter_map(first_open).min();
-        let deadline = acquire.start_ns().saturating_add(lease_ms.saturating_mul(1_000_000));
-        let expired = clock.map_or(0, |times| times.partition_point(|&time| time < deadline));
-        let end = release.map_or(expired, |(call, _)| call.min(expired)).max(acknowledged);
-        Some(Grant {
-            acquire,
-            token: token(result),
-            lease_ms,
-            hold: acknowledged..end,
-            release: release.map(|(_, at)| at),
-            follows_open_release: release.is_some_and(|(call, _)| call < acquire.call),
-        })
-    };
+    releases
+}
+
+/// The first release that may end the hold of an acquire.
+fn first_release<'r, 'h>(acquire: &Operation<'h>, releases: &'r Releases<'h>) -> Option<&'r Release> {
+    let client = acquire.session();
+    let own = Released::by_token(acquire.result()?).unwrap_or(Released::Anonymous(client));
+    [own, Released::All(client)]
+        .iter()
+        .filter_map(|scope| releases.get(scope))
+        .filter_map(|all| all.get(all.partition_point(|release| release.until < acquire.call)))
+        .min_by_key(|release| release.call)
+}
+
+fn grant<'a, 'h>(
+    acquire: &'a Operation<'h>,
+    releases: &Releases<'h>,
+    clock: &Clock,
+) -> Option<Grant<'a, 'h>> {
+    let lease_ms = lease_ms(acquire.argument())?;
+    let release = first_release(acquire, releases);
+    let released = release.map_or(usize::MAX, |release| release.call);
+    let regular_end = released.min(clock.expiry(acquire, lease_ms)).max(acquire.call);
+    let skew = clock.next_skew(acquire.call);
+
+    Some(Grant {
+        acquire,
+        token: token(acquire.result()?),
+        lease_ms,
+        acknowledged: acquire.ret?,
+        earliest_end: regular_end.min(skew),
+        is_cut_by_clock_fault: skew < regular_end,
+        release: release.map(|release| release.index),
+        follows_open_release: released < acquire.call,
+    })
+}
+
+/// The grants of one lock, in order of acknowledgement.
+fn grants<'a, 'h>(operations: &'a [Operation<'h>], clock: &Clock) -> Vec<Grant<'a, 'h>> {
+    let releases = releases(operations);
     let acquired = operations.iter().filter(|op| op.f() == "acquire" && op.outcome() == Outcome::Ok);
-    let mut grants: Vec<_> = acquired.filter_map(grant).collect();
-    grants.sort_unstable_by_key(|grant| grant.hold.start);
+    let mut grants: Vec<_> = acquired.filter_map(|acquire| grant(acquire, &releases, clock)).collect();
+    grants.sort_unstable_by_key(|grant| grant.acknowledged);
     grants
 }
 
-/// Reports each holder that became certain while another was.
+/// Reports each grant that fits neither before nor after a hold that was acknowledged earlier.
 fn check_holders(grants: &[Grant<'_, '_>], findings: &mut Findings) {
-    let mut longest: Option<&Grant<'_, '_>> = None;
-    for second in grants.iter().filter(|grant| !grant.hold.is_empty()) {
-        if let Some(first) = longest.filter(|first| first.hold.contains(&second.hold.start)) {
+    let mut longest = Greatest::by(|grant| grant.earliest_end);
+    for second in grants {
+        if let Some(first) = longest.before(second.earliest_end)
+            && second.acknowledged < first.earliest_end
+        {
             let facts = GrantFacts::HeldTwice {
                 first: first.acquire.into(),
                 lease_ms: first.lease_ms,
@@ -238,25 +330,31 @@ fn check_holders(grants: &[Grant<'_, '_>], findings: &mut Findings) {
             };
             findings.add(finding(LOCK_HELD_TWICE, first, second, facts));
         }
-        longest = longest.filter(|first| first.hold.end >= second.hold.end).or(Some(second));
+        longest.insert(second);
     }
 }
 
 /// Reports each grant whose token was granted before, or is less than that of an earlier grant.
 fn check_tokens(grants: &[Grant<'_, '_>], findings: &mut Findings) {
-    let acknowledged = Greatest::by(grants, |grant| grant.hold.start);
-    let ended = Greatest::by(grants, |grant| grant.hold.end);
+    let mut by_end: Vec<_> = grants.iter().collect();
+    by_end.index_sort_by_key(|grant| grant.earliest_end);
+    let mut by_end = by_end.into_iter().peekable();
+
+    let mut acknowledged = Greatest::by(|grant| grant.token);
+    let mut ended = Greatest::by(|grant| grant.token);
     let mut granted = BTreeMap::new();
     for second in grants {
         let Some(token) = second.token else { continue };
+        acknowledged.insert(second);
+        while let Some(grant) = by_end.next_if(|grant| grant.earliest_end <= second.acknowledged) {
+            ended.insert(grant);
+        }
+
+        // Holds that overlap have no order, unless their calls have one.
+        let earlier = [acknowledged.before(second.acquire.call), ended.before(second.earliest_end)];
+        let greater = earlier.into_iter().flatten().find(|first| first.token > second.token);
         let same = *granted.entry(token).or_insert(second);
-        let is_greater = |first: &&Grant<'_, '_>| first.token > second.token;
-        let first = Some(same)
-            .filter(|same| same.hold.start < second.hold.start)
-            .or_else(|| acknowledged.until(second.acquire.call).filter(is_greater))
-            .or_else(|| {
-                ended.until(second.hold.start).filter(|_| !second.hold.is_empty()).filter(is_greater)
-            });
+        let first = if same.acknowledged < second.acknowledged { Some(same) } else { greater };
         if let Some(first) = first {
             let result = |grant: &Grant<'_, '_>| grant.acquire.result().cloned().unwrap_or_default();
             let facts = GrantFacts::StaleToken {
@@ -276,18 +374,33 @@ fn finding(name: &str, first: &Grant<'_, '_>, second: &Grant<'_, '_>, facts: Gra
         .caused_by(first.acquire.index)
 }
 
-/// The grant with the greatest token so far, at each position where that changes.
-struct Greatest<'g, 'a, 'h>(Vec<(usize, &'g Grant<'a, 'h>)>);
+/// Finds the greatest grant, by some measure, among those acknowledged before a position.
+struct Greatest<'g, 'a, 'h, M> {
+    measure: fn(&Grant<'a, 'h>) -> M,
+    /// The grants that exceed all earlier ones, by their acknowledgement.
+    records: BTreeMap<usize, &'g Grant<'a, 'h>>,
+}
 
-impl<'g, 'a, 'h> Greatest<'g, 'a, 'h> {
-    fn by(grants: &'g [Grant<'a, 'h>], position: fn(&Grant<'a, 'h>) -> usize) -> Self {
-        let mut records: Vec<_> = grants.iter().map(|grant| (position(grant), grant)).collect();
-        records.index_sort_by_key(|&(position, _)| position);
-        records.dedup_by(|next, before| next.1.token <= before.1.token);
-        Self(records)
+impl<'g, 'a, 'h, M: Ord> Greatest<'g, 'a, 'h, M> {
+    fn by(measure: fn(&Grant<'a, 'h>) -> M) -> Self {
+        Self { measure, records: BTreeMap::new() }
     }
 
-    fn until(&self, position: usize) -> Option<&'g Grant<'a, 'h>> {
-        self.0[..self.0.partition_point(|&(at, _)| at <= position)].last().map(|&(_, grant)| grant)
+    fn insert(&mut self, grant: &'g Grant<'a, 'h>) {
+        let measure = self.measure;
+        if self.before(grant.acknowledged).is_some_and(|earlier| measure(earlier) >= measure(grant)) {
+            return;
+        }
+
+        while let Some((&position, later)) = self.records.range(grant.acknowledged..).next()
+            && measure(later) <= measure(grant)
+        {
+            self.records.remove(&position);
+        }
+        self.records.insert(grant.acknowledged, grant);
+    }
+
+    fn before(&self, position: usize) -> Option<&'g Grant<'a, 'h>> {
+        self.records.range(..position).next_back().map(|(_, &grant)| grant)
     }
 }

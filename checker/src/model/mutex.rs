@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::descriptor::{ANY, Access, Descriptor, Function, Initial, Shape, Staleness, one, replica_read};
+use super::fencing_token::{self, Fenced};
 use crate::anomaly::NONLINEARIZABLE;
 use crate::history::payload::LEASE_MS;
 use crate::history::{Event, EventType, History, Moment, Operation, Outcome};
@@ -45,7 +46,7 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     validate: |history| Modelled::new(TryLock).validate(history),
     promises: &["linearizable", "dynamodb-region"],
     default_promise: "linearizable",
-    checks: |_| one(Modelled::new(TryLock)),
+    checks: |_| one(Fenced(Modelled::new(TryLock))),
     replicated: None,
     provenance: Some(ObjectKind::Lock),
     staleness: Staleness::Checked,
@@ -74,7 +75,7 @@ impl Vocabulary for Mutex {
         let answer = operation.result().filter(|_| operation.outcome() == Outcome::Ok);
         let mut token = |value: Option<&'h Value>| {
             value.filter(|value| !value.is_null()).map(|value| {
-                let number = value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from));
+                let number = fencing_token::token(value);
                 Token { name: names.value(value), number }
             })
         };

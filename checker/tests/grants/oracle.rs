@@ -5,11 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::finding::Finding;
-use growler_checker::history::{Event, EventType, HistoryBuilder, Operation, Outcome, pair};
+use growler_checker::history::{Event, EventType, HistoryBuilder, Operation, Outcome, Process, pair};
 use growler_checker::verdict::Validity;
 use serde_json::{Value, json};
 
-use super::{HELD_TWICE, MS, STALE_TOKEN, evaluated, with_clock_fault};
+use super::{HELD_TWICE, MS, STALE_TOKEN, evaluated, with_skew};
 use crate::oracle_scale::times;
 
 fn seeds() -> std::ops::Range<u64> {
@@ -70,9 +70,16 @@ fn violation(name: &'static str, one: &Operation<'_>, other: &Operation<'_>) -> 
     (name, vec![one.index.min(other.index), one.index.max(other.index)])
 }
 
-fn lock_violations(events: &[Event], trusts_clocks: bool) -> Violations {
+/// Whether a clock may be wrong at this position: from the first event of the nemesis to the last.
+fn is_skewed(events: &[Event], at: usize) -> bool {
+    [&events[..=at], &events[at..]]
+        .iter()
+        .all(|part| part.iter().any(|event| event.process == Process::Nemesis))
+}
+
+fn lock_violations(events: &[Event]) -> Violations {
     let operations = pair(events).unwrap();
-    let is_certain = |grant: &Operation<'_>, at: usize| {
+    let may_be_over = |grant: &Operation<'_>, at: usize| {
         let token = grant.result().unwrap();
         let is_released = operations.iter().any(|op| {
             let is_own = if token.is_null() || op.argument().is_null() {
@@ -84,18 +91,19 @@ fn lock_violations(events: &[Event], trusts_clocks: bool) -> Violations {
             op.f() == "release" && op.key() == grant.key() && is_own && op.call <= at && !is_over
         });
         let expiry = grant.start_ns() + grant.argument()["lease_ms"].as_u64().unwrap() * MS;
-        trusts_clocks && grant.ret.unwrap() <= at && events[at].time < expiry && !is_released
+        events[at].time >= expiry || is_released || (grant.call..=at).any(|at| is_skewed(events, at))
     };
+    // Whether there is a moment at which the server can have ended one hold, and then have begun the other.
+    let may_precede =
+        |a: &Operation<'_>, b: &Operation<'_>| (a.call..=b.ret.unwrap()).any(|at| may_be_over(a, at));
     let grants = acknowledged(&operations, "acquire");
     let mut found = Violations::new();
     for a in &grants {
         for b in grants.iter().filter(|b| b.index != a.index && b.key() == a.key()) {
-            if (0..events.len()).any(|at| is_certain(a, at) && is_certain(b, at)) {
+            if !may_precede(a, b) && !may_precede(b, a) {
                 found.insert(violation(HELD_TWICE, a, b));
             }
-            let at = b.ret.unwrap();
-            let is_later =
-                a.ret.unwrap() < b.call || (a.ret < b.ret && is_certain(b, at) && !is_certain(a, at));
+            let is_later = a.ret.unwrap() < b.call || (may_precede(a, b) && !may_precede(b, a));
             if let (Some(first), Some(second)) = (a.result().unwrap().as_u64(), b.result().unwrap().as_u64())
                 && (first == second || (is_later && second < first))
             {
@@ -135,9 +143,13 @@ fn the_check_of_leases_agrees_with_the_oracle() {
     };
     let mut outcomes = BTreeMap::<_, u64>::new();
     for seed in seeds() {
-        let (events, trusts_clocks) = (arbitrary(&mut Random(seed), call, token), seed % 8 > 0);
-        let expected = lock_violations(&events, trusts_clocks);
-        let events = if trusts_clocks { events } else { with_clock_fault(events) };
+        let mut random = Random(seed);
+        let mut events = arbitrary(&mut random, call, token);
+        if seed % 4 == 0 {
+            let [a, b] = [(); 2].map(|()| usize::try_from(random.below(events.len() as u64)).unwrap());
+            events = with_skew(events, a.min(b), a.max(b));
+        }
+        let expected = lock_violations(&events);
         *outcomes.entry(compare("leased-mutex", &events, &expected, seed)).or_default() += 1;
     }
     assert!(outcomes.len() == 4 && outcomes.values().all(|&count| count > 50), "{outcomes:?}");

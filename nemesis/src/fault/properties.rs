@@ -86,6 +86,15 @@ pub enum Property {
 }
 
 impl FaultKind {
+    /// The effects that checks must know of, as the fault's events list them.
+    pub(crate) fn recorded_effects(&self) -> Vec<&'static str> {
+        let effects = [
+            ("moves-clocks", self.has(Property::MovesClocks)),
+            ("destroys-data", matches!(self.effects.data, OnData::Lost | OnData::Corrupted)),
+        ];
+        effects.into_iter().filter_map(|(name, applies)| applies.then_some(name)).collect()
+    }
+
     pub(crate) fn has(&self, property: Property) -> bool {
         let Effects { processes, links, data } = self.effects;
         let needs = |capability| self.needs.contains(&capability);
@@ -179,26 +188,13 @@ mod tests {
         }
     }
 
-    /// The checker has only the history, so it knows these by name. It would report an unacknowledged write that another fault erased.
     #[test]
-    fn the_checker_knows_every_fault_that_destroys_data() {
-        let destroying = names(|kind| matches!(kind.effects.data, OnData::Lost | OnData::Corrupted));
-        // This crate does not depend on the checker, so the test reads its source.
-        let checker = include_str!("../../../checker/src/convergence/faults.rs");
-        let list = format!("{destroying:?}.contains(");
-        assert!(
-            checker.contains(&list),
-            "`destroys_data` in checker/src/convergence/faults.rs must use {destroying:?}"
+    fn events_list_the_effects_on_clocks_and_data() {
+        assert_eq!(names(|kind| kind.recorded_effects() == ["moves-clocks"]), ["clock", "region-clock"]);
+        assert_eq!(
+            names(|kind| kind.recorded_effects() == ["destroys-data"]),
+            ["replace", "power-loss", "corrupt"]
         );
-    }
-
-    /// The checker would take another clock fault for an outage.
-    #[test]
-    fn the_checker_knows_every_fault_that_moves_clocks() {
-        let pattern: Vec<_> =
-            names(|kind| kind.has(Property::MovesClocks)).iter().map(|name| format!("{name:?}")).collect();
-        let checker = include_str!("../../../checker/src/convergence/faults.rs");
-        assert!(checker.contains(&pattern.join(" | ")), "`keeps_from_answering` must name {pattern:?}");
     }
 
     /// The reports have only the plan. They would call such a fault untested if no operation fell between its start and its heal.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::history::{Event, Number, Process};
-use growler_checker::internal::fault_periods;
+use growler_checker::history::{Event, Number};
+use growler_checker::internal::{self, Fault};
 use serde_json::Value;
 
 use crate::plan::{FaultEntry, PlanFile};
@@ -50,24 +50,14 @@ impl Shifted {
 /// The faults according to the nemesis' events, which are no evidence that they took effect, and a note about the events that
 /// are not drawn.
 pub(super) fn faults(events: &[Event]) -> (Option<PlanFile>, Option<String>) {
-    let mut faults: Vec<FaultEntry> = Vec::new();
-    let (mut unknown, mut completion) = (BTreeSet::new(), None);
-    for (begun, healed, is_known) in fault_periods(events) {
-        let (event, end_ns) = (&events[begun], healed.map(|healed| events[healed].time));
-        if event.time == 0 && (begun > 0 || events.iter().all(|event| event.time == 0)) {
-            return (None, Some("the nemesis' events have no times, so no faults are shown".to_owned()));
-        }
-        if !is_known && healed.is_none() && !event.f.as_str().starts_with("start") {
-            unknown.insert(clipped(event.f.as_str()));
-        } else if let Some((_, end)) =
-            faults.last_mut().and_then(|last| last.actual.as_mut()).filter(|_| completion == Some(begun))
-        {
-            *end = end.zip(end_ns).map(|(first, second)| first.max(second));
-        } else {
-            completion = completion_of(events, begun);
-            faults.push(entry(event, end_ns));
-        }
+    let (known, unknown): (Vec<_>, Vec<_>) =
+        internal::faults(events).into_iter().partition(|fault| fault.has_known_period);
+    if !have_times(&known, events) {
+        return (None, Some("the nemesis' events have no times, so no faults are shown".to_owned()));
     }
+
+    let faults: Vec<FaultEntry> = known.iter().map(|fault| entry(fault, events)).collect();
+    let unknown: BTreeSet<_> = unknown.iter().map(|fault| clipped(fault.kind)).collect();
     let names: Vec<_> = unknown.into_iter().take(NAMES_MAX).collect();
     let note = format!(
         "growler cannot tell when some of the nemesis' faults ended, and does not show them: {}",
@@ -79,23 +69,22 @@ pub(super) fn faults(events: &[Event]) -> (Option<PlanFile>, Option<String>) {
     )
 }
 
-/// The position of the event that repeats this one: Jepsen writes an operation of its nemesis at its invocation and its
-/// completion. Events with `targets` are growler's, and are written once.
-fn completion_of(events: &[Event], invoked: usize) -> Option<usize> {
-    let (at, next) =
-        events.iter().enumerate().skip(invoked + 1).find(|(_, event)| event.process == Process::Nemesis)?;
-    (next.f == events[invoked].f && next.value.get("targets").is_none() && next.value.get("fault").is_none())
-        .then_some(at)
+/// A time of 0 is missing, unless it is that of the history's first events.
+fn have_times(faults: &[Fault<'_>], events: &[Event]) -> bool {
+    let first_timed = events.iter().position(|event| event.time > 0).unwrap_or(0);
+    let mut positions = faults.iter().flat_map(|fault| [Some(fault.begun), fault.healed]).flatten();
+    positions.all(|position| position < first_timed || events[position].time > 0)
 }
 
-fn entry(event: &Event, end_ns: Option<u64>) -> FaultEntry {
-    let (f, targets) = (event.f.as_str(), event.value.get("targets").and_then(Value::as_array));
+fn entry(fault: &Fault<'_>, events: &[Event]) -> FaultEntry {
+    let f = fault.kind;
+    let targets = fault.value.get("targets").and_then(Value::as_array);
     FaultEntry {
         fault: if f == "start" { "a fault" } else { f.trim_start_matches("start-") }.to_owned(),
         targets: targets.into_iter().flatten().map(unquoted).collect(),
         detail: Value::Null,
         planned: None,
-        actual: Some((event.time, end_ns)),
+        actual: Some((events[fault.begun].time, fault.healed.map(|healed| events[healed].time))),
         outcome: None,
         reason: None,
         evidence: Value::Null,
@@ -104,7 +93,7 @@ fn entry(event: &Event, end_ns: Option<u64>) -> FaultEntry {
 
 #[cfg(test)]
 mod tests {
-    use growler_checker::history::EventType;
+    use growler_checker::history::{EventType, Process};
 
     use super::*;
 
@@ -123,12 +112,26 @@ mod tests {
     }
 
     #[test]
+    fn a_fault_may_tie_with_the_first_event() {
+        for (times, is_shown) in [([0, 0, 5], true), ([3, 0, 0], false), ([0, 0, 0], false)] {
+            let mut events =
+                [(Process::Client(0), "read"), (Process::Nemesis, "kill"), (Process::Nemesis, "start")]
+                    .map(|(process, f)| Event::new(process, EventType::Info, f, Value::Null));
+            for (event, time) in events.iter_mut().zip(times) {
+                event.time = time;
+            }
+            assert_eq!(faults(&events).0.is_some(), is_shown, "{times:?}");
+        }
+    }
+
+    #[test]
     fn each_fault_is_shown_once_and_none_gets_an_invented_end() {
         for (names, expected, has_note) in [
             ("pause pause resume resume pause pause", "pause (1, 4), pause (5, 99)", false),
             ("start start stop stop", "a fault (1, 4)", false),
             ("start-netem", "netem (1, 99)", false),
             ("isolate rejoin kill start", "kill (3, 4)", true),
+            ("isolate rejoin start stop", "a fault (3, 4)", true),
         ] {
             assert_eq!(shown(names), (expected.to_owned(), has_note), "{names}");
         }

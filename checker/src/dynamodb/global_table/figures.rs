@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::access::Access;
-use crate::convergence::faults::faults;
+use crate::convergence::faults::{Fault, faults};
 use crate::history::{History, Key};
 use crate::verdict::collector::{Findings, distribution};
 
@@ -43,7 +43,7 @@ pub(super) struct Figures<'h> {
 
 impl<'h> Figures<'h> {
     pub(super) fn new(history: &History<'h>) -> Self {
-        let clocks = faults(history.events()).into_iter().filter(|fault| !fault.keeps_from_answering());
+        let clocks = faults(history.events()).into_iter().filter(Fault::moves_clocks);
         let skewed = clocks.map(|fault| (fault.begun, fault.healed.unwrap_or(usize::MAX))).collect();
         let times = || history.events().iter().map(|event| event.time);
         let (start_ns, end_ns) = times().min().zip(times().max()).unwrap_or_default();

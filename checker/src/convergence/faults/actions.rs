@@ -1,0 +1,78 @@
+//! Groups the nemesis' events into its actions.
+//!
+//! Jepsen writes each action twice, at its invocation and its completion, and both events have the type `info`. Other tools,
+//! and growler, write it once. So two events of one name may be one action or two.
+
+use std::mem::discriminant;
+
+use serde_json::Value;
+
+use crate::history::{Event, EventType, Process};
+
+/// One thing that the nemesis did.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Action<'h> {
+    /// Its first event.
+    pub(super) event: &'h Event,
+    /// The position of that event.
+    pub(super) invoked: usize,
+    /// The position of its last event, which may be the same.
+    pub(super) completed: usize,
+}
+
+pub(super) fn actions(events: &[Event]) -> Vec<Action<'_>> {
+    let singles: Vec<Action<'_>> = events
+        .iter()
+        .enumerate()
+        .filter(|(_, event)| event.process == Process::Nemesis)
+        .map(|(position, event)| Action { event, invoked: position, completed: position })
+        .collect();
+
+    let paired = pair(&singles);
+    if is_written_twice(&paired) { paired } else { singles }
+}
+
+/// Joins each event with the next one, if that can be its completion.
+fn pair<'h>(singles: &[Action<'h>]) -> Vec<Action<'h>> {
+    let mut paired = Vec::new();
+    let mut rest = singles.iter().peekable();
+    while let Some(first) = rest.next() {
+        let last = rest.next_if(|next| may_complete(first.event, next.event, singles)).unwrap_or(first);
+        paired.push(Action { completed: last.completed, ..*first });
+    }
+    paired
+}
+
+/// Whether most actions have two events. The end of the history may have cut the last one short.
+fn is_written_twice(paired: &[Action<'_>]) -> bool {
+    let pairs = paired.iter().filter(|action| action.invoked < action.completed).count();
+    let singles = paired.iter().rev().skip(1).filter(|action| action.invoked == action.completed).count();
+    pairs > singles
+}
+
+fn may_complete(first: &Event, second: &Event, all: &[Action<'_>]) -> bool {
+    if first.f != second.f || second.kind == EventType::Invoke {
+        return false;
+    }
+    first.kind == EventType::Invoke || !(is_growlers(second) || have_different_targets(first, second, all))
+}
+
+fn is_growlers(event: &Event) -> bool {
+    event.value.get("fault").is_some() || event.value.get("targets").is_some()
+}
+
+/// Whether they are like `kill n1` and `kill n2`, and not like a request and its result.
+fn have_different_targets(first: &Event, second: &Event, all: &[Action<'_>]) -> bool {
+    match (&*first.value, &*second.value) {
+        (one, other) if one == other || discriminant(one) != discriminant(other) => false,
+        (Value::Object(one), Value::Object(other)) => {
+            one.values().next().map(discriminant) == other.values().next().map(discriminant)
+        }
+        _ => has_counterpart(first, all) && has_counterpart(second, all),
+    }
+}
+
+/// Whether an event of another name has the same value.
+fn has_counterpart(event: &Event, all: &[Action<'_>]) -> bool {
+    all.iter().any(|other| other.event.f != event.f && *other.event.value == *event.value)
+}

@@ -1,0 +1,67 @@
+//! The fencing tokens of both models of locks. Only integers of up to 64 bits are compared, and any other token is reported.
+
+use serde_json::Value;
+
+use crate::finding::wording::quoted;
+use crate::finding::{Note, NoteKind};
+use crate::history::{History, Outcome};
+use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
+
+/// The value of a token that can be compared.
+pub(super) fn token(value: &Value) -> Option<i128> {
+    value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from))
+}
+
+/// Whether the file had a number here. The JSON readers keep a big integer as its digits and an `N`.
+fn is_number(value: &Value) -> bool {
+    const BIG_INTEGER_DIGITS: usize = 19;
+
+    let Some(integer) = value.as_str().and_then(|text| text.strip_suffix('N')) else {
+        return value.is_number();
+    };
+    let digits = integer.trim_start_matches('-');
+    digits.len() >= BIG_INTEGER_DIGITS && digits.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// The check of a lock, which also reports the tokens that it could not compare.
+pub(super) struct Fenced<C>(pub(super) C);
+
+impl<C: Check> Check for Fenced<C> {
+    fn name(&self) -> &'static str {
+        self.0.name()
+    }
+
+    judge_by_examining!();
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+        let mut report = self.0.examine(history, budget);
+        report_incomparable(history, &mut report);
+        report
+    }
+
+    fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
+        self.0.sensitivity(history, plan)
+    }
+}
+
+/// A number is meant to be compared, so it prevents a pass. Any other token may only name its holder, and gets a note.
+fn report_incomparable(history: &History<'_>, report: &mut Report) {
+    let grants = history.operations().iter().filter(|op| op.f() == "acquire" && op.outcome() == Outcome::Ok);
+    let tokens: Vec<(u64, &Value)> =
+        grants.filter_map(|grant| Some((grant.index, grant.result()?))).collect();
+    let incomparable: Vec<_> = tokens.iter().filter(|(_, value)| token(value).is_none()).collect();
+
+    if let Some((index, value)) = incomparable.iter().find(|(_, value)| is_number(value)) {
+        report.valid = report.valid.max(Validity::Unknown);
+        report.unknown.push(format!(
+            "the fencing token {} of operation {index} cannot be compared: use an integer of up to 64 bits, or a string \
+             if the token only names the holder",
+            quoted(value)
+        ));
+    } else if !incomparable.is_empty() && tokens.iter().any(|(_, value)| !value.is_null()) {
+        let text =
+            format!("grants without an integer token are not checked for order: {}", incomparable.len());
+        report.notes.push(Note::new(NoteKind::BlindSpot, text));
+    }
+}
