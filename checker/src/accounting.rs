@@ -5,6 +5,8 @@
 //! check's result, prevents a valid verdict if an operation is not understood, flags a check that examined nothing, and
 //! notes its blind spots.
 
+pub(crate) mod final_coverage;
+pub(crate) mod impossible_values;
 mod roles;
 mod summary;
 
@@ -78,7 +80,7 @@ pub(crate) fn account_for(check: &str, model: &str, history: &History<'_>, resul
     match summary::why_unchecked(check, descriptor, history, result).or(nothing) {
         Some(why) => result.unchecked = Some(why.to_owned()),
         None => {
-            let spots = summary::blind_spots(check, descriptor, result).into_iter();
+            let spots = summary::blind_spots(check, descriptor, history, result).into_iter();
             result.notes.extend(spots.map(|spot| Note::new(NoteKind::BlindSpot, spot)));
         }
     }

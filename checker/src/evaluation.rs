@@ -4,7 +4,9 @@
 //! and diagnosed, and only then has them put into words. A panic in any step is a bug in growler; the other checks still run.
 
 mod naming;
+mod obstacles;
 mod plan;
+mod responses;
 mod vacuity;
 mod verification;
 
@@ -14,10 +16,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use serde_json::Value;
 
+pub use obstacles::{Obstacle, obstacles};
 pub use plan::{EvaluationError, Options, Plan};
+pub use responses::DISCARDED_RESULT;
+use responses::Responses;
 pub use vacuity::Vacuity;
 
-use crate::accounting::account_for;
+use crate::accounting::final_coverage::FinalCoverage;
+use crate::accounting::{account_for, impossible_values};
 use crate::anomaly::admits;
 use crate::finding::{Finding, Note, Verification};
 use crate::history::History;
@@ -48,6 +54,7 @@ pub struct Evaluation {
     pub initial: Option<Value>,
     /// The names of the history's checks, the main one first.
     planned: Vec<&'static str>,
+    responses: Responses,
     /// Each check's report by name.
     #[doc(hidden)]
     pub reports: BTreeMap<String, Report>,
@@ -73,7 +80,8 @@ impl Evaluation {
 
     /// What users should know, and is no violation.
     pub fn notes(&self) -> impl Iterator<Item = &Note> {
-        self.remarks.iter().chain(self.reports.values().flat_map(|report| &report.notes))
+        let of_checks = self.reports.values().flat_map(|report| &report.notes);
+        self.remarks.iter().chain(of_checks).chain(&self.responses.blind_spot)
     }
 
     /// The checks' combined result.
@@ -82,33 +90,41 @@ impl Evaluation {
         self.reports.values().map(|report| report.valid).max().unwrap_or(Validity::Valid)
     }
 
-    /// Why the history proves nothing, if its main check examined nothing.
+    /// Why the history proves too little, if its main check examined nothing or its final reads failed.
     #[must_use]
     pub fn vacuity(&self) -> Option<Vacuity> {
-        Vacuity::of(&self.model, &self.planned, &self.reports)
+        self.vacuities().next()
+    }
+
+    fn vacuities(&self) -> impl Iterator<Item = Vacuity> {
+        let main = self.planned.first().copied().unwrap_or_default();
+        let unexamined = if self.responses.is_none_ok {
+            Some(Vacuity::of_history(main, "no operation was ok: nothing was tested".to_owned()))
+        } else {
+            Vacuity::of(&self.model, &self.planned, &self.reports)
+        };
+
+        let final_reads = &self.responses.final_reads;
+        let unread =
+            final_reads.prevents_a_pass().then(|| Vacuity::of_history(main, final_reads.to_string()));
+        unexamined.into_iter().chain(unread)
     }
 
     /// Whether something was examined, everything was decided, and every finding has one of these names or is a case of one, as with `--allow`.
     #[must_use]
     pub fn passes(&self, allowed: &[&str]) -> bool {
-        let is_allowed = |finding: &Finding| {
-            finding.names().any(|name| allowed.iter().any(|allowed| admits(allowed, name)))
-        };
-        let is_covered = |name: &String| allowed.iter().any(|allowed| admits(allowed, name));
-        let is_decided = |report: &Report| match report.valid {
-            Validity::Valid => true,
-            Validity::Unknown => false,
-            Validity::Invalid => {
-                report.unknown.is_empty()
-                    && !report.findings.is_empty()
-                    && report.undiagnosed.keys().all(is_covered)
-            }
-        };
-        self.defects.is_empty()
-            && self.vacuity().is_none()
-            && self.reports.values().all(is_decided)
-            && self.findings().all(is_allowed)
+        obstacles(self, &|name| allowed.iter().any(|allowed| admits(allowed, name))).is_empty()
     }
+}
+
+/// Adds what a run knows better than its history: how many operations were `ok`, and which reads were final.
+#[must_use]
+pub fn with_run(mut evaluation: Evaluation, ok: u64, final_reads: Option<FinalCoverage>) -> Evaluation {
+    evaluation.responses.is_none_ok = ok == 0;
+    if let Some(coverage) = final_reads {
+        evaluation.responses.set_final_reads(coverage);
+    }
+    evaluation
 }
 
 /// Follows an evaluation, so that a caller can limit its time and memory and keep what was found until then.
@@ -150,7 +166,7 @@ impl Progress for Evaluation {
     }
 }
 
-/// The history as the checks see it, and as the user gave it. They differ by an initial state.
+/// The history as the checks see it, and as the user gave it. They differ by an initial state, and by impossible values.
 struct Histories<'a, 'h> {
     checked: &'a History<'h>,
     given: &'a History<'h>,
@@ -164,6 +180,7 @@ impl Plan {
         let planned = self.checks.iter().map(|check| check.name()).collect();
         Evaluation {
             planned,
+            responses: self.responses.clone(),
             initial: self.initial.as_ref().map(|(value, _)| value.clone()),
             model: self.model.clone(),
             promise: self.promise.clone(),
@@ -180,15 +197,16 @@ impl Plan {
                 progress.finished(check.name(), outcome);
             }
         };
-        let Some((_, initial)) = &self.initial else {
+        let initial = self.initial.as_ref().map(|(_, initial)| initial);
+        let Some(events) = initial.map(|initial| &initial.events).or(self.possible_events.as_ref()) else {
             return run(&Histories { checked: history, given: history, initial: None }, progress);
         };
         // `History` is invariant in its lifetime, so the given one is paired again beside the other.
-        match History::new(&initial.events).and_then(|checked| Ok((checked, History::new(history.events())?)))
-        {
+        match History::new(events).and_then(|checked| Ok((checked, History::new(history.events())?))) {
             Ok((mut checked, given)) => {
-                checked.initial_process = initial.has_process().then_some(initial.process);
-                run(&Histories { checked: &checked, given: &given, initial: Some(initial) }, progress);
+                checked.initial_process =
+                    initial.filter(|initial| initial.has_process()).map(|initial| initial.process);
+                run(&Histories { checked: &checked, given: &given, initial }, progress);
             }
             Err(error) => self.checks.iter().for_each(|check| {
                 let report = Report::undecided(error.to_string());
@@ -204,11 +222,18 @@ impl Plan {
         budget: &Budget,
         progress: &mut dyn Progress,
     ) -> Finished {
-        let (name, history) = (check.name(), histories.checked);
+        let name = check.name();
+        // Only the given history still has the impossible values.
+        let is_of_given = name == impossible_values::CHECK;
+        let given = Histories { checked: histories.given, given: histories.given, initial: None };
+        let understood = histories.checked;
+        let histories = if is_of_given { &given } else { histories };
+        let history = histories.checked;
+
         let mut defects = Vec::new();
         let mut report = guarded(&mut defects, &format!("the check {name}"), || {
             let mut report = check.examine(history, budget);
-            account_for(name, &self.model, history, &mut report);
+            account_for(name, &self.model, understood, &mut report);
             report
         })
         .unwrap_or_else(|| Report::undecided("it did not finish"));

@@ -59,14 +59,17 @@ pub mod internal {
         pub use crate::api::*;
         pub use crate::model::api::{FINAL_READS, outcome};
     }
+    pub use crate::accounting::final_coverage::FinalCoverage;
+    pub use crate::accounting::impossible_values::without_impossible_values;
     pub use crate::collections::index_sort::IndexSort;
     pub use crate::convergence::faults::{Fault, faults};
     pub use crate::dynamodb::diagnosis::diagnose_findings;
-    pub use crate::evaluation::{Finished, Plan, Progress};
+    pub use crate::evaluation::{DISCARDED_RESULT, Finished, Obstacle, Plan, Progress, obstacles, with_run};
     pub use crate::finding::{Op, facts};
     pub use crate::history::json_line::numbers::{as_given, unmarked};
     pub use crate::history::payload::CustomCall;
     pub use crate::invariants::transfers::serial::{BANK_PROMISES, check_of_transfers};
     pub use crate::model::descriptor::instead_of_staleness;
     pub use crate::verdict::Report;
+    pub use crate::verdict::status::CheckStatus;
 }

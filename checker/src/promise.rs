@@ -25,6 +25,7 @@ use crate::linearizability::HistoryError;
 use crate::model::built_in;
 use crate::model::descriptor::{self, Descriptor, Replicated};
 use crate::provenance::Provenance;
+use crate::transactions::{self, Within};
 use crate::verdict::Check;
 
 /// One promise, as `growler list promises` shows it.
@@ -243,6 +244,15 @@ pub struct Terms {
 
 /// The promises under which reads may be stale, so that their staleness is measured.
 pub const EVENTUAL: &[&str] = &["eventual", "sessions", "causal"];
+
+/// Whether a promise includes convergence or real-time order. Without either, even the last read may show any old state.
+pub(crate) fn constrains_final_state(model: &str, promise: &str) -> bool {
+    let is_replicated = built_in(model).is_some_and(|model| model.replicated.is_some());
+    match transactions::find(promise) {
+        Some(level) if !is_replicated => matches!(level.within, Within::Items | Within::RealTime),
+        _ => !matches!(promise, "sequential" | "conservation"),
+    }
+}
 
 /// The checks of a model against a promise, under these terms.
 ///

@@ -10,6 +10,7 @@ mod reach;
 mod report;
 #[cfg(feature = "schema")]
 pub(crate) mod schema;
+pub(crate) mod status;
 
 use std::collections::BTreeMap;
 

@@ -52,18 +52,16 @@ fn a_log_may_have_gaps_and_its_polls_may_lag() {
 }
 
 #[test]
-fn a_node_that_never_catches_up_is_noted() {
+fn a_node_that_never_catches_up_has_diverged() {
     let through = |history: HistoryBuilder, node: &'static str, from, records: &[(u64, u64)]| {
         history.final_poll(from, records).edit(|event| event.node = Some(node.into()))
     };
     let behind = through(through(two(), "n2", 0, &[(1, 10)]), "n2", 2, &[]);
     let behind = through(through(behind, "n1", 0, &[(1, 10), (3, 20)]), "n1", 4, &[]);
     let caught_up = through(behind.clone(), "n2", 2, &[(3, 20)]);
-    for (history, is_noted) in [(behind, true), (caught_up, false)] {
-        let evaluation = evaluated(&history.events());
-        assert!(evaluation.passes(&[]));
-        assert_eq!(evaluation.notes().any(|note| note.text.contains("still lacked")), is_noted);
-    }
+    let behind = evaluated(&behind.events());
+    assert!(!behind.passes(&["lost-record"]) && behind.passes(&["diverged"]));
+    assert!(evaluated(&caught_up.events()).passes(&[]));
 }
 
 #[test]
@@ -97,6 +95,12 @@ fn each_violation_has_its_name_and_its_sentence() {
             "but process 1 polled 30 at offset 5",
         ),
         (two().poll(2, &both), &["rewound-poll"], "asked for the records from offset 2"),
+        (two().append(30, -1), &["phantom-value"], "non-negative integer"),
+        (
+            two().invoke(1, "poll", 0).ok(1, json!([[1], [3, 20]])),
+            &["phantom-value"],
+            "a list of [offset, value]",
+        ),
         (two().poll(4, &[(4, 99)]), &["phantom-value"], "polled 99 at offset 4"),
         (two().invoke(2, "append", 30).fail(2).poll(4, &[(4, 30)]), &["aborted-read"], "failed to append 30"),
         (two().poll(4, &[(4, 30)]).append(30, 4), &["future-read"], "before its append began"),
@@ -115,18 +119,21 @@ fn each_violation_has_its_name_and_its_sentence() {
 fn what_cannot_be_checked_does_not_pass() {
     for (history, reason) in [
         (two().append(10, 4).poll(0, &[(1, 10)]), "must be unique"),
-        (two().final_poll(0, &[(1, 10)]), "from offset 0 to its end"),
-        (two().final_poll(4, &[]), "from offset 0 to its end"),
-        (two().append(30, -1), "non-negative integer"),
-        (two().poll("x", &[]).edit(|event| event.value = Value::Null.into()), "non-negative integer"),
-        (two().invoke(1, "poll", 0).ok(1, json!([[1], [3, 20]])), "a list of [offset, value]"),
+        (two().invoke(1, "poll", "x").info(1), "non-negative integer"),
     ] {
         let evaluation = evaluated(&history.events());
         assert_eq!(evaluation.validity(), Validity::Unknown, "{reason}");
         let unknown = &evaluation.checks()["log"].unknown;
         assert!(unknown[0].contains(reason), "{unknown:?}");
     }
-    assert!(evaluated(&two().poll(0, &[]).events()).vacuity().is_some());
+    for history in [
+        two().poll(0, &[]),
+        two().final_poll(0, &[(1, 10)]),
+        two().poll(0, &[(1, 10)]).final_poll(4, &[]),
+        two().final_poll(0, &[]).final_poll(0, &[(1, 10)]),
+    ] {
+        assert!(evaluated(&history.events()).vacuity().is_some());
+    }
     let unfinished = evaluated(&two().poll(0, &[(1, 10)]).events());
     assert!(unfinished.passes(&[]) && unfinished.notes().count() == 1);
 }

@@ -6,6 +6,7 @@ mod bank;
 mod causes;
 mod copies;
 mod dynamodb;
+mod endings;
 mod eventual;
 mod evidence;
 mod faults;

@@ -25,3 +25,4 @@ mod spellings;
 mod suite;
 mod support;
 mod table_diagrams;
+mod unexamined;

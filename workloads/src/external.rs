@@ -149,7 +149,7 @@ impl ExternalWorkload {
         let call = |f, returns| {
             Call::new(f, op.key.as_ref().map(ToString::to_string), op.value.clone(), returns).marked(is_final)
         };
-        Some(match (self.object, op.f.as_str()) {
+        let call = match (self.object, op.f.as_str()) {
             _ if !op.with.is_empty() => return None,
             (Object::Lock(_), "acquire") => call("acquire", Returns::Token),
             (Object::Lock(_), "release") => call("release", Returns::Nothing),
@@ -171,7 +171,8 @@ impl ExternalWorkload {
             (_, "transfer") => call("transfer", Returns::Nothing),
             (_, "txn") => self.transaction(op.value.clone()),
             _ => return None,
-        })
+        };
+        Some(call.checked())
     }
 
     /// What the history records for the client's reply to `op`.

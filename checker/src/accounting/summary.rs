@@ -60,11 +60,17 @@ pub(super) fn why_unchecked(
 }
 
 /// What a check could not see, as sentences.
-pub(super) fn blind_spots(check: &str, model: Option<&Descriptor>, result: &Report) -> Vec<String> {
+pub(super) fn blind_spots(
+    check: &str,
+    model: Option<&Descriptor>,
+    history: &History<'_>,
+    result: &Report,
+) -> Vec<String> {
     let counted =
         |name, what| count(result, name).filter(|&count| count > 0).map(|count| format!("{what}: {count}"));
-    let spots = match check {
-        "convergence" => vec![
+    let spots =
+        match check {
+            "convergence" => vec![
             counted("keys_unread", "keys without a final read are not checked for convergence"),
             counted("keys_unversioned", "keys without versions are not checked for lost writes")
                 .filter(|_| model.is_some_and(|model| model.replicated == Some(Replicated::Register))),
@@ -73,11 +79,18 @@ pub(super) fn blind_spots(check: &str, model: Option<&Descriptor>, result: &Repo
                     .to_owned()
             }),
         ],
-        "set-full" => vec![counted("removed", "elements that a `remove` names are not checked for loss")],
-        "bank" if count(result, "snapshots") == Some(0) => {
-            vec![Some("no read was a snapshot, so no total was checked".to_owned())]
-        }
-        _ => Vec::new(),
-    };
+            "linearizable" if model.is_some_and(|model| model.function("drain").is_some()) => {
+                let drain =
+                    history.operations().iter().find(|op| op.f() == "drain" && op.outcome() == Outcome::Info);
+                vec![drain.map(|_| {
+                    "an indeterminate drain may have taken any element, which hides losses".to_owned()
+                })]
+            }
+            "set-full" => vec![counted("removed", "elements that a `remove` names are not checked for loss")],
+            "bank" if count(result, "snapshots") == Some(0) => {
+                vec![Some("no read was a snapshot, so no total was checked".to_owned())]
+            }
+            _ => Vec::new(),
+        };
     spots.into_iter().flatten().collect()
 }

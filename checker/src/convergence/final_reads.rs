@@ -1,12 +1,13 @@
-//! Which reads show the final state of a key. Every check of eventual consistency uses this one rule.
+//! Which reads show the final state of a key. Every check whose reads may be stale uses this one rule.
 //!
-//! If the test marked reads of the key as final (`"via": "final"`, or Jepsen's `:final? true`), those count. Otherwise each
-//! client's last successful read counts, if it began at least [`SETTLE`] after the key's last write and the last heal. So
-//! does the last read of each node, because one client may read several nodes in turn.
+//! A write to the key starts a new round of reads. In the last round, the reads that the test marked (`"via": "final"`, or
+//! Jepsen's `:final? true`) are settled. Without marks, those are that began at least [`SETTLE`] after the write and the
+//! last heal. If there are neither, the last round with marks shows the state up to then.
 //!
-//! All final reads must agree. The check for lost writes ignores those that are [`superseded`].
+//! The final reads are the last settled ones of each [`Reader`]. If they disagree, the replicas have diverged, and a write
+//! that all of them lack is lost. They prove neither if one began during a fault.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::faults::{Fault, faults};
@@ -36,6 +37,19 @@ pub(crate) enum Timing {
     DuringFault(u64),
 }
 
+/// Whose state a read shows: its node's, or its client's where nodes are unnamed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Reader<'h> {
+    Node(&'h str),
+    Client(Option<u64>),
+}
+
+impl<'h> Reader<'h> {
+    pub(crate) fn of(read: &Operation<'h>) -> Self {
+        read.node().map_or_else(|| Self::Client(read.session()), Self::Node)
+    }
+}
+
 /// When the system was free of faults.
 pub(crate) struct QuietPeriods<'h> {
     faults: Vec<Fault<'h>>,
@@ -57,36 +71,77 @@ impl<'h> QuietPeriods<'h> {
         &self,
         operations: impl IntoIterator<Item = &'o Operation<'e>>,
     ) -> FinalReads<'o, 'e> {
-        let (mut reads, mut written) = (Vec::new(), None::<(usize, u64)>);
+        let mut reads = Vec::new();
+        let mut writes = Vec::new();
         for operation in operations {
             if operation.f() == "read" || operation.is_replica_read() {
-                reads.push(operation);
-            } else if Action::of(operation).writes() && operation.outcome() != Outcome::Fail {
-                let (position, time) = written.unwrap_or_default();
-                let end_ns = operation.end_ns().unwrap_or(operation.start_ns());
-                written = Some((position.max(operation.ret.unwrap_or(operation.call)), time.max(end_ns)));
+                reads.extend((operation.outcome() == Outcome::Ok).then_some(operation));
+            } else if may_write(operation) {
+                writes.push(operation);
             }
         }
-        reads.retain(|read| read.outcome() == Outcome::Ok);
-        let is_marked = reads.iter().any(|read| read.is_marked_final());
-        reads.retain(|read| read.is_marked_final() == is_marked);
-        if !is_marked {
-            reads = last_reads(reads);
-            let quiet_ns = written.map_or(0, |(_, time)| time).max(self.healed_ns);
-            let is_settled = |read: &&Operation<'_>| {
-                written.is_none()
-                    || u128::from(read.start_ns()) >= u128::from(quiet_ns) + self.settle.as_nanos()
-            };
-            if !reads.iter().any(is_settled) {
-                reads.retain(|read| written.is_none_or(|(position, _)| read.call > position));
-                return FinalReads { reads, timing: Timing::Early };
-            }
-            reads.retain(is_settled);
+
+        let settled = self.settled_reads(&reads, &writes);
+        if settled.is_empty() {
+            let written = writes.iter().map(|write| write.ret.unwrap_or(write.call)).max();
+            reads.retain(|read| Some(read.call) > written);
+            return FinalReads { reads: last_of_each_reader(reads), timing: Timing::Early };
         }
+
+        let reads = last_of_each_reader(settled);
+        let fault = reads.iter().find_map(|read| self.fault_during(read));
+        FinalReads { reads, timing: fault.map_or(Timing::Settled, Timing::DuringFault) }
+    }
+
+    fn settled_reads<'o, 'e>(
+        &self,
+        reads: &[&'o Operation<'e>],
+        writes: &[&'o Operation<'e>],
+    ) -> Vec<&'o Operation<'e>> {
+        let mut marked: Vec<_> = reads.iter().copied().filter(|read| read.is_marked_final()).collect();
+        if let Some(last) = marked.last().map(|read| read.call) {
+            let start = round_start(writes.iter().copied(), last);
+            marked.retain(|read| read.call >= start);
+            if writes.iter().all(|write| write.call < last) {
+                return marked;
+            }
+        }
+
+        let written_ns = writes.iter().map(|write| write.end_ns().unwrap_or(write.start_ns())).max();
+        let late = reads.iter().copied().filter(|read| written_ns.is_none_or(|ns| self.is_settled(read, ns)));
+        let late: Vec<_> = late.collect();
+        if late.is_empty() { marked } else { late }
+    }
+
+    /// Whether a key was written after its last replica read, and clients' final reads show that later round.
+    pub(super) fn outdates_replica_reads<'o, 'e: 'o>(
+        &self,
+        operations: impl DoubleEndedIterator<Item = &'o Operation<'e>> + Clone,
+    ) -> bool {
+        let last = operations.clone().rfind(|operation| operation.is_replica_read() || may_write(operation));
+        let Some(write) = last.filter(|operation| !operation.is_replica_read()) else { return false };
+
+        let FinalReads { reads, timing } = self.final_reads(operations);
+        timing != Timing::Early && reads.iter().all(|read| read.call > write.call)
+    }
+
+    /// Whether the replicas had time to converge between a write, the last heal, and this read.
+    pub(crate) fn is_settled(&self, read: &Operation<'_>, written_ns: u64) -> bool {
+        u128::from(read.start_ns()) >= u128::from(written_ns.max(self.healed_ns)) + self.settle.as_nanos()
+    }
+
+    /// The event that began a fault which keeps this read from being final.
+    pub(crate) fn fault_during(&self, read: &Operation<'_>) -> Option<u64> {
         // A test that marks its final reads is trusted to have healed faults of kinds that growler does not know.
-        let counts = |fault: &&Fault<'_>| !is_marked || fault.is_known;
-        let active = reads.first().and_then(|first| self.active_at(first.call).find(counts));
-        FinalReads { timing: active.map_or(Timing::Settled, |fault| Timing::DuringFault(fault.index)), reads }
+        if read.is_marked_final() {
+            return self.known_fault_during(read);
+        }
+        self.active_at(read.call).next().map(|fault| fault.index)
+    }
+
+    /// The same, but only for faults whose heal growler would have recognised.
+    pub(crate) fn known_fault_during(&self, read: &Operation<'_>) -> Option<u64> {
+        self.active_at(read.call).find(|fault| fault.is_known).map(|fault| fault.index)
     }
 
     /// The faults that keep nodes from responding at this position of the history.
@@ -105,27 +160,23 @@ impl<'h> QuietPeriods<'h> {
     }
 }
 
-/// Returns a predicate: whether the node of a final read was read again afterwards. The node may have lost what it showed.
-pub(crate) fn superseded<'o, 'h: 'o>(
-    reads: impl IntoIterator<Item = &'o Operation<'h>>,
-) -> impl Fn(&Operation<'_>) -> bool {
-    let mut last_calls = BTreeMap::<&str, usize>::new();
-    for read in reads {
-        let Some(node) = read.node() else { continue };
-        let last = last_calls.entry(node).or_default();
-        *last = read.call.max(*last);
-    }
-    move |read| read.node().and_then(|node| last_calls.get(node)).is_some_and(|&last| Some(last) > read.ret)
+fn may_write(operation: &Operation<'_>) -> bool {
+    Action::of(operation).writes() && operation.outcome() != Outcome::Fail
 }
 
-/// The reads that are the last of their client, or of their node.
-fn last_reads<'o, 'h>(mut reads: Vec<&'o Operation<'h>>) -> Vec<&'o Operation<'h>> {
-    let (mut clients, mut nodes) = (BTreeSet::new(), BTreeSet::new());
-    reads.reverse();
-    reads.retain(|read| {
-        let is_last_of_node = read.node().is_some_and(|node| nodes.insert(node));
-        clients.insert(read.session()) || is_last_of_node
-    });
-    reads.reverse();
+/// The position at which the round began that includes this position: the invocation of the last write before it.
+pub(crate) fn round_start<'o, 'h: 'o>(
+    writes: impl Iterator<Item = &'o Operation<'h>>,
+    position: usize,
+) -> usize {
+    let calls = writes.filter(|write| write.outcome() != Outcome::Fail).map(|write| write.call);
+    calls.filter(|&call| call < position).max().unwrap_or(0)
+}
+
+/// The reads after whose response their reader was not read again.
+fn last_of_each_reader<'o, 'h>(mut reads: Vec<&'o Operation<'h>>) -> Vec<&'o Operation<'h>> {
+    let mut last_calls = BTreeMap::new();
+    last_calls.extend(reads.iter().map(|read| (Reader::of(read), read.call)));
+    reads.retain(|read| read.ret > Some(last_calls[&Reader::of(read)]));
     reads
 }

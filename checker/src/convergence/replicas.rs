@@ -35,9 +35,6 @@
 //! Example: a:1 and b:1 are acknowledged, each written with an empty context. If n1 finally holds a:1 and n2 holds b:1,
 //! they have diverged. If both hold only a:1, then b:1 is lost, unless last-writer-wins discarded it.
 //!
-//! A final read whose node was read again does not disprove a loss. If it differs from the later reads only because it
-//! still had the lost write, only the loss is reported.
-//!
 //! With ordinary reads instead of replica reads, the stat `replica_coverage` is `unknown`, because a replica that none of
 //! them reached may differ. A key's time to convergence (`converged_ms`) runs from the last write or heal to the first
 //! response from which all agree. It is an upper bound, and is tighter the more frequent the reads are.
@@ -49,7 +46,7 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 pub use super::final_reads::SETTLE;
-use super::final_state::contents::{Agreement, Contents, agreement, removed, shows};
+use super::final_state::contents::{Agreement, Contents, agreement, removed};
 use super::final_state::replaced;
 use super::final_state::responses::{End, Ending, QuietPeriods, Source};
 use super::final_state::survivors::Survivors;
@@ -59,7 +56,7 @@ use crate::anomaly::{DIVERGED, LOST_AGAINST_LWW, LOST_ELEMENT, LOST_WRITE, SIBLI
 use crate::collections::index_sort::IndexSort;
 use crate::finding::facts::eventual::{EventualFacts, SetState};
 use crate::history::version_index::{Action, OpId, Rules, VersionIndex, covers};
-use crate::history::{History, Operation, Outcome, elements};
+use crate::history::{History, Outcome, elements};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::{Findings, distribution};
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
@@ -183,15 +180,13 @@ impl Audit<'_, '_> {
         self.counts.by_replicas += u64::from(end.source == Source::Replicas);
         let lost = self.lost_writes(places, &end);
         self.counts.unversioned += u64::from(lost.is_none());
-        let lost = lost.unwrap_or_else(|| self.vanished_elements(places, &end));
-        let all = end.with_answers(end.all());
-        match agreement(self.index, places, &all, self.rules.lww) {
+        match agreement(self.index, places, &end, self.rules.lww) {
             Agreement::Same(place) => self.converged(places, &end, place),
-            Agreement::Differ(..) if self.is_rollback(places, &end, &lost) => {}
-            Agreement::Differ(one, other) => self.diverged(&all, one, other),
+
+            Agreement::Differ(one, other) => self.diverged(&end, one, other),
             Agreement::Undecided => self.counts.undecided += 1,
         }
-        self.report_losses(places, &end, lost);
+        self.report_losses(places, &end, lost.unwrap_or_default());
     }
 
     /// Records the key's time to convergence.
@@ -239,42 +234,6 @@ impl Audit<'_, '_> {
     fn lost_writes(&self, places: &[OpId], end: &End) -> Option<Vec<OpId>> {
         let remains = Survivors::new(self.index, places, end, self.rules)?;
         Some(self.acknowledged(places, end).filter(|&place| remains.lack(self.index, place)).collect())
-    }
-
-    /// The acknowledged adds to a set whose elements only superseded final reads have, and nobody removed.
-    fn vanished_elements(&self, places: &[OpId], end: &End) -> Vec<OpId> {
-        let index = self.index;
-        if self.peers != Peers::Sets || end.superseded.is_empty() {
-            return Vec::new();
-        }
-        let held = |&read: &OpId| elements(Contents::of(index, read).value);
-        let mut gone: FxHashSet<&Value> = end.superseded.iter().flat_map(held).collect();
-        let later = places.iter().filter(|&&place| place > end.last() && shows(index, place));
-        for element in end.answers.iter().chain(later).flat_map(held).chain(removed(index, places)) {
-            gone.remove(element);
-        }
-        let is_gone = |add: &Operation<'_>| add.f() == "add" && gone.contains(add.argument());
-        self.acknowledged(places, end).filter(|&add| is_gone(index.operation(add))).collect()
-    }
-
-    /// Whether the final reads differ only in that superseded ones still had the writes that are `lost`.
-    fn is_rollback(&self, places: &[OpId], end: &End, lost: &[OpId]) -> bool {
-        let index = self.index;
-        let agreed = |end: &End| match agreement(index, places, end, self.rules.lww) {
-            Agreement::Same(place) if !end.answers.is_empty() => Some(Contents::of(index, place)),
-            _ => None,
-        };
-        let Some(after) = agreed(end).filter(|_| !lost.is_empty()) else { return false };
-        let differs = |&read: &OpId| !Contents::of(index, read).agrees_with(&after);
-        let earlier = end.with_answers(end.superseded.iter().copied().filter(differs).collect());
-        let Some(before) = agreed(&earlier) else { return false };
-        if let Some(missed) = self.lost_writes(places, &earlier) {
-            return missed.is_empty();
-        }
-        let lost: FxHashSet<&Value> = lost.iter().map(|&add| index.operation(add).argument()).collect();
-        before.value.is_array()
-            && before.lacks(&after).is_empty()
-            && after.lacks(&before).iter().all(|element| lost.contains(element))
     }
 
     fn report_losses(&mut self, places: &[OpId], end: &End, lost: Vec<OpId>) {

@@ -22,7 +22,8 @@
 //! **Soundness.** An indeterminate `add` makes an element known only once a read has it. With lagging reads, that read may
 //! have reached the only node that had it, so it is not lost if a fault may have destroyed that copy. An element with a
 //! `remove` that did not fail may come and go, so it is only counted as `removed`. In an eventually consistent store reads
-//! may lag, so "lost" assumes that a set's last read is final.
+//! may lag, so "lost" assumes that a set's last read is final. The element is undecided instead if that read began during a
+//! fault, or before the replicas had settled while another node had the element.
 //!
 //! If there are `replica-read`s, they decide. An element that any replica finally holds is not lost ([`super::replicas`]
 //! checks whether they agree). An element is lost if it was acknowledged before the final reads
@@ -41,10 +42,11 @@ use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::faults::{Fault, faults};
-use super::final_reads::{QuietPeriods, SETTLE, Timing, superseded};
+use super::final_reads::{QuietPeriods, SETTLE, Timing};
 use super::proof::Tally;
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::collections::ids::{Id, IdVec, ids};
+use crate::finding::wording::quoted;
 use crate::history::{History, Key, Operation, Outcome, REPLICA_READ, ValueKey};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
@@ -86,11 +88,15 @@ impl Check for SetFull {
         let mut missing = Vec::new();
         for (key, operations) in &objects {
             let mut object = Object::new(*key, operations, &mut audit.findings);
+            if object.replicas && quiet.outdates_replica_reads(operations.iter()) {
+                object.replicas = false;
+                object.held.clear();
+            }
             if !self.linearizable && !object.replicas {
                 object.find_final_reads(&quiet, operations);
             }
             audit.reads(&mut object);
-            audit.object(&object, self.linearizable, &faults, &mut missing);
+            audit.object(&object, self.linearizable, &faults, &quiet, &mut missing);
         }
         audit.missing(history, missing);
         audit.report()
@@ -168,6 +174,8 @@ struct Object<'h> {
     replicas: bool,
     /// Otherwise, the final reads of clients.
     final_reads: Vec<ReadId>,
+    /// If those are not settled, the elements in the last read of any named node.
+    unsettled: FxHashSet<&'h Value>,
     /// Elements that were read although they cannot have been added, and elements that appeared twice in one read.
     unexpected: Tally<ValueKey<'h>, WrongElement<'h>>,
     duplicates: Tally<ValueKey<'h>, WrongElement<'h>>,
@@ -278,27 +286,28 @@ impl<'h> Object<'h> {
         self.reads.push(Read { operation, ret, members: start..self.members.len() });
     }
 
-    fn find_final_reads(&mut self, quiet: &QuietPeriods<'_>, operations: &[Operation<'_>]) {
+    fn find_final_reads(&mut self, quiet: &QuietPeriods<'_>, operations: &[Operation<'h>]) {
         let last = quiet.final_reads(operations);
         let is_final =
             |read: &Read<'_>| last.reads.binary_search_by_key(&read.operation.call, |last| last.call).is_ok();
         if last.timing == Timing::Settled {
             self.final_reads =
                 self.reads.pairs().filter(|(_, read)| is_final(read)).map(|(id, _)| id).collect();
+        } else {
+            let of_nodes = last.reads.iter().filter(|read| read.node().is_some());
+            self.unsettled = of_nodes.filter_map(|read| read.result()?.as_array()).flatten().collect();
         }
     }
 
-    /// Of each element, how many final reads have it, and the last of them that is not superseded.
+    /// Of each element, how many final reads have it, and the last of them.
     fn in_final_reads(&self) -> IdVec<ElementId, (usize, Option<ReadId>)> {
         let mut holders = IdVec::from(vec![(0, None); self.elements.len()]);
         let mut counted = IdVec::from(vec![None; self.elements.len()]);
-        let is_superseded = superseded(self.final_reads.iter().map(|&read| self.reads[read].operation));
         for &read in &self.final_reads {
-            let current = Some(read).filter(|_| !is_superseded(self.reads[read].operation));
             for &id in &self.members[self.reads[read].members.clone()] {
                 let (count, last) = &mut holders[id];
                 *count += usize::from(counted[id].replace(read) != Some(read));
-                *last = current.or(*last);
+                *last = Some(read);
             }
         }
         holders
@@ -356,6 +365,32 @@ impl<'h> Object<'h> {
     fn may_be_destroyed(&self, element: &Element<'_>, faults: &[Fault<'_>]) -> bool {
         let missed = element.last_absent.map_or(0, |read| self.reads[read].ret);
         element.acknowledged.is_none() && faults.iter().any(|fault| fault.destroys_data(element.call, missed))
+    }
+
+    /// Why a read that may lag, and lacks an element, does not prove its loss.
+    fn why_not_lost(
+        &self,
+        element: &Element<'_>,
+        absent: ReadId,
+        quiet: &QuietPeriods<'_>,
+    ) -> Option<String> {
+        let read = self.reads[absent].operation;
+        // Settled final reads prove the loss, whatever followed them.
+        let first_final = self.final_reads.first().map(|&read| self.reads[read].operation.call);
+        if first_final > element.known.map(|known| known.position)
+            && element.last_present < self.final_reads.first().copied()
+        {
+            return None;
+        }
+
+        let why = match quiet.known_fault_during(read) {
+            Some(fault) => format!("the fault at event {fault} was still active"),
+            None if self.unsettled.contains(element.value) => {
+                "another node has it, and they had not settled".to_owned()
+            }
+            None => return None,
+        };
+        Some(format!("the read at event {} lacks {}, but {why}", read.index, quoted(element.value)))
     }
 
     fn fate(&self, element: &Element<'_>) -> ElementOutcome {

@@ -286,8 +286,12 @@ impl Audit<'_, '_> {
     /// Looks for siblings that had been reconciled.
     fn in_the_end(&mut self, places: &[OpId], end: &End) {
         let index = self.index;
-        let conflicts =
-            end.all().into_iter().filter(|&answer| index.dots(answer).is_some_and(|dots| dots.len() > 1));
+        let conflicts = end
+            .answers
+            .iter()
+            .copied()
+            .into_iter()
+            .filter(|&answer| index.dots(answer).is_some_and(|dots| dots.len() > 1));
         let conflicts: Vec<OpId> = conflicts.collect();
         self.counts.ended_with_siblings += u64::from(!conflicts.is_empty());
         if conflicts.is_empty() {

@@ -2,10 +2,12 @@
 
 use serde_json::Value;
 
+use super::responses::Responses;
+use crate::accounting::impossible_values::{ResultTypes, without_impossible_values};
 use crate::dynamodb::add_checks;
-use crate::history::History;
+use crate::history::{Event, History};
 use crate::initial::{Begun, InitialError};
-use crate::model::{InferError, infer_model};
+use crate::model::{InferError, built_in, infer_model};
 use crate::promise::{PromiseError, Terms, checks_on_terms, default_promise};
 use crate::verdict::{Budget, Check};
 
@@ -51,6 +53,9 @@ pub struct Plan {
     /// The checks, the main one first.
     pub checks: Vec<Box<dyn Check>>,
     pub(super) initial: Option<(Value, Begun)>,
+    /// The events without impossible values, if the history has any.
+    pub(super) possible_events: Option<Vec<Event>>,
+    pub(super) responses: Responses,
     pub(super) budget: Budget,
 }
 
@@ -67,11 +72,14 @@ impl Plan {
         };
         let promise = options.promise.as_deref().unwrap_or_else(|| default_promise(model));
         let checks = checks_on_terms(model, promise, &options.terms)?;
+        let plan = Self::of_checks(model, promise, checks, history, options.strict_indexes);
+
+        let events = plan.possible_events.as_deref().unwrap_or(history.events());
         let initial = options
             .initial
             .as_ref()
-            .map(|value| Begun::new(model, value, history.events()).map(|begun| (value.clone(), begun)));
-        let plan = Self::of_checks(model, promise, checks, history, options.strict_indexes);
+            .map(|value| Begun::new(model, value, events).map(|begun| (value.clone(), begun)));
+
         Ok(Self { initial: initial.transpose()?, budget: options.budget, ..plan })
     }
 
@@ -85,7 +93,24 @@ impl Plan {
         strict_indexes: bool,
     ) -> Self {
         add_checks(&mut checks, history, strict_indexes);
-        let (model, promise) = (model.to_owned(), promise.to_owned());
-        Self { model, promise, checks, initial: None, budget: Budget::default() }
+
+        let possible_events = without_impossible_values(model, history);
+        if let Some(model) = built_in(model).filter(|_| possible_events.is_some()) {
+            checks.push(Box::new(ResultTypes(model)));
+        }
+
+        let responses = match possible_events.as_deref().map(History::new) {
+            Some(Ok(possible)) => Responses::of(model, promise, &possible),
+            _ => Responses::of(model, promise, history),
+        };
+        Self {
+            model: model.to_owned(),
+            promise: promise.to_owned(),
+            checks,
+            initial: None,
+            possible_events,
+            responses,
+            budget: Budget::default(),
+        }
     }
 }

@@ -1,14 +1,16 @@
-//! A history in which the main check examined nothing proves nothing.
+//! A history in which the main check examined nothing proves nothing. Neither does one whose final reads failed.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::accounting::impossible_values;
 use crate::model::built_in;
 use crate::promise::checks_for;
 use crate::verdict::Report;
 
 /// Checks that examine responses under every consistency model, and so cannot stand in for its main check.
-const SECONDARY: [&str; 5] = ["provenance", "responses", "pagination", "ttl", "availability"];
+const SECONDARY: [&str; 6] =
+    [impossible_values::CHECK, "provenance", "responses", "pagination", "ttl", "availability"];
 
 /// Why a history proves nothing. It displays as a sentence.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,14 +18,14 @@ const SECONDARY: [&str; 5] = ["provenance", "responses", "pagination", "ttl", "a
 pub struct Vacuity {
     /// The main check.
     pub check: String,
-    /// Why it examined nothing.
+    /// Why it examined nothing, or too little.
     pub reason: String,
     /// The number of eventually consistent reads and replica reads that it ignored.
     pub ignored_reads: u64,
     /// A consistency model that would check those.
     pub promise: Option<&'static str>,
-    /// The operations that a test of the model needs.
-    needs: &'static str,
+    /// The operations that a test of the model needs. None if the reason concerns no single check.
+    needs: Option<&'static str>,
 }
 
 impl Vacuity {
@@ -40,15 +42,21 @@ impl Vacuity {
         let promise =
             Some("eventual").filter(|promise| ignored_reads > 0 && checks_for(model, promise).is_ok());
         let needs = built_in(model).map_or("operations that succeed", |model| model.test_needs);
-        Some(Self { check: main.to_owned(), reason, ignored_reads, promise, needs })
+        Some(Self { check: main.to_owned(), reason, ignored_reads, promise, needs: Some(needs) })
+    }
+
+    pub(super) fn of_history(main_check: &str, reason: String) -> Self {
+        Self { check: main_check.to_owned(), reason, ignored_reads: 0, promise: None, needs: None }
     }
 }
 
 impl fmt::Display for Vacuity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(needs) = self.needs else { return f.write_str(&self.reason) };
+
         write!(f, "the check {} examined nothing: ", self.check)?;
         match self.ignored_reads {
-            0 => write!(f, "{}; a test needs {}", self.reason, self.needs)?,
+            0 => write!(f, "{}; a test needs {needs}", self.reason)?,
             reads => write!(
                 f,
                 "it ignores eventually consistent reads, and no other read succeeded ({reads} ignored)"

@@ -109,7 +109,7 @@ pub fn contradicts(f: &str, invoked: &Value, completed: &Value) -> bool {
         }
         // A log acknowledges an append with `[offset, value]`, and a poll from an offset returns records.
         (_, Value::Array(pair)) if f == "append" && pair.len() == 2 && pair[1] == *invoked => false,
-        (Value::Number(_), Value::Array(_)) if f == "poll" => false,
+        (Value::Number(_), _) if f == "poll" => false,
         _ if is_argument(f) => true,
         // Any list may be the result for any list: it may or may not repeat the request.
         (Value::Array(_), Value::Array(_)) => false,

@@ -50,6 +50,7 @@ pub(crate) struct Observed {
     /// Conditions that succeeded, and that failed.
     held: u64,
     refused: u64,
+    images: u64,
 }
 
 impl Observed {
@@ -61,6 +62,7 @@ impl Observed {
             writes: count(|entry| entry.ret.is_some() && entry.action.wrote().is_some()),
             held: count(|entry| entry.ret.is_some() && matches!(entry.action, Action::Cas { .. })),
             refused: count(|entry| matches!(entry.action, Action::Refused { .. })),
+            images: count(|entry| entry.says(Facet::Images)),
         }
     }
 
@@ -69,6 +71,7 @@ impl Observed {
         self.writes += other.writes;
         self.held += other.held;
         self.refused += other.refused;
+        self.images += other.images;
     }
 }
 
@@ -145,6 +148,7 @@ fn merge_all(objects: &[&dyn CheckedObject], reports: Vec<ObjectReport>) -> Repo
             ("writes_left", left.writes),
             ("conditions_held", observed.held),
             ("conditions_refused", observed.refused),
+            ("images", observed.images),
         ];
         result.stats.extend(counts.map(|(name, count)| (name.to_owned(), Value::from(count))));
     }

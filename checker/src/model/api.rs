@@ -7,7 +7,9 @@ mod sequential;
 
 use serde::de::Error as _;
 
-use super::descriptor::{ANY, Access, Descriptor, Function, Initial, READS_AND_WRITES, Staleness, one};
+use super::descriptor::{
+    ANY, Access, Descriptor, FinalState, Function, Initial, READS_AND_WRITES, Staleness, one,
+};
 use crate::api::{OPERATIONS, Outcome, Recorded};
 use crate::history::{Event, EventType, Operation};
 use crate::linearizability::modelled::VocabularyError;
@@ -43,6 +45,8 @@ pub(super) const SEQUENTIAL: Descriptor = Descriptor {
     replicated: None,
     provenance: None,
     staleness: Staleness::Unchecked,
+    final_state: FinalState::Reads(&FINAL_READS),
+    impossible_result: |_, _| None,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };

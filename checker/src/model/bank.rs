@@ -3,7 +3,8 @@
 use serde_json::{Map, Value};
 
 use super::descriptor::{
-    ANY, Access, Descriptor, Function, Initial, READS_AND_WRITES, Shape, Staleness, one, replica_read,
+    ANY, Access, Descriptor, FinalState, Function, Initial, READS_AND_WRITES, Shape, Staleness, one,
+    replica_read,
 };
 use crate::history::{Event, EventType, History, Process, key_name};
 use crate::invariants::bank::{Balances, Bank, Transfer, malformed};
@@ -37,6 +38,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: Some(ObjectKind::Bank),
     staleness: Staleness::Checked,
+    final_state: FinalState::Reads(&["read"]),
+    impossible_result: Descriptor::misshapen_result,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };

@@ -1,6 +1,8 @@
 //! The model `cart`: a set in one item, whose siblings are merged on read. It is only ever eventually consistent.
 
-use super::descriptor::{Descriptor, Initial, READS_AND_WRITES, Replicated, Staleness, for_each_element};
+use super::descriptor::{
+    Descriptor, FinalState, Initial, READS_AND_WRITES, Replicated, Staleness, for_each_element,
+};
 use super::set;
 use crate::provenance::ObjectKind;
 
@@ -19,6 +21,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: Some(Replicated::Cart),
     provenance: Some(ObjectKind::Elements),
     staleness: Staleness::Checked,
+    final_state: FinalState::Reads(&["read"]),
+    impossible_result: Descriptor::misshapen_result,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };

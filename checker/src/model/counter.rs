@@ -20,7 +20,8 @@ mod witness;
 use serde_json::Value;
 
 use super::descriptor::{
-    ANY, Access, Descriptor, Function, Initial, READS_AND_WRITES, Shape, Staleness, one, replica_read,
+    ANY, Access, Descriptor, FinalState, Function, Initial, READS_AND_WRITES, Shape, Staleness, one,
+    replica_read,
 };
 use crate::anomaly::NONLINEARIZABLE;
 use crate::history::{Event, Moment, Operation, Outcome};
@@ -62,6 +63,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: Some(ObjectKind::Counter),
     staleness: Staleness::Checked,
+    final_state: FinalState::Reads(&["read"]),
+    impossible_result: Descriptor::misshapen_result,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };

@@ -36,6 +36,9 @@ pub(crate) struct Descriptor {
     /// The rules of the check `provenance`. None if its own checks trace every value to a write.
     pub(crate) provenance: Option<ObjectKind>,
     pub(crate) staleness: Staleness,
+    pub(crate) final_state: FinalState<'static>,
+    /// What a successful operation must return, if it returned something that the model's checks cannot represent.
+    pub(crate) impossible_result: fn(&Descriptor, &Operation<'_>) -> Option<&'static str>,
     /// Why a history cannot violate linearizability although its responses were examined.
     pub(crate) why_vacuous: fn(&History<'_>) -> Option<&'static str>,
     /// Completes the sentence "a test needs …".
@@ -45,6 +48,12 @@ pub(crate) struct Descriptor {
 impl Descriptor {
     pub(crate) fn function(&self, name: &str) -> Option<&'static Function> {
         self.functions.iter().find(|function| function.name == name)
+    }
+
+    /// The usual `impossible_result`: the result does not have its function's shape.
+    pub(super) fn misshapen_result(&self, operation: &Operation<'_>) -> Option<&'static str> {
+        let shape = &self.function(operation.f())?.result;
+        (!(shape.fits)(operation, operation.result()?)).then_some(shape.expected)
     }
 }
 
@@ -116,6 +125,21 @@ pub(crate) enum Replicated {
     Set,
     /// One item with all elements, whose siblings are merged.
     Cart,
+}
+
+/// How a test reads the state in which an object ends.
+#[derive(Clone, Copy)]
+pub(crate) enum FinalState<'f> {
+    /// Each of these functions returns all of it.
+    Reads(&'f [&'f str]),
+    /// The read steps of transactions return it.
+    Transactions,
+    /// It takes several requests, which are combined. `reaches_end` tells whether these have read all of it.
+    Sweep { reads: &'f [&'f str], reaches_end: fn(&[Operation<'_>]) -> bool },
+    /// A poll returns the changes of all objects.
+    Stream,
+    /// No function is known to return it. The requests that the test marks as final probe it.
+    MarkedRequests,
 }
 
 /// What `--max-staleness` means for a model.

@@ -1,7 +1,7 @@
 //! The model `global-table`: items in several regions.
 
 use super::descriptor::{
-    ANY, Access, Descriptor, Function, Initial, READS_AND_WRITES, Shape, Staleness, one,
+    ANY, Access, Descriptor, FinalState, Function, Initial, READS_AND_WRITES, Shape, Staleness, one,
 };
 use crate::dynamodb::global_table::{FINAL_READ, GlobalTable, NAME, is_well_formed};
 use crate::history::REPLICA_READ;
@@ -28,6 +28,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: None,
     staleness: Staleness::Undefined("--max-lag bounds replication"),
+    final_state: FinalState::Reads(&["read", FINAL_READ]),
+    impossible_result: |_, _| None,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };

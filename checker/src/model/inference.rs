@@ -71,7 +71,7 @@ pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
         let mut sums = events.iter().filter(is_read).map(|event| &*event.value);
         let mut added = BTreeSet::new();
         let mut numbers = calls().filter(|event| event.value.is_number());
-        match sums.find(|value| !value.is_null()) {
+        match sums.find(|value| value.is_number() || value.is_array()) {
             Some(Value::Number(_)) => fitting.retain(|&name| name == "counter"),
             Some(Value::Array(_)) => fitting.retain(|&name| name == "set"),
             _ if numbers.any(|event| !added.insert((&event.key, event.value.to_string()))) => {

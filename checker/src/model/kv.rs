@@ -18,7 +18,8 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::descriptor::{
-    ANY, Access, Descriptor, Function, Initial, READS_AND_WRITES, Shape, Staleness, one, replica_read,
+    ANY, Access, Descriptor, FinalState, Function, Initial, READS_AND_WRITES, Shape, Staleness, one,
+    replica_read,
 };
 use crate::history::{Operation, Outcome};
 use crate::linearizability::general::Job;
@@ -53,6 +54,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: Some(ObjectKind::Text),
     staleness: Staleness::Checked,
+    final_state: FinalState::Reads(&["get"]),
+    impossible_result: Descriptor::misshapen_result,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };

@@ -24,7 +24,7 @@ use std::ops::RangeInclusive;
 
 use serde_json::Value;
 
-use super::descriptor::{ANY, Access, Descriptor, Function, Initial, Shape, Staleness, one};
+use super::descriptor::{ANY, Access, Descriptor, FinalState, Function, Initial, Shape, Staleness, one};
 use super::fencing_token::{Fenced, token};
 use crate::anomaly::STALE_FENCING_TOKEN;
 use crate::anomaly::dynamodb::LOCK_HELD_TWICE;
@@ -64,6 +64,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: None,
     staleness: Staleness::Undefined("a lock has no reads"),
+    final_state: FinalState::MarkedRequests,
+    impossible_result: Descriptor::misshapen_result,
     why_vacuous: |_| None,
     test_needs: "clients that compete for a lock",
 };

@@ -2,14 +2,17 @@
 //!
 //! Responses state the order, so nothing is searched: the check takes O(n log n) for n records in all responses.
 
+mod final_polls;
 mod misses;
 mod records;
 mod rules;
 
-use super::descriptor::{Access, Descriptor, Function, Initial, Shape, Staleness, one};
-use crate::history::{History, POLL};
+use super::descriptor::{Access, Descriptor, FinalState, Function, Initial, Shape, Staleness, one};
+use crate::convergence::final_reads::{QuietPeriods, SETTLE};
+use crate::history::{History, Operation, POLL};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
+use final_polls::{FinalPolls, is_read_to_end};
 use records::{APPEND, Log, acknowledged_offset, record};
 
 const NAME: &str = "log";
@@ -50,9 +53,15 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: None,
     staleness: Staleness::Undefined("only the final polls of a log must be up to date"),
+    final_state: FinalState::Sweep { reads: &[POLL], reaches_end },
+    impossible_result: Descriptor::misshapen_result,
     why_vacuous: |_| None,
     test_needs: "appends, and polls that return records",
 };
+
+fn reaches_end(polls: &[Operation<'_>]) -> bool {
+    Log::new(None, polls).is_ok_and(|log| is_read_to_end(&log))
+}
 
 struct AppendOnly;
 
@@ -66,7 +75,7 @@ impl Check for AppendOnly {
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
         let mut findings = Findings::new();
         let (mut logs, mut records, mut polled, mut unpolled, mut unfinished) = (0, 0, 0, 0, 0);
-        let mut short = 0;
+        let quiet = QuietPeriods::new(history.events(), SETTLE);
         for (key, operations) in history.by_key() {
             let log = match Log::new(key, &operations) {
                 Ok(log) => log,
@@ -75,33 +84,22 @@ impl Check for AppendOnly {
                     continue;
                 }
             };
-            rules::check(&log, &mut findings);
+            let finals = FinalPolls::new(&log, &operations, &quiet);
+            rules::check(&log, &finals, &quiet, &mut findings);
+            if let Some(fault) = finals.fault {
+                findings
+                    .undecided(format!("the fault at event {fault} was still active during the final polls"));
+            }
+
             logs += 1;
-            short += usize::from(misses::has_short_replica(&log));
             records += log.records.len();
             polled += log.polls.iter().map(|poll| poll.records.len()).sum::<usize>();
             unpolled += log.values.iter().filter(|value| value.is_unpolled()).count();
-            if log.values.iter().any(|value| value.last_seen.is_some()) && !misses::is_read_to_end(&log) {
+            if log.values.iter().any(|value| value.last_seen.is_some()) && !is_read_to_end(&log) {
                 unfinished += 1;
-                if let Some(last) = operations.iter().rfind(|op| op.f() == POLL && op.is_marked_final()) {
-                    findings.undecided(format!(
-                        "event {}: the final polls did not read this log from offset 0 to its end",
-                        last.index
-                    ));
-                }
             }
         }
-        if unfinished > 0 {
-            findings.blind_spot(&format!(
-                "logs that no final polls read to their end may have lost their last records: {unfinished}"
-            ));
-        }
-        if short > 0 {
-            findings.blind_spot(&format!(
-                "logs of which a node still lacked acknowledged records in its last final poll, so that it lags or \
-                 has lost them: {short}"
-            ));
-        }
+
         findings.stat("logs", logs);
         findings.stat("logs_unfinished", unfinished);
         findings.stat("records", records);

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use serde_json::{Value, json};
 
 use super::descriptor::{
-    Calls, Descriptor, Initial, Mention, READS_AND_WRITES, Staleness, TXN, initial_value, one,
+    Calls, Descriptor, FinalState, Initial, Mention, READS_AND_WRITES, Staleness, TXN, initial_value, one,
 };
 use crate::history::{Event, Operation, Outcome, TRANSACTION, key_name};
 use crate::linearizability::general::{Answer, Job, Limits};
@@ -43,6 +43,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: Some(ObjectKind::Registers),
     staleness: Staleness::Checked,
+    final_state: FinalState::Transactions,
+    impossible_result: |_, _| None,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };

@@ -13,7 +13,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::descriptor::{ANY, Access, Descriptor, Function, Initial, Shape, Staleness, one, replica_read};
+use super::descriptor::{
+    ANY, Access, Descriptor, FinalState, Function, Initial, Shape, Staleness, one, replica_read,
+};
 use super::fencing_token::{self, Fenced};
 use crate::anomaly::NONLINEARIZABLE;
 use crate::history::payload::LEASE_MS;
@@ -50,6 +52,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: Some(ObjectKind::Lock),
     staleness: Staleness::Checked,
+    final_state: FinalState::MarkedRequests,
+    impossible_result: |_, _| None,
     why_vacuous: |history| {
         (!has_second_acquire(history)).then_some("no lock had two acquires that got a response")
     },

@@ -45,7 +45,8 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use super::descriptor::{
-    ANY, Access, Descriptor, ELEMENTS, Function, Initial, Staleness, for_each_element, one, replica_read,
+    ANY, Access, Descriptor, ELEMENTS, FinalState, Function, Initial, Shape, Staleness, for_each_element,
+    one, replica_read,
 };
 use crate::history::{Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, END, Job, Limits};
@@ -56,10 +57,19 @@ pub use crate::specification::queue::{Queue, QueueOp};
 use crate::specification::register::Symbol;
 use crate::specification::unordered_queue::UnorderedQueueOp;
 
+const DRAINED: Shape = Shape {
+    expected: "a list of the dequeued elements",
+    fits: |_, value| value.is_null() || value.as_array().is_some_and(|all| !all.contains(&Value::Null)),
+};
+
+/// Drains are combined, never compared: each takes what the others left.
+pub(super) const FINAL_STATE: FinalState<'static> =
+    FinalState::Sweep { reads: &["dequeue", "drain"], reaches_end: |reads| reads.iter().any(finds_empty) };
+
 pub(super) const FUNCTIONS: &[Function] = &[
     Function { name: "enqueue", access: Access::BlindWrite, argument: ANY, result: ANY },
     Function { name: "dequeue", access: Access::Removal, argument: ANY, result: ANY },
-    Function { name: "drain", access: Access::Removal, argument: ANY, result: ELEMENTS },
+    Function { name: "drain", access: Access::Removal, argument: ANY, result: DRAINED },
     replica_read(ELEMENTS),
 ];
 
@@ -78,6 +88,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: Some(ObjectKind::Queue),
     staleness: Staleness::Checked,
+    final_state: FINAL_STATE,
+    impossible_result: Descriptor::misshapen_result,
     why_vacuous: |_| None,
     test_needs: "enqueues, and dequeues that succeed",
 };
@@ -152,6 +164,11 @@ impl Vocabulary for Queue {
             }
         }
     }
+}
+
+fn finds_empty(read: &Operation<'_>) -> bool {
+    let is_last = read.f() == "drain" || (read.f() == "dequeue" && read.result() == Some(&Value::Null));
+    is_last && read.outcome() == Outcome::Ok
 }
 
 /// The same jobs on an unordered queue.

@@ -5,8 +5,8 @@
 use serde_json::Value;
 
 use super::descriptor::{
-    ANY, Access, Descriptor, Function, Initial, Mention, READ, READS_AND_WRITES, Replicated, Shape,
-    Staleness, one, replica_read,
+    ANY, Access, Descriptor, FinalState, Function, Initial, Mention, READ, READS_AND_WRITES, Replicated,
+    Shape, Staleness, one, replica_read,
 };
 use crate::dynamodb::indexes::is_well_formed;
 use crate::history::{Event, INDEX_READ, INDEX_STATUS};
@@ -48,6 +48,8 @@ pub(super) const REGISTER: Descriptor = Descriptor {
     replicated: Some(Replicated::Register),
     provenance: Some(ObjectKind::Register),
     staleness: Staleness::Checked,
+    final_state: FinalState::Reads(&["read"]),
+    impossible_result: |_, _| None,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };
@@ -69,6 +71,8 @@ pub(super) const CAS_REGISTER: Descriptor = Descriptor {
     replicated: Some(Replicated::Register),
     provenance: Some(ObjectKind::Register),
     staleness: Staleness::Checked,
+    final_state: FinalState::Reads(&["read"]),
+    impossible_result: |_, _| None,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };

@@ -1,7 +1,8 @@
 //! The model `restore`: items, their backups, and restored copies of their table.
 
 use super::descriptor::{
-    ANY, Access, Descriptor, Function, Initial, READ, READS_AND_WRITES, Shape, Staleness, one, replica_read,
+    ANY, Access, Descriptor, FinalState, Function, Initial, READ, READS_AND_WRITES, Shape, Staleness, one,
+    replica_read,
 };
 use crate::dynamodb::restore::{
     BACKUP, NAME, RESTORE, RESTORE_STEP, Request, Restores, changes, is_contents,
@@ -42,6 +43,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: None,
     staleness: Staleness::Undefined("--restore-tolerance bounds a restore"),
+    final_state: FinalState::MarkedRequests,
+    impossible_result: |_, _| None,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };

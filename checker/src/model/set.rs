@@ -35,8 +35,8 @@ use precedence::Precedence;
 use serde_json::Value;
 
 use super::descriptor::{
-    ANY, Access, Descriptor, ELEMENTS, Function, Initial, READS_AND_WRITES, Replicated, Staleness,
-    for_each_element, one, replica_read,
+    ANY, Access, Descriptor, ELEMENTS, FinalState, Function, Initial, READS_AND_WRITES, Replicated,
+    Staleness, for_each_element, one, replica_read,
 };
 use crate::history::{Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, END, Job, Limits};
@@ -69,6 +69,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: Some(Replicated::Set),
     provenance: Some(ObjectKind::Elements),
     staleness: Staleness::Undefined("the set-full check reports how long each element was missing"),
+    final_state: FinalState::Reads(&["read"]),
+    impossible_result: Descriptor::misshapen_result,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };

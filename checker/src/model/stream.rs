@@ -3,7 +3,8 @@
 use serde::Deserialize;
 
 use super::descriptor::{
-    ANY, Access, Descriptor, Function, Initial, READS_AND_WRITES, Shape, Staleness, one, replica_read,
+    ANY, Access, Descriptor, FinalState, Function, Initial, READS_AND_WRITES, Shape, Staleness, one,
+    replica_read,
 };
 use crate::dynamodb::stream::{Change, Stream, StreamRecord};
 use crate::history::POLL;
@@ -36,6 +37,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: None,
     staleness: Staleness::Unchecked,
+    final_state: FinalState::Stream,
+    impossible_result: |_, _| None,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };

@@ -1,6 +1,7 @@
 //! The models `list-append` and `rw-register`: Elle's transactions over many objects.
 
-use super::descriptor::{Descriptor, Initial, READS_AND_WRITES, Staleness, TXN, one};
+use super::descriptor::{Descriptor, FinalState, Initial, READS_AND_WRITES, Staleness, TXN, one};
+use crate::history::{Operation, Packed, elements};
 use crate::transactions::{self, Isolation, LEVELS, Objects};
 use crate::verdict::Check;
 
@@ -18,6 +19,8 @@ pub(super) const LIST_APPEND: Descriptor = Descriptor {
     replicated: None,
     provenance: None,
     staleness: Staleness::Unchecked,
+    final_state: FinalState::Transactions,
+    impossible_result: |_, transaction| reads_no_list(transaction).then_some("a list in each read step"),
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };
@@ -36,6 +39,8 @@ pub(super) const RW_REGISTER: Descriptor = Descriptor {
     replicated: None,
     provenance: None,
     staleness: Staleness::Unchecked,
+    final_state: FinalState::Transactions,
+    impossible_result: |_, _| None,
     why_vacuous: |_| None,
     test_needs: READS_AND_WRITES,
 };
@@ -54,4 +59,19 @@ const ISOLATION: &[&str] = &{
 /// The level is one of [`ISOLATION`].
 fn isolation(objects: Objects, level: &str) -> Vec<Box<dyn Check>> {
     transactions::find(level).map_or_else(Vec::new, |level| one(Isolation::new(objects, level)))
+}
+
+/// Whether a read step returned neither a list, nor null, nor the abbreviation of a list.
+fn reads_no_list(transaction: &Operation<'_>) -> bool {
+    let Some(completion) = transaction.completion else { return false };
+    if let Some(mut steps) = completion.value.steps() {
+        return steps.any(|step| {
+            matches!(step.act, "r" | "read")
+                && matches!(step.value, Packed::Scalar(_))
+                && !step.value.is_null()
+        });
+    }
+
+    let reads = elements(&completion.value).iter().filter(|step| step[0] == "r" || step[0] == "read");
+    reads.map(|step| &step[2]).any(|list| !list.is_null() && !list.is_array() && list.get("length").is_none())
 }

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use super::descriptor::{ANY, Access, Descriptor, Function, Initial, Shape, Staleness, one};
+use super::descriptor::{ANY, Access, Descriptor, FinalState, Function, Initial, Shape, Staleness, one};
 use crate::anomaly::DUPLICATE_ID;
 use crate::finding::Finding;
 use crate::finding::facts::grant::GrantFacts;
@@ -29,6 +29,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: None,
     staleness: Staleness::Undefined("a source of ids has no reads"),
+    final_state: FinalState::MarkedRequests,
+    impossible_result: Descriptor::misshapen_result,
     why_vacuous: |_| None,
     test_needs: "two calls of `generate` that succeed",
 };

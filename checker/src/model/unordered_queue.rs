@@ -49,6 +49,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: Some(ObjectKind::Queue),
     staleness: Staleness::Checked,
+    final_state: queue::FINAL_STATE,
+    impossible_result: Descriptor::misshapen_result,
     why_vacuous: |_| None,
     test_needs: "enqueues, and dequeues that succeed",
 };

@@ -12,14 +12,7 @@ use crate::eventual::reading::{Clock, Dot, NEVER, Op, Out, Stamp, covers};
 pub(crate) struct End<'o> {
     /// The final reads whose nodes were not read again.
     pub(crate) answers: Vec<&'o Op>,
-    pub(crate) all: Vec<&'o Op>,
     pub(crate) since: usize,
-}
-
-impl<'o> End<'o> {
-    pub(crate) fn with(&self, answers: Vec<&'o Op>) -> Self {
-        Self { all: answers.clone(), answers, since: self.since }
-    }
 }
 
 pub(crate) enum Ending<'o> {
@@ -37,24 +30,28 @@ pub(crate) fn ending<'o>(
     settle_ns: u64,
 ) -> Ending<'o> {
     let writes = ops.iter().filter(|op| (op.is_write() || op.is_delete()) && op.out != Out::Fail);
-    let Some(written) = writes.map(|op| op.end_ns).max() else { return Ending::Unwritten };
+    let Some(written) = writes.clone().map(|op| op.end_ns).max() else { return Ending::Unwritten };
     let replica_reads: Vec<&Op> = ops.iter().filter(|op| op.f == "replica-read").collect();
-    let mut answers = Vec::new();
-    if replica_reads.is_empty() {
-        let healed = faults.iter().filter_map(|(_, healed)| healed.map(|(_, time)| time)).max().unwrap_or(0);
-        let late = |op: &&Op| op.is_read() && op.is_ok() && op.call_ns >= written.max(healed) + settle_ns;
-        let later =
-            |op: &'o Op| ops.iter().filter(move |next| next.is_read() && next.is_ok() && next.call > op.call);
-        let is_last = |op: &&'o Op| {
-            later(op).all(|next| next.client != op.client)
-                || (!op.node.is_empty() && later(op).all(|next| next.node != op.node))
-        };
-        answers = if ops.iter().any(|op| op.is_marked && op.is_ok()) {
-            ops.iter().filter(|op| op.is_marked && op.is_ok()).collect()
-        } else {
-            ops.iter().filter(late).filter(is_last).collect()
-        };
-    } else {
+    let healed = faults.iter().filter_map(|(_, healed)| healed.map(|(_, time)| time)).max().unwrap_or(0);
+    let is_written_between = |from: usize, to: usize| writes.clone().any(|op| from < op.call && op.call < to);
+
+    let marked = || ops.iter().filter(|op| op.is_marked && op.shows());
+    let rounds: [Vec<&Op>; 3] = [
+        marked().filter(|op| !is_written_between(op.call, NEVER)).collect(),
+        ops.iter().filter(|op| op.shows() && op.call_ns >= written.max(healed) + settle_ns).collect(),
+        marked().filter(|op| marked().all(|next| !is_written_between(op.call, next.call))).collect(),
+    ];
+    let settled = rounds.into_iter().find(|reads| !reads.is_empty()).unwrap_or_default();
+    let is_read_again = |op: &Op| {
+        settled.iter().any(|next| {
+            next.call > op.end && next.node == op.node && (!op.node.is_empty() || next.client == op.client)
+        })
+    };
+    let mut answers: Vec<&Op> = settled.iter().copied().filter(|op| !is_read_again(op)).collect();
+
+    let has_last_round = answers.first().is_some_and(|op| !is_written_between(op.call, NEVER));
+    if replica_reads.last().is_some_and(|op| !has_last_round || !is_written_between(op.call, NEVER)) {
+        answers.clear();
         let nodes: BTreeSet<&str> = replica_reads.iter().map(|op| op.node.as_str()).collect();
         let of = |node: &str| replica_reads.iter().filter(|op| op.node == node).copied().collect::<Vec<_>>();
         for node in &nodes {
@@ -76,25 +73,15 @@ pub(crate) fn ending<'o>(
             answers.push(last);
         }
         answers.sort_by_key(|op| op.call);
+        if answers.windows(2).any(|pair| is_written_between(pair[0].call, pair[1].call)) {
+            return Ending::Blind;
+        }
     }
     let Some(since) = answers.iter().map(|op| op.call).min() else { return Ending::Unread };
     let in_force = |(begun, healed): &(usize, Option<(usize, u64)>)| {
-        *begun < since && healed.is_none_or(|(position, _)| position > since)
+        answers.iter().any(|op| *begun < op.call && healed.is_none_or(|(position, _)| position > op.call))
     };
-    let all = answers.clone();
-    answers
-        .retain(|op| op.node.is_empty() || all.iter().all(|next| next.node != op.node || next.call < op.end));
-    if faults.iter().any(in_force) { Ending::Blind } else { Ending::Seen(End { answers, all, since }) }
-}
-
-/// Whether the final reads differ only in that earlier ones still had what is lost.
-pub(crate) fn is_rollback(ops: &[Op], end: &End<'_>, rules: Rules) -> bool {
-    let differs = |op: &&Op| end.answers.iter().any(|last| !agree(op, last));
-    let earlier = end.with(end.all.iter().copied().filter(differs).collect());
-    !earlier.answers.is_empty()
-        && [end, &earlier].iter().all(|end| diverged(ops, end, rules.lww) == Some(false))
-        && lost_writes(ops, end, rules) > 0
-        && lost_writes(ops, &earlier, rules) == 0
+    if faults.iter().any(in_force) { Ending::Blind } else { Ending::Seen(End { answers, since }) }
 }
 
 fn same_value(one: &Value, other: &Value) -> bool {

@@ -84,7 +84,7 @@ fn unresolved(ops: &[Op], end: &End<'_>) -> usize {
         .iter()
         .filter(|op| (op.is_write() || op.is_delete()) && op.is_ok() && op.end < end.since)
         .collect();
-    let conflicts = end.all.iter().filter(|answer| shown(answer).len() > 1);
+    let conflicts = end.answers.iter().filter(|answer| shown(answer).len() > 1);
     let dots: BTreeSet<&Dot> = conflicts.flat_map(|answer| shown(answer)).collect();
     let first = |dot| writes.iter().find(|write| reconciled(dot, write)).map(|write| write.call);
     dots.into_iter().filter_map(first).collect::<BTreeSet<_>>().len()

@@ -46,10 +46,24 @@ impl Timed {
 /// gives: the model does not order them, so they are not in `log`.
 fn explains(log: &BTreeMap<u64, u64>, only_acknowledged: &[u64], calls: &[Timed]) -> bool {
     let seen_before = |value, time| calls.iter().any(|call| call.shows(value) && call.end < time);
-    // A final poll may lag behind a record that a final poll, or any later response, shows.
+    // Only the last round of final polls counts, and each poll is the only one of its process.
+    let is_current = |poll: &Timed| {
+        let mut appends = calls
+            .iter()
+            .filter(|call| matches!(call.call, Call::Append { outcome, .. } if outcome != Outcome::Fail));
+        poll.is_final()
+            && !appends.any(|append| {
+                poll.start < append.start
+                    && calls.iter().any(|next| next.is_final() && append.start < next.start)
+            })
+    };
+    let finals = || calls.iter().filter(|call| is_current(call));
+    // Final polls must agree on a record that was known before all of them. One that none has must show later.
     let is_overdue = |value, poll: &Timed| {
-        seen_before(value, poll.start)
-            && !calls.iter().any(|call| call.shows(value) && (call.is_final() || call.end > poll.start))
+        if finals().any(|call| call.shows(value)) {
+            return finals().all(|call| seen_before(value, call.start));
+        }
+        seen_before(value, poll.start) && !calls.iter().any(|call| call.shows(value) && call.end > poll.start)
     };
     let was_read = |offset: u64| {
         calls.iter().any(|call| match &call.call {
@@ -68,7 +82,7 @@ fn explains(log: &BTreeMap<u64, u64>, only_acknowledged: &[u64], calls: &[Timed]
                     && log.range(at..).all(|(_, &later)| !seen_before(later, timed.start))
             }
         },
-        Call::Poll { from, records, is_final } => {
+        Call::Poll { from, records, .. } => {
             let Some(from) = from.or(records.first().map(|first| first.0)) else { return true };
             let rest: Vec<_> = log.range(from..).map(|(&offset, &value)| (offset, value)).collect();
             let hides = || {
@@ -76,7 +90,7 @@ fn explains(log: &BTreeMap<u64, u64>, only_acknowledged: &[u64], calls: &[Timed]
                     || ((0..from).all(was_read)
                         && only_acknowledged.iter().any(|&value| is_overdue(value, timed)))
             };
-            rest.starts_with(records) && !(*is_final && records.is_empty() && hides())
+            rest.starts_with(records) && !(is_current(timed) && records.is_empty() && hides())
         }
     })
 }
@@ -228,5 +242,5 @@ fn the_check_agrees_with_the_oracle() {
         names.extend(evaluation.findings().map(|finding| finding.name().to_owned()));
     }
     assert!(invalid > histories / 4 && invalid < histories * 3 / 4, "{invalid} of {histories} are invalid");
-    assert_eq!(names.len(), 9, "{names:?}");
+    assert_eq!(names.len(), 10, "{names:?}");
 }

@@ -15,7 +15,7 @@ use clap::Args;
 use growler_checker::finding::Note;
 use growler_checker::history::{Event, History, Operation, has_only_completions, with_invocations};
 use growler_checker::initial::held_at_first;
-use growler_checker::internal::Plan;
+use growler_checker::internal::{Plan, without_impossible_values};
 use growler_checker::linearizability::HistoryError;
 use growler_checker::model::InferError;
 use growler_checker::transactions::Isolation;
@@ -117,6 +117,8 @@ pub(crate) struct CheckCommand {
 /// A history that was read, and what to check it with.
 struct Prepared {
     checks: Checks,
+    /// The history without impossible values. What is malformed in it is a mistake in the file.
+    well_typed: &'static History<'static>,
     /// The requested consistency model, if the history has no invocations.
     untimed_promise: Option<String>,
     input: VerdictInput,
@@ -242,17 +244,21 @@ impl CheckCommand {
         {
             input.evaluation.remarks.push(Note::remark(dynamodb::NOT_APPLICABLE));
         }
-        // What a recorded run's server returned is a finding, not a mistake in the file.
+        // What the system returned is a finding, not a mistake in the file.
+        let well_typed = match without_impossible_values(&model, history) {
+            Some(events) => self.whole(events, &model)?,
+            None => history,
+        };
         if is_built_in && (test.is_none() || self.model.is_some()) {
             self.at_line(
                 &model,
-                growler_checker::accounting::understand(&model, history).map_err(Into::into),
+                growler_checker::accounting::understand(&model, well_typed).map_err(Into::into),
             )?;
         }
         let assessment = objectives::assess(&self.slo, history, run).usage()?;
         let untimed_promise = is_untimed.then(|| promise.to_owned());
         let checks = Checks { plan, history, file: self.history.clone(), memory: None };
-        Ok(Prepared { checks, untimed_promise, input, assessment })
+        Ok(Prepared { checks, well_typed, untimed_promise, input, assessment })
     }
 
     /// Whether the options leave it open that the history is of a set.
@@ -335,7 +341,7 @@ impl CheckCommand {
     /// Runs the checks, and adds what they found to the verdict's input.
     fn check(
         &self,
-        Prepared { checks, untimed_promise, input, .. }: Prepared,
+        Prepared { checks, well_typed, untimed_promise, input, .. }: Prepared,
         is_run: bool,
         memory: &'static MemoryLimit,
     ) -> Result<VerdictInput, CommandError> {
@@ -345,7 +351,7 @@ impl CheckCommand {
         // A malformed history makes a check unknown. In a file, that is a usage error.
         if evaluation.reports.values().any(|report| report.valid == Validity::Unknown)
             && growler_checker::model::find(model).is_some()
-            && let Ok(valid) = memory.run(move || growler_checker::validate(model, history))
+            && let Ok(valid) = memory.run(move || growler_checker::validate(model, well_typed))
         {
             self.at_line(model, valid)?;
         }

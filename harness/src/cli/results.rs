@@ -1,8 +1,9 @@
 //! A verdict on the terminal: its findings, its other reasons, and the result of each check.
 
 use growler_checker::finding::Finding;
+use growler_checker::internal::CheckStatus;
 use growler_checker::sensitivity::is_judged;
-use growler_checker::verdict::{CheckResult, Validity};
+use growler_checker::verdict::CheckResult;
 use growler_results::objective::{self, Status};
 use growler_results::performance::headlines;
 use growler_results::verdict::{PLACES_MIN, Results, Verdict, by_kind, failure_lines, on_keys, within};
@@ -85,13 +86,11 @@ fn describe(results: &Results, finding: &Finding) -> Vec<String> {
 }
 
 fn outcome(results: &Results, check: &CheckResult) -> String {
-    if let Some(why) = check.unchecked() {
-        return format!("not checked ({why})");
-    }
-    let word = match check.valid {
-        Validity::Valid => "valid",
-        Validity::Invalid => "INVALID",
-        Validity::Unknown => "unknown",
+    let word = match CheckStatus::of(check) {
+        CheckStatus::Passed => "valid",
+        CheckStatus::Failed => "INVALID",
+        CheckStatus::Undecided => "unknown",
+        CheckStatus::NotExamined(why) => return format!("not checked ({why})"),
     };
     let is_known =
         !check.anomalies.is_empty() && check.anomalies.iter().all(|a| results.allowed.contains(&a.kind));

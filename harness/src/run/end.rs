@@ -59,6 +59,7 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
         expectations: run.test.expectations(),
         run: Some(end(&mut run, history, &evaluation)),
         run_notes: take_notes(&mut run),
+        inconclusive: Vec::new(),
         evaluation,
     };
     if model_failure(&run).is_some() {

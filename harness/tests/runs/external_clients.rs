@@ -131,7 +131,6 @@ fn a_misbehaving_client_is_restarted_and_reported_without_its_secrets() {
         ("silence", "client-timeout", "did not respond within 2s"),
         ("garbage", "client-garbage", "not a JSON object"),
         ("wrong-id", "client-garbage", "expected the id"),
-        ("wrong-type", "client-garbage", "must be an integer or null"),
         ("endless", "client-garbage", "more than 1 MiB"),
         ("flood", "client-garbage", "not a JSON object"),
     ] {
@@ -163,6 +162,20 @@ fn a_misbehaving_client_is_restarted_and_reported_without_its_secrets() {
         let stored = client.replace("swordfish", "REDACTED");
         assert_eq!(json(&directory.join("test.json"))["options"]["client"], stored);
         assert!(std::fs::read_to_string(directory.join("summary.md")).unwrap().contains(&stored));
+    }
+}
+
+#[test]
+fn one_successful_response_without_a_possible_value_prevents_a_pass() {
+    for (habit, workload, expected, why) in [
+        ("wrong-type", "register", 1, "phantom-value"),
+        ("wrong-type", "counter", 1, "phantom-value"),
+        ("no-value", "register", 2, "without a usable result"),
+    ] {
+        let place = Place::new();
+        let options = format!("--workload {workload} --timeout 60s --time 1s --concurrency 1 --min-ok 5");
+        let (code, said) = place.test(&place.client(habit), &options);
+        assert!(code == expected && said.contains(why), "{habit} in {workload}: {code}: {said}");
     }
 }
 

@@ -62,6 +62,7 @@ def misbehave(request):
     if habit == "flood":
         sys.stderr.write(("y" * 99 + "\n") * 5000 + "z" * 100000)
     wrong = {"wrong-id": {"id": 0, "type": "ok", "value": 1}, "wrong-type": {"id": request["id"], "type": "ok", "value": "1"}}
+    wrong["no-value"] = {"id": request["id"], "type": "ok"}
     print(json.dumps(wrong[habit]) if habit in wrong else "garbage", flush=True)
 
 

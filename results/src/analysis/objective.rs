@@ -144,20 +144,19 @@ impl Assessment {
         let many = self.failed_requests.as_ref().filter(|_| too_many.is_none());
         input.evaluation.remarks.extend(many.map(|failed| Note::remark(failed.to_string())));
         let excused = self.interference.excuse_recoveries(&mut input);
-        let mut results = Results::decide(&input, admits);
-        excused.add_to(&mut results);
-        if let Some(failed) = too_many {
-            results.add(Verdict::Vacuous, failed.to_string());
-        }
-        results.failed_requests.clone_from(&self.failed_requests);
+        input.inconclusive.extend(too_many.map(ToString::to_string));
         if let Some(why) = undecided {
-            results.add(Verdict::Vacuous, format!("the check goodput is undecided: {why}"));
+            input.inconclusive.push(format!("the check goodput is undecided: {why}"));
         }
         for Evaluation { objective, explanation, .. } in
             self.with_status(Status::Undecided).filter(|_| !self.is_window)
         {
-            results.add(Verdict::Vacuous, format!("the objective {objective} is undecided: {explanation}"));
+            input.inconclusive.push(format!("the objective {objective} is undecided: {explanation}"));
         }
+
+        let mut results = Results::decide(&input, admits);
+        excused.add_to(&mut results);
+        results.failed_requests.clone_from(&self.failed_requests);
         results.performance.clone_from(&self.performance);
         results.objectives.clone_from(&self.evaluations);
         results

@@ -158,12 +158,11 @@ fn table(text: &mut String, contents: &Contents<'_>, results: &Results) {
         );
     }
     for (name, check) in results.checks.iter().filter(|(name, _)| *name != CHECK) {
-        let answer = match check.valid {
-            Validity::Valid => check
-                .unchecked()
-                .map_or_else(|| "held".to_owned(), |why| format!("not checked: {}", escaped(why))),
-            Validity::Unknown => "**unknown**".to_owned(),
-            Validity::Invalid => {
+        let answer = match CheckStatus::of(check) {
+            CheckStatus::Passed => "held".to_owned(),
+            CheckStatus::NotExamined(why) => format!("not checked: {}", escaped(why)),
+            CheckStatus::Undecided => "**unknown**".to_owned(),
+            CheckStatus::Failed => {
                 format!("**broken**{}, {}", on_keys(check), counted(total_of(check), "finding"))
             }
         };

@@ -50,8 +50,11 @@ impl RunEnd {
 
     /// The coverage of the final reads, unless the run was interrupted or ended with an error.
     pub(super) fn final_reads(&self) -> Option<&Ending> {
-        let whole = self.interrupted.is_none() && self.usage.is_empty() && self.environment.is_empty();
-        self.coverage.ending.as_ref().filter(|_| whole)
+        self.coverage.ending.as_ref().filter(|_| !self.is_cut_short())
+    }
+
+    pub(super) fn is_cut_short(&self) -> bool {
+        self.interrupted.is_some() || !self.usage.is_empty() || !self.environment.is_empty()
     }
 }
 

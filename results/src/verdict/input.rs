@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use growler_checker::Evaluation;
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
 use growler_checker::finding::{Finding, Note, NoteKind};
-use growler_checker::internal::Report;
 use growler_checker::internal::facts::run::RunFacts;
+use growler_checker::internal::{Report, with_run};
 use growler_checker::verdict::{Anomaly, Validity};
 
 use super::{
@@ -30,12 +30,26 @@ pub struct VerdictInput {
     pub run: Option<RunEnd>,
     /// The run's notes. `RunEnd::notes` holds only their text, and is not read.
     pub run_notes: Vec<Note>,
+    /// Why measurements of the run prove too little, whatever the checks found.
+    pub inconclusive: Vec<String>,
 }
 
 impl VerdictInput {
     /// Adds the result of a check that looks at the run, not at its history.
     pub fn add_check(&mut self, name: &str, report: Report) {
         self.evaluation.reports.insert(name.to_owned(), named(name, report));
+    }
+
+    /// The evaluation of the history together with that of its run.
+    pub(super) fn whole_evaluation(&self) -> Evaluation {
+        let final_reads = self.run.as_ref().map(|run| {
+            let ending = run.coverage.ending.as_ref().filter(|_| run.interrupted.is_none());
+            ending.map(Ending::coverage).unwrap_or_default()
+        });
+
+        let mut evaluation = with_run(self.evaluation.clone(), self.stats.ok, final_reads);
+        evaluation.reports = self.reports();
+        evaluation
     }
 
     /// The checks' reports, with those about recovery and crashes. A run without operations shows no other checks.
@@ -57,27 +71,30 @@ impl VerdictInput {
         // On the bundled store, failed final reads count as a failed recovery too.
         let is_foreign = run.coverage.ending.as_ref().map_or(unwatched.is_some(), |ending| !ending.ours);
         let no_faults = (is_foreign && run.coverage.faults.is_empty()).then_some("no fault was injected");
-        add("recovery", late.chain(silent).collect(), no_faults);
+        let unrecorded = (*run == RunEnd::unrecorded()).then_some("the run has no recorded end");
+        let cut_short =
+            run.is_cut_short().then_some("the run was cut short before the last heal was measured");
+        add("recovery", late.chain(silent).collect(), unrecorded.or(no_faults).or(cut_short));
+
         let crashes = run.crashed.iter().map(crash);
-        add("crashes", crashes.collect(), unwatched.map(|note| note.text.as_str()));
+        add("crashes", crashes.collect(), unwatched.map(|note| note.text.as_str()).or(unrecorded));
         reports
     }
 
     /// The notes, which do not affect the verdict.
     pub(crate) fn notes(&self) -> Vec<Note> {
         let of_run = self.run_notes.iter().filter(|note| note.kind != NoteKind::NodesNotWatched);
-        let mut notes: Vec<Note> = of_run.chain(self.evaluation.notes()).cloned().collect();
+        let evaluation = self.whole_evaluation();
+        let mut notes: Vec<Note> = of_run.chain(evaluation.notes()).cloned().collect();
         let reports = &self.evaluation.reports;
         let mut of_history = reports.iter().filter(|(name, _)| *name != figures::CHECK).peekable();
         let is_idle = of_history.peek().is_some() && of_history.all(|(_, report)| report.unchecked.is_some());
-        if is_idle && self.stats.ok > 0 && self.evaluation.vacuity().is_none() {
+        if is_idle && self.stats.ok > 0 && evaluation.vacuity().is_none() {
             notes.push(Note::new(NoteKind::BlindSpot, "no check had anything to examine"));
         }
         let run = self.run.as_ref();
         let cut = run.and_then(|run| run.coverage.untested_by_cut());
-        let few = run.and_then(RunEnd::final_reads).filter(|ending| !ending.is_open());
-        let remarks = cut.into_iter().chain(few.and_then(Ending::sentence));
-        let remarks = remarks.chain(reports.values().filter_map(violation_notes::facets));
+        let remarks = cut.into_iter().chain(reports.values().filter_map(violation_notes::facets));
         notes.extend(
             remarks.chain(reports.values().filter_map(violation_notes::ignores_conditions)).map(Note::remark),
         );

@@ -1,6 +1,7 @@
 //! The reasons that determine a verdict.
 //!
-//! The rules, in the order in which their reasons are listed:
+//! The checker's [`obstacles`] decide about the checks and the history, as they do for the library. This module words them,
+//! and adds what only a run has. The rules, in the order in which their reasons are listed:
 //!
 //! - An anomaly that is neither allowed nor expected is a violation, including `not-recovered` and `node-crashed`. So is the
 //!   absence of every expected anomaly. An anomaly whose counterexample a verifier rejected is a defect of growler, not a
@@ -9,23 +10,25 @@
 //!   failure of the environment.
 //! - A check that could not decide, even if it also found anomalies. A user who allows those must know whether the rest is
 //!   valid.
-//! - Vacuity, unless a violation or an expected anomaly was found. A history is vacuous if no operation is `ok`, or its main
-//!   check examined nothing. A run must also meet its coverage requirements, unless it was interrupted.
+//! - Vacuity, unless a violation or an expected anomaly was found. A history is vacuous if no operation is `ok`, its main
+//!   check examined nothing, or its final reads failed.
+//!   A run must also meet its coverage requirements, unless it was interrupted.
 //!
-//! `growler test` and `growler check` both use only these rules. A run without invocations shows no checks.
+//! `growler test`, `check` and `watch` use only these rules. A run without invocations shows no checks.
 //!
 //! The result depends only on the input, never on a clock, a file or the machine.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
+use growler_checker::Evaluation;
 use growler_checker::finding::Finding;
-use growler_checker::internal::Report;
+use growler_checker::internal::{Obstacle, Report, obstacles};
 use growler_checker::verdict::Validity;
 use serde::{Deserialize, Serialize};
 
 use super::expectations::Admits;
 use super::sensitivity::shortfalls;
-use super::{Ending, RunEnd, Verdict, VerdictInput, findings, violation_notes};
+use super::{RunEnd, Verdict, VerdictInput, findings, violation_notes};
 use crate::text::words::{count, join_and};
 
 /// One reason why a verdict is not `pass`.
@@ -48,47 +51,64 @@ impl Reason {
     }
 }
 
-/// Every reason against a pass. `found` are the distinct findings of `reports`, as they are shown.
+/// Every reason against a pass. `found` are the distinct findings of `evaluation`, as they are shown.
 pub(super) fn reasons(
     input: &VerdictInput,
-    reports: &BTreeMap<String, Report>,
+    evaluation: &Evaluation,
     found: &[&Finding],
     admits: Admits<'_>,
 ) -> Vec<Reason> {
     let expectations = &input.expectations;
-    let mut reasons = violations(input, reports, found, admits);
+    let reports = &evaluation.reports;
+    let obstacles = obstacles(evaluation, &|name| expectations.permit(name, admits));
+    let (mut gaps, others): (Vec<_>, Vec<_>) =
+        obstacles.iter().filter_map(reason).partition(|reason| reason.verdict == Verdict::Vacuous);
+    let mut reasons = violations(&obstacles, reports, found);
+
     let names = reports.values().flat_map(|report| &report.findings).flat_map(Finding::names);
     let has_expected = names.chain(nameless(reports)).any(|name| expectations.expects(name, admits));
     // The expected anomaly might have appeared later.
-    let is_cut_short = input.run.as_ref().is_some_and(|run| run.interrupted.is_some());
-    if !expectations.expect.is_empty() && !is_cut_short && !has_expected {
+    let is_interrupted = input.run.as_ref().is_some_and(|run| run.interrupted.is_some());
+    if !expectations.expect.is_empty() && !is_interrupted && !has_expected {
         let expected = join_and(&expectations.expect, "or");
         reasons.push(Reason::new(Verdict::Violation, format!("expected {expected}, but it was not found")));
     }
     reasons.extend(input.run.iter().flat_map(run_reasons));
-    reasons.extend(input.evaluation.defects.iter().map(|why| Reason::new(Verdict::Internal, why)));
-    for (name, report) in reports {
-        // A finding may hide more in what could not be decided.
-        if report.valid == Validity::Unknown || !report.unknown.is_empty() {
-            let what = if report.valid == Validity::Unknown { "" } else { " all of it" };
-            let why = report.unknown.first().map_or_else(String::new, |why| format!(": {why}"));
-            reasons
-                .push(Reason::new(Verdict::Unknown, format!("the check {name} could not decide{what}{why}")));
-        }
-    }
-    let undiagnosed = reports.values().flat_map(|report| &report.undiagnosed);
-    for (name, more) in undiagnosed.filter(|(name, _)| !expectations.permit(name, admits)) {
-        let why = format!("{} more {name} were too many to be named after their causes", count(*more));
-        reasons.push(Reason::new(Verdict::Unknown, format!("{why}; --allow {name} accepts them")));
-    }
+    reasons.extend(others);
+
     let refuted = has_expected || reasons.iter().any(|reason| reason.verdict == Verdict::Violation);
     // Coverage is not checked if the run did not take place for another reason.
     let is_refused = input.run.as_ref().is_some_and(|run| !run.usage.is_empty());
-    let in_vain = is_refused || (input.stats.ops == 0 && !reasons.is_empty());
+    let in_vain = is_refused || is_interrupted || (input.stats.ops == 0 && !reasons.is_empty());
     if !refuted && !in_vain {
-        reasons.extend(gaps(input, admits).into_iter().map(|why| Reason::new(Verdict::Vacuous, why)));
+        gaps.extend(gaps_of_run(input, admits).into_iter().map(|why| Reason::new(Verdict::Vacuous, why)));
+        reasons.extend(gaps);
     }
+    reasons.extend(input.inconclusive.iter().map(|why| Reason::new(Verdict::Vacuous, why)));
     reasons
+}
+
+/// An obstacle in words. None for a finding: those are grouped by [`violations`].
+fn reason(obstacle: &Obstacle<'_>) -> Option<Reason> {
+    Some(match obstacle {
+        Obstacle::Finding(_) => return None,
+        Obstacle::FailedCheck(check) => Reason::new(Verdict::Violation, format!("the check {check} failed")),
+        Obstacle::Defect(why) => Reason::new(Verdict::Internal, *why),
+        Obstacle::Undecided { check, is_partial, why } => {
+            let what = if *is_partial { " all of it" } else { "" };
+            let why = why.map_or_else(String::new, |why| format!(": {why}"));
+            Reason::new(Verdict::Unknown, format!("the check {check} could not decide{what}{why}"))
+        }
+        Obstacle::Undiagnosed { name, count: more } => {
+            let why = format!("{} more {name} were too many to be named after their causes", count(*more));
+            Reason::new(Verdict::Unknown, format!("{why}; --allow {name} accepts them"))
+        }
+        Obstacle::DiscardedResponses(discarded) => {
+            let why = "`ok` responses without a usable result could not be checked";
+            Reason::new(Verdict::Unknown, format!("{why}: {}", count(*discarded)))
+        }
+        Obstacle::Vacuous(vacuity) => Reason::new(Verdict::Vacuous, vacuity.to_string()),
+    })
 }
 
 /// The reasons that come from how the run ended.
@@ -113,41 +133,38 @@ fn nameless(reports: &BTreeMap<String, Report>) -> impl Iterator<Item = &str> {
 
 /// One reason for each name that is neither allowed nor expected, with its total.
 fn violations(
-    input: &VerdictInput,
+    obstacles: &[Obstacle<'_>],
     reports: &BTreeMap<String, Report>,
     found: &[&Finding],
-    admits: Admits<'_>,
 ) -> Vec<Reason> {
-    let expectations = &input.expectations;
-    let is_violation = |finding: &&&Finding| expectations.forbid(finding, admits);
+    let forbidden: HashSet<*const Finding> = obstacles
+        .iter()
+        .filter_map(|obstacle| match obstacle {
+            Obstacle::Finding(finding) => Some(std::ptr::from_ref(*finding)),
+            _ => None,
+        })
+        .collect();
+    let shown: Vec<&Finding> =
+        found.iter().copied().filter(|&finding| forbidden.contains(&std::ptr::from_ref(finding))).collect();
+
     let mut reasons = Vec::new();
     let mut seen = BTreeSet::new();
-    for finding in found.iter().filter(is_violation).filter(|finding| seen.insert(finding.name())) {
+    for finding in shown.iter().filter(|finding| seen.insert(finding.name())) {
         let name = finding.name();
-        let listed = found.iter().filter(|other| other.name() == name).filter(is_violation).count();
+        let listed = shown.iter().filter(|other| other.name() == name).count();
         let total = findings::total(name, listed, reports.values().map(|report| &report.stats));
         let more = if total > 1 { format!(" (and {} more)", count(total - 1)) } else { String::new() };
         let text = format!("{name}: {}{more}", finding.anomaly.explanation);
         reasons.push(Reason { verdict: Verdict::Violation, anomaly: Some(name.to_owned()), text });
     }
-    let failed = nameless(reports).filter(|name| !expectations.permit(name, admits));
-    reasons.extend(failed.map(|name| Reason::new(Verdict::Violation, format!("the check {name} failed"))));
     reasons
 }
 
-/// Why the history, or its run, is vacuous.
-fn gaps(input: &VerdictInput, admits: Admits<'_>) -> Vec<String> {
+/// The requirements of coverage that a run missed.
+fn gaps_of_run(input: &VerdictInput, admits: Admits<'_>) -> Vec<String> {
     let mut gaps = Vec::new();
     let ok = input.stats.ok;
-    if ok == 0 {
-        gaps.push("no operation was ok: nothing was tested".to_owned());
-    } else {
-        gaps.extend(input.evaluation.vacuity().map(|vacuity| vacuity.to_string()));
-    }
     let Some(run) = &input.run else { return gaps };
-    if run.interrupted.is_some() {
-        return Vec::new();
-    }
     let coverage = &run.coverage;
     if ok > 0 && ok < coverage.min_ok {
         gaps.push(format!("only {ok} operations were ok, and --min-ok requires {}", coverage.min_ok));
@@ -165,8 +182,6 @@ fn gaps(input: &VerdictInput, admits: Admits<'_>) -> Vec<String> {
             gaps.push(format!("no operation was invoked while the fault {fault} was active"));
         }
     }
-    let open = coverage.ending.as_ref().filter(|ending| ending.is_open());
-    gaps.extend(open.and_then(Ending::sentence));
     gaps.extend(coverage.contention_shortfall());
     let permits = |name: &str| input.expectations.permit(name, admits);
     gaps.extend(shortfalls(&coverage.sensitivity, coverage.min_sensitivity, permits));

@@ -140,15 +140,17 @@ impl Results {
     #[doc(hidden)]
     #[must_use]
     pub fn decide(input: &VerdictInput, admits: Admits<'_>) -> Self {
-        let mut reports = input.reports();
-        reports.values_mut().for_each(findings::shorten);
+        let mut evaluation = input.whole_evaluation();
+        evaluation.reports.values_mut().for_each(findings::shorten);
+        let reports = &evaluation.reports;
+
         let is_permitted = |finding: &&Finding| input.expectations.permit_finding(finding, admits);
         let distinct = findings::distinct(reports.values().flat_map(|report| &report.findings), |finding| {
             input.expectations.forbid(finding, admits)
         });
         let found =
             findings::ranked(distinct.into_iter(), |finding| &finding.anomaly, is_permitted, Severity::of);
-        let reasons = reasons(input, &reports, &found, admits);
+        let reasons = reasons(input, &evaluation, &found, admits);
         let verdict = reasons.iter().fold(Verdict::Pass, |sum, reason| sum.combine(reason.verdict));
         let applies =
             |other: &Verdict| *other != verdict && reasons.iter().any(|reason| reason.verdict == *other);
@@ -157,7 +159,7 @@ impl Results {
         let names =
             |found: &[&Finding]| found.iter().map(|one| one.name().to_owned()).collect::<BTreeSet<_>>();
         let mut notes = input.notes();
-        notes.extend(violation_notes::permitted(&reports, &permitted).map(Note::remark));
+        notes.extend(violation_notes::permitted(reports, &permitted).map(Note::remark));
         let details = input.run.as_ref().map(|run| run.coverage.sensitivity.clone()).unwrap_or_default();
         let shares: BTreeMap<String, f64> =
             by_kind(&details).into_iter().map(|(kind, tally)| (kind.to_owned(), tally.share())).collect();

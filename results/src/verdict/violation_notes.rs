@@ -16,12 +16,25 @@ use crate::text::words::{count, counted, join_and};
 pub(super) fn facets(check: &Report) -> Option<String> {
     let Facets { reads, conditions, images } = check.facets.filter(|_| check.valid == Validity::Invalid)?;
     let all = stat(check, "keys").unwrap_or_default();
+    let conditions_seen = stat(check, "conditions_held").max(stat(check, "conditions_refused"));
+    let kinds = [
+        ("reads", reads, stat(check, "reads")),
+        ("conditions", conditions, conditions_seen),
+        ("images", images, stat(check, "images")),
+    ];
+    // A kind that the history lacks is valid, but not known to be right.
+    let examined =
+        kinds.into_iter().filter(|(_, share, seen)| share.valid != Validity::Valid || *seen != Some(0));
+    let named: Vec<_> = examined.map(|(name, share, _)| (name, share)).collect();
+    if named.len() < 2 {
+        return None;
+    }
+
     let mut told = Vec::new();
     for (how, answer) in
         [("wrong", Validity::Invalid), ("undecided", Validity::Unknown), ("right", Validity::Valid)]
     {
-        let named = [("reads", reads), ("conditions", conditions), ("images", images)];
-        let such: Vec<_> = named.into_iter().filter(|(_, share)| share.valid == answer).collect();
+        let such: Vec<_> = named.iter().copied().filter(|(_, share)| share.valid == answer).collect();
         if answer == Validity::Valid && !such.is_empty() {
             let names: Vec<&str> = such.iter().map(|&(name, _)| name).collect();
             let everywhere =

@@ -1,5 +1,5 @@
 //! The lines that growler and an external client exchange (`docs/guides/custom-clients.md#external-clients`). Whatever
-//! a client sends is validated here, so that a malformed result never reaches the history.
+//! a client sends is validated here. A value of the wrong type may be the system's, so it is left to the checks.
 
 use serde_json::{Map, Value, json};
 
@@ -65,6 +65,8 @@ pub struct Call {
     value: Value,
     returns: Returns,
     is_final: bool,
+    /// Whether checks will see its result. A probe has none, so its result must have the right type.
+    is_checked: bool,
 }
 
 /// A client's response.
@@ -80,12 +82,17 @@ pub enum Reply {
 
 impl Call {
     pub(super) fn new(f: &'static str, key: Option<String>, value: Value, returns: Returns) -> Self {
-        Self { f, key, value, returns, is_final: false }
+        Self { f, key, value, returns, is_final: false, is_checked: false }
     }
 
     /// The same call, which tells the client whether it is a final read.
     pub(super) fn marked(self, is_final: bool) -> Self {
         Self { is_final, ..self }
+    }
+
+    /// The same call, as an operation of the history.
+    pub(super) fn checked(self) -> Self {
+        Self { is_checked: true, ..self }
     }
 
     /// A call without key, argument or result, such as `set-up`.
@@ -150,27 +157,45 @@ impl Call {
     /// A result as the history records it.
     #[doc(hidden)]
     pub fn result(&self, value: Option<Value>) -> Result<Option<Value>, String> {
+        self.typed_result(value.as_ref()).or_else(|why| {
+            value.filter(|value| self.is_checked && self.can_record(value)).map(Some).ok_or(why)
+        })
+    }
+
+    /// Whether a history can hold this result of the wrong type, so that a check reports it.
+    fn can_record(&self, value: &Value) -> bool {
+        match self.returns {
+            Returns::Token => !value.is_null(),
+            Returns::Id => is_exact(value),
+            Returns::Steps { .. } => steps(&self.value, value, |read| Some(read.clone())).is_some(),
+            _ => true,
+        }
+    }
+
+    fn typed_result(&self, value: Option<&Value>) -> Result<Option<Value>, String> {
         let (result, expected) = match self.returns {
             Returns::Nothing => return Ok(None),
-            Returns::Anything => return Ok(value),
-            Returns::Integer => (value.as_ref().and_then(integer), "an integer or null"),
-            Returns::Members => (value.as_ref().and_then(members), "a list of integers"),
-            Returns::Token => {
-                (value.filter(is_token), "an integer fencing token, or a string that names this grant")
-            }
-            Returns::Offset => {
-                (value.filter(|value| is_offset(value) || value.is_null()), "a non-negative integer or null")
-            }
-            Returns::Records => (value.and_then(records), "a list of [offset, integer] pairs"),
+            Returns::Anything => return Ok(value.cloned()),
+            Returns::Integer => (value.and_then(integer), "an integer or null"),
+            Returns::Members => (value.and_then(members), "a list of integers"),
+            Returns::Token => (
+                value.cloned().filter(is_token),
+                "an integer fencing token, or a string that names this grant",
+            ),
+            Returns::Offset => (
+                value.filter(|value| is_offset(value) || value.is_null()).cloned(),
+                "a non-negative integer or null",
+            ),
+            Returns::Records => (value.cloned().and_then(records), "a list of [offset, integer] pairs"),
             Returns::Id => (
-                value.filter(|id| !id.is_null() && is_exact(id)),
+                value.filter(|id| !id.is_null() && is_exact(id)).cloned(),
                 "an ID: not null, and with no numbers but 64-bit integers",
             ),
             Returns::Balances => {
-                (value.and_then(|value| balances(&self.value, &value)), "an integer or null for each account")
+                (value.and_then(|value| balances(&self.value, value)), "an integer or null for each account")
             }
             Returns::Steps { lists } => (
-                value.and_then(|value| steps(&self.value, &value, lists)),
+                value.and_then(|value| steps(&self.value, value, if lists { list } else { integer })),
                 "the same steps, with the reads filled in",
             ),
         };
@@ -232,11 +257,15 @@ fn balances(accounts: &Value, value: &Value) -> Option<Value> {
     value.as_object()?.iter().all(is_valid).then(|| value.clone())
 }
 
-fn steps(sent: &Value, value: &Value, lists: bool) -> Option<Value> {
+fn list(value: &Value) -> Option<Value> {
+    integers(value).map(Value::from)
+}
+
+fn steps(sent: &Value, value: &Value, result: fn(&Value) -> Option<Value>) -> Option<Value> {
     let (sent, returned) = (sent.as_array()?, value.as_array()?);
     let step = |(sent, returned): (&Value, &Value)| match returned.as_array()?.as_slice() {
         [f, key, read] if sent[0] == "r" && *f == sent[0] && *key == sent[1] => {
-            Some(json!([f, key, if lists { integers(read)?.into() } else { integer(read)? }]))
+            Some(json!([f, key, result(read)?]))
         }
         _ => (sent == returned).then(|| sent.clone()),
     };

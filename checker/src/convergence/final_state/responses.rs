@@ -4,14 +4,16 @@
 //! is observed through:
 //!
 //! - the last `replica-read` of every node, if there are any. The key is *uncovered* if a node's last one did not succeed,
-//!   or if the node was left out of the last round (another node was read twice since), because that node may hold what the
-//!   others lack. The error `not-a-replica` means that the node does not store the key.
-//! - otherwise, the [final reads](crate::convergence::final_reads). It is unknown which replicas served them.
+//!   or if the node was left out of the last round (another node was read twice since, or after a later write), because
+//!   that node may hold what the others lack.
+//!   The error `not-a-replica` means that the node does not store the key.
+//! - otherwise, or if they follow a later write, the [final reads](crate::convergence::final_reads).
+//!   It is unknown which replicas served them.
 //!
 //! Responses are not final while a fault that keeps nodes from responding is active.
 
 pub(in crate::convergence) use crate::convergence::final_reads::QuietPeriods;
-use crate::convergence::final_reads::{Timing, superseded};
+use crate::convergence::final_reads::{Timing, round_start};
 use crate::history::version_index::{Moment, OpId, VersionIndex};
 use crate::history::{Operation, Outcome};
 
@@ -29,9 +31,7 @@ pub(in crate::convergence) enum Source {
 pub(in crate::convergence) struct End {
     /// In order of invocation, never empty.
     pub(in crate::convergence) answers: Vec<OpId>,
-    /// The final reads whose nodes were read again. They must agree with `answers`, but do not show what survived.
-    pub(in crate::convergence) superseded: Vec<OpId>,
-    /// When the first of all these was invoked.
+    /// When the first of them was invoked.
     pub(in crate::convergence) since: Moment,
     pub(in crate::convergence) source: Source,
     /// When the last fault was healed and the last write of the key had ended, in nanoseconds.
@@ -39,18 +39,6 @@ pub(in crate::convergence) struct End {
 }
 
 impl End {
-    /// A copy with other responses, and no superseded ones.
-    pub(in crate::convergence) fn with_answers(&self, answers: Vec<OpId>) -> Self {
-        Self { answers, superseded: Vec::new(), ..*self }
-    }
-
-    /// All final reads, in order of invocation.
-    pub(in crate::convergence) fn all(&self) -> Vec<OpId> {
-        let mut all = [&self.answers[..], &self.superseded].concat();
-        all.sort_unstable();
-        all
-    }
-
     pub(in crate::convergence) fn last(&self) -> OpId {
         self.answers.last().copied().unwrap_or_default()
     }
@@ -87,14 +75,18 @@ impl QuietPeriods<'_> {
     /// The final responses of the key with these operations.
     pub(in crate::convergence) fn ending(&self, index: &VersionIndex<'_>, places: &[OpId]) -> Ending {
         let Some(written_ns) = last_write_ns(index, places) else { return Ending::Unwritten };
-        let (answers, source) = match last_round(index, places) {
-            Some(Ok(round)) => match self.active_at(index.operation(round[0]).call).next() {
-                Some(fault) => return Ending::Unhealed(fault.index),
-                None => (round, Source::Replicas),
-            },
+        let operations = places.iter().map(|&place| index.operation(place));
+        let round = last_round(index, places).filter(|_| !self.outdates_replica_reads(operations.clone()));
+        let (answers, source) = match round {
+            Some(Ok(round)) => {
+                match round.iter().find_map(|&read| self.fault_during(index.operation(read))) {
+                    Some(fault) => return Ending::Unhealed(fault),
+                    None => (round, Source::Replicas),
+                }
+            }
             Some(Err(place)) => return Ending::Uncovered(place),
             None => {
-                let last = self.final_reads(places.iter().map(|&place| index.operation(place)));
+                let last = self.final_reads(operations);
                 match last.timing {
                     Timing::Settled => {}
                     Timing::Early => return Ending::Unread,
@@ -109,9 +101,7 @@ impl QuietPeriods<'_> {
         let Some(&first) = answers.first() else { return Ending::Unread };
         let since = index.entry_at(first).call;
         let quiet_ns = written_ns.max(self.healed_before(since.position()));
-        let is_superseded = superseded(answers.iter().map(|&read| index.operation(read)));
-        let (superseded, answers) = answers.iter().partition(|&&read| is_superseded(index.operation(read)));
-        Ending::Seen(End { answers, superseded, since, source, quiet_ns })
+        Ending::Seen(End { answers, since, source, quiet_ns })
     }
 }
 
@@ -150,11 +140,17 @@ fn last_round(index: &VersionIndex<'_>, places: &[OpId]) -> Option<Result<Vec<Op
     let asked_before = nodes.iter().filter_map(|asked| asked.before).max();
     let mut answers: Vec<OpId> = nodes.iter().map(|asked| asked.last).collect();
     answers.sort_unstable();
+
+    let writes = places.iter().filter(|&&place| index.entry_at(place).may_write());
+    let start =
+        round_start(writes.map(|&place| index.operation(place)), index.operation(*answers.last()?).call);
     let is_uncovered = |&&place: &&OpId| {
         let entry = index.entry_at(place);
-        !entry.is_ok() || asked_before.is_some_and(|before| entry.call < before)
+        !entry.is_ok()
+            || entry.call.position() < start
+            || asked_before.is_some_and(|before| entry.call < before)
     };
-    answers.first()?;
+
     let uncovered = answers.iter().find(is_uncovered).copied();
     Some(uncovered.map_or(Ok(answers), Err))
 }

@@ -94,6 +94,7 @@ impl Audit {
         object: &Object<'h>,
         linearizable: bool,
         faults: &[Fault<'_>],
+        quiet: &QuietPeriods<'_>,
         missing: &mut Vec<Missing<'h>>,
     ) {
         self.totals.attempts += object.elements.len() as u64;
@@ -103,9 +104,15 @@ impl Audit {
                 continue;
             }
             let fate = object.fate(element);
+            let doubt = match fate {
+                ElementOutcome::Lost { absent, .. } if !linearizable => {
+                    object.why_not_lost(element, absent, quiet)
+                }
+                _ => None,
+            };
             if object.replicas
                 && !object.held.contains(element.value)
-                && !matches!(fate, ElementOutcome::Lost { .. })
+                && (doubt.is_some() || !matches!(fate, ElementOutcome::Lost { .. }))
                 && let Some((acknowledged, add)) = element.acknowledged
             {
                 missing.push(Missing { key: object.key, value: element.value, acknowledged, add });
@@ -128,6 +135,10 @@ impl Audit {
                 ElementOutcome::Lost { .. } if !linearizable && object.may_be_destroyed(element, faults) => {
                     self.totals.destroyed += 1;
                 }
+                // The replicas decide: see `missing`.
+                ElementOutcome::Lost { .. }
+                    if doubt.is_some() && object.replicas && element.acknowledged.is_some() => {}
+                ElementOutcome::Lost { .. } if let Some(why) = doubt => self.findings.undecided(why),
                 ElementOutcome::Lost { latency_ms, absent } => {
                     self.totals.lost_ms.push(latency_ms);
                     self.lost(object, element, absent, holder);
@@ -136,7 +147,7 @@ impl Audit {
         }
     }
 
-    /// `holder` is a final read that has the element, and whose node was not read again.
+    /// `holder` is a final read that has the element.
     fn lost(&mut self, object: &Object<'_>, element: &Element<'_>, absent: ReadId, holder: Option<ReadId>) {
         let operation = |read: ReadId| object.reads[read].operation;
         let (add, read, seen) = (cited_add(element), operation(absent), element.last_present.map(operation));

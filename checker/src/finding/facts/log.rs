@@ -16,6 +16,8 @@ facts! {
         /// `record` is the last response with that value.
         Lost { record: Sighting, missed_by: Vec<Miss> },
         Skipped { record: Sighting, missed_by: Miss },
+        /// One node finally has the record, and the log of another ends before it.
+        Diverged { record: Sighting, missed_by: Miss },
         /// One value at two offsets, or twice in one poll.
         Duplicated { first: Sighting, second: Sighting },
         /// One value at two offsets, and a poll that lacks it at the first.
@@ -97,6 +99,11 @@ impl LogFacts {
             }
             Self::Skipped { record, missed_by } => format!(
                 "{}, but {}. A poll may stop early, but must not leave a record out.",
+                record.clause(text),
+                missed_by.clause(record, text)
+            ),
+            Self::Diverged { record, missed_by } => format!(
+                "{}, but {}. All nodes must end with the same records.",
                 record.clause(text),
                 missed_by.clause(record, text)
             ),

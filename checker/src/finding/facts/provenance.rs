@@ -6,7 +6,7 @@ use super::object::quoting;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
-use crate::finding::wording::{capitalised, quoted, shown};
+use crate::finding::wording::{capitalised, named, quoted, shown};
 
 facts! {
     enum ProvenanceFacts {
@@ -18,6 +18,8 @@ facts! {
         LaterWrite { observation: Observation, write: Op },
         /// No put followed by appends gives the string.
         NoWritesOfString { read: Op },
+        /// No state of the model has such a value. `expected` describes those that it has.
+        WrongType { read: Op, observed: Value, expected: String },
         /// No write of the value has the version.
         ForeignVersion { observed: Versioned },
         /// One version has two values, or one write two versions.
@@ -78,7 +80,7 @@ impl ProvenanceFacts {
         }
     }
 
-    pub(super) fn explain(&self, text: &Narrator<'_, '_>, _anomaly: &Anomaly) -> String {
+    pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         capitalised(&match self {
             Self::NoWrite { observation } => {
                 format!("{}, but no operation had {}.", observation.clause(text), observation.produced(text))
@@ -99,6 +101,13 @@ impl ProvenanceFacts {
                 "{}, but that string cannot be built from the puts and appends invoked by then.",
                 quoting::clause(text, *read, &[])
             ),
+            Self::WrongType { read, observed, expected } => {
+                let f = text.find(*read).map_or("read", |operation| operation.f());
+                let response = text.did(*read, &format!("got {} from `{f}`", quoted(observed)));
+                let key =
+                    anomaly.key.as_ref().map_or_else(String::new, |key| format!("on {}, ", named(Some(key))));
+                format!("{key}{response}, but the result must be {expected}.")
+            }
             Self::ForeignVersion { observed } if observed.value.is_null() => {
                 format!("{}, but that version belongs to a write, not to a delete.", observed.clause(text))
             }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::gaps::can_sum_to;
 use super::whole;
-use crate::convergence::final_reads::{FinalReads, QuietPeriods, SETTLE, Timing, superseded};
+use crate::convergence::final_reads::{FinalReads, QuietPeriods, SETTLE, Timing};
 use crate::finding::Op;
 use crate::finding::facts::object::{CounterCause, ObjectFacts, number};
 use crate::history::{History, Key, Operation, Outcome};
@@ -195,9 +195,7 @@ fn check_final(
     let place = |read: &Operation<'_>| operations.partition_point(|other| other.index < read.index);
     let verdicts: BTreeMap<i128, Option<bool>> =
         values.iter().map(|&sum| (sum, can_sum_to(sum - certain, &optional))).collect();
-    let is_superseded = superseded(reads.iter().copied());
-    let current: Vec<_> = reads.iter().filter(|read| !is_superseded(read)).collect();
-    let right = current.iter().find(|read| verdicts[&value(read)] == Some(true));
+    let right = reads.iter().find(|read| verdicts[&value(read)] == Some(true));
     let mut wrong = Vec::new();
     for (&sum, &is_right) in &verdicts {
         match (is_right, timing) {
@@ -215,7 +213,7 @@ fn check_final(
             )),
             (Some(false), Timing::Settled) => {
                 // An increment that the last read of another node may include is not known to be lost.
-                let other = || current.iter().find(|read| optional.is_empty() && value(read) != sum);
+                let other = || reads.iter().find(|read| optional.is_empty() && value(read) != sum);
                 let rival = right.or_else(other).map(|read| place(read));
                 let rule = Rule::Final { is_selection: can_sum_to(sum, &all) != Some(false), rival };
                 let own = reads.iter().filter(|read| value(read) == sum);

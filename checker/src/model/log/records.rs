@@ -39,7 +39,6 @@ pub(super) struct Appended<'h> {
     pub(super) first_poll: Option<(Cited<'h>, usize)>,
     /// The response with this value that completed last, and the offset in it.
     pub(super) last_seen: Option<(Cited<'h>, Option<u64>)>,
-    pub(super) is_in_final_poll: bool,
     /// The first of its records.
     pub(super) record: Option<usize>,
     pub(super) has_several_offsets: bool,
@@ -135,14 +134,12 @@ impl<'h> Log<'h> {
         if pairs.iter().any(|pair| record(pair).is_none()) {
             return;
         }
-        let is_final = op.is_marked_final();
         let mut records = Vec::with_capacity(pairs.len());
         for (offset, value) in pairs.iter().filter_map(record) {
             let id = self.value_id(value);
             self.see_value(id, Some(offset), op);
             let record = self.see_record(id, offset, op);
             let value = &mut self.values[id];
-            value.is_in_final_poll |= is_final;
             if value.first_poll.is_none_or(|(first, _)| end(op) < end(first)) {
                 value.first_poll = Some((op, record));
             }
@@ -159,7 +156,6 @@ impl<'h> Log<'h> {
                 failed: None,
                 first_poll: None,
                 last_seen: None,
-                is_in_final_poll: false,
                 record: None,
                 has_several_offsets: false,
             });

@@ -1,28 +1,39 @@
 //! The rules of an append-only log, and the name of each violation.
 
-use super::misses::{Ends, first_unread, passed_over};
+use super::final_polls::FinalPolls;
+use super::misses::{first_unread, passed_over};
 use super::records::{Log, Poll, end};
 use crate::anomaly::{
-    ABORTED_READ, CONFLICTING_OFFSETS, DUPLICATE_RECORD, FUTURE_READ, LOST_RECORD, PHANTOM_VALUE,
+    ABORTED_READ, CONFLICTING_OFFSETS, DIVERGED, DUPLICATE_RECORD, FUTURE_READ, LOST_RECORD, PHANTOM_VALUE,
     REORDERED_RECORD, REWOUND_POLL, SKIPPED_RECORD,
 };
+use crate::collections::index_sort::IndexSort;
+use crate::convergence::final_reads::QuietPeriods;
+use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, causes};
 use crate::finding::facts::log::{LogFacts, Miss, Sighting};
 use crate::finding::{Facts, Finding, Op};
 use crate::verdict::collector::Findings;
 
-pub(super) fn check(log: &Log<'_>, findings: &mut Findings) {
-    let mut rules = Rules { log, misses: passed_over(log), findings };
+pub(super) fn check<'h>(
+    log: &Log<'h>,
+    finals: &FinalPolls<'_, 'h>,
+    quiet: &QuietPeriods<'_>,
+    findings: &mut Findings,
+) {
+    let mut rules = Rules { log, finals, misses: passed_over(log), findings };
     rules.values_were_appended();
     rules.polls_are_in_order();
     rules.values_have_one_offset();
     let is_shared = rules.offsets_have_one_value();
-    let is_lost = rules.nothing_is_lost();
+    let is_lost = rules.nothing_is_lost(quiet);
+    rules.nodes_agree();
     rules.nothing_is_skipped(&is_lost, &is_shared);
     rules.appends_go_to_the_end(&is_lost);
 }
 
 struct Rules<'l, 'h> {
     log: &'l Log<'h>,
+    finals: &'l FinalPolls<'l, 'h>,
     misses: Vec<Vec<&'l Poll<'h>>>,
     findings: &'l mut Findings,
 }
@@ -36,6 +47,26 @@ fn miss(log: &Log<'_>, poll: &Poll<'_>, offset: u64) -> Miss {
         poll: poll.op.into(),
         from: poll.from.or_else(|| Some(log.span(poll)?.0)).unwrap_or(0),
         instead: next.map(|record| log.sighting(record, poll.op)),
+    }
+}
+
+/// What the polls show that missed a record after it was last seen. `is_held`: a node finally has it.
+fn evidence(is_held: bool, misses: &[&Poll<'_>]) -> Evidence {
+    let persistence = if is_held {
+        Persistence::Temporary
+    } else if misses.iter().any(|poll| poll.op.is_marked_final()) {
+        Persistence::Permanent
+    } else {
+        Persistence::without_recovery(misses.len(), false)
+    };
+
+    // The record's offset was once empty. A log names that kind of lag `skipped-record`.
+    Evidence {
+        is_old_state: true,
+        persistence,
+        missed: Some(MissedWrite::Update),
+        failed_write_fits: false,
+        repetition: None,
     }
 }
 
@@ -150,25 +181,30 @@ impl Rules<'_, '_> {
     }
 
     /// Returns for each value whether it is lost.
-    fn nothing_is_lost(&mut self) -> Vec<bool> {
+    fn nothing_is_lost(&mut self, quiet: &QuietPeriods<'_>) -> Vec<bool> {
         let log = self.log;
-        let ends = Ends::new(log);
+        let mut is_held = vec![false; log.values.len()];
+        for (record, holder) in log.records.iter().zip(&self.finals.holders) {
+            is_held[record.value] |= holder.is_some();
+        }
+
         // An acknowledged value without an offset can only be where no poll looked.
         let unread = first_unread(log, log.polls.iter());
         let mut is_lost = vec![false; log.values.len()];
         for (id, value) in log.values.iter().enumerate() {
-            let Some((seen, seen_at)) = value.last_seen.filter(|_| !value.is_in_final_poll) else { continue };
+            let Some((seen, seen_at)) = value.last_seen else { continue };
             let record = seen_at.map_or(value.record, |offset| log.record_at(id, offset));
             let offset = record.map_or(unread, |record| log.records[record].offset);
             let passed = record.map_or(&[][..], |record| &self.misses[record]);
-            let later =
-                passed.iter().copied().chain(ends.denying(offset)).filter(|poll| poll.op.call > end(seen));
-            let mut later: Vec<_> = later.collect();
-            later.reverse();
-            match later.iter().find(|poll| poll.op.is_marked_final()) {
-                Some(&last) => later = vec![last],
-                None if later.len() < 2 => continue,
-                None => {}
+            let mut later: Vec<_> = passed.iter().copied().chain(self.finals.denying(offset)).rev().collect();
+            later.retain(|poll| poll.op.call > end(seen) && quiet.known_fault_during(poll.op).is_none());
+            if later.is_empty() || causes(evidence(is_held[id], &later)).main != Cause::LostWrite {
+                continue;
+            }
+
+            // One final poll is proof enough.
+            if let Some(&last) = later.iter().find(|poll| poll.op.is_marked_final()) {
+                later = vec![last];
             }
             is_lost[id] = true;
             self.report(LOST_RECORD, || LogFacts::Lost {
@@ -177,6 +213,29 @@ impl Rules<'_, '_> {
             });
         }
         is_lost
+    }
+
+    /// Reports each node whose log ends before a record that another holds.
+    fn nodes_agree(&mut self) {
+        let Self { log, finals, .. } = *self;
+
+        // A record that first shows during the final polls may have been appended between them.
+        let held =
+            finals.holders.iter().enumerate().filter_map(|(record, holder)| Some((record, (*holder)?)));
+        let mut due: Vec<_> = held
+            .filter(|&(record, _)| end(log.first_shown_by(&log.records[record])) < finals.since)
+            .collect();
+        due.index_sort_by_key(|&(record, _)| log.records[record].offset);
+
+        for poll in &finals.node_ends {
+            let first_missing =
+                due.partition_point(|&(record, _)| Some(log.records[record].offset) < poll.from);
+            let Some(&(record, holder)) = due.get(first_missing) else { continue };
+            self.report(DIVERGED, || LogFacts::Diverged {
+                record: log.sighting(record, holder.op),
+                missed_by: miss(log, poll, log.records[record].offset),
+            });
+        }
     }
 
     /// Leaves out the misses that another finding explains.

@@ -140,9 +140,9 @@ struct AffectedLoad {
     affected_faults_ns: u64,
 }
 
-/// Why the check `recovery` is undecided, if it is.
+/// Whether the check `recovery` is undecided.
 #[must_use]
-pub(crate) struct ExcusedRecovery(Option<String>);
+pub(crate) struct ExcusedRecovery(bool);
 
 impl Interference {
     pub(crate) fn of(operations: &[Operation<'_>], test: Option<&TestFile>, plan: Option<&PlanFile>) -> Self {
@@ -185,7 +185,7 @@ impl Interference {
     /// Removes the failures to recover that a busy machine can explain.
     pub(crate) fn excuse_recoveries(&self, input: &mut VerdictInput) -> ExcusedRecovery {
         let (Some(run), Some(why)) = (&mut input.run, self.busy.describe()) else {
-            return ExcusedRecovery(None);
+            return ExcusedRecovery(false);
         };
         let misses = run.not_recovered.len();
         run.not_recovered.retain(|miss| !self.busy.explains(miss));
@@ -199,12 +199,13 @@ impl Interference {
                 "final reads failed"
             }
             None if is_late => "the system did not serve again in time",
-            None => return ExcusedRecovery(None),
+            None => return ExcusedRecovery(false),
         };
         if input.expectations.expect.iter().any(|name| name == NOT_RECOVERED) {
             input.expectations.relax();
         }
-        ExcusedRecovery(Some(format!("{what}, but {why}")))
+        input.inconclusive.push(format!("the check recovery is undecided: {what}, but {why}"));
+        ExcusedRecovery(true)
     }
 }
 
@@ -238,10 +239,11 @@ impl AffectedLoad {
 
 impl ExcusedRecovery {
     pub(crate) fn add_to(self, results: &mut Results) {
-        let Some(why) = self.0 else { return };
+        if !self.0 {
+            return;
+        }
         if let Some(check) = results.checks.get_mut("recovery").filter(|check| check.anomalies.is_empty()) {
             *check = Report { unchecked: Some("it is undecided".to_owned()), ..Report::valid() }.view();
         }
-        results.add(Verdict::Vacuous, format!("the check recovery is undecided: {why}"));
     }
 }

@@ -170,7 +170,9 @@ impl<'h> Case<'_, 'h> {
     fn of_log(&self, facts: &LogFacts) -> Option<Contradiction> {
         let (record, miss) = match facts {
             LogFacts::Lost { record, missed_by } => (record, missed_by.last()?),
-            LogFacts::Skipped { record, missed_by } => (record, missed_by),
+            LogFacts::Skipped { record, missed_by } | LogFacts::Diverged { record, missed_by } => {
+                (record, missed_by)
+            }
             _ => return None,
         };
         let (witness, poll) = (self.get(record.op.index()?)?, self.get(miss.poll.index()?)?);

@@ -27,7 +27,7 @@ const QUOTED: usize = 120;
 pub(super) enum Trouble {
     /// The call was sent, and its outcome is unknown.
     Breach(Breach),
-    /// The same for a linked client, which panicked or returned a result of the wrong type.
+    /// The same for a linked client, which panicked or misused a response.
     Bug,
     /// No process could be started, and nothing was sent.
     NotRunning,
@@ -42,6 +42,7 @@ impl Trouble {
             Self::Breach(Breach::Silence) => "client-timeout",
             Self::Breach(Breach::Exit) => "client-exit",
             Self::Breach(Breach::Garbage) => "client-garbage",
+            Self::Breach(Breach::UnusableResult) => growler_checker::internal::DISCARDED_RESULT,
             Self::Bug => "client-bug",
             Self::NotRunning => "client-not-running",
             Self::Incompatible => "client-incompatible",
@@ -89,8 +90,8 @@ impl Launcher {
     pub(super) fn notes(&self) -> Vec<String> {
         let note = |(trouble, (count, first)): (&Trouble, &(u64, String))| {
             let effect = match trouble {
+                Trouble::Bug | Trouble::Breach(Breach::UnusableResult) => "the request is indeterminate",
                 Trouble::Breach(_) => "the request is indeterminate, and the client was killed",
-                Trouble::Bug => "the request is indeterminate",
                 Trouble::NotRunning | Trouble::Incompatible => "the client did not start",
             };
             format!("{count} × {} ({effect}); the first time, {first}", trouble.name())
@@ -207,7 +208,17 @@ impl Client {
                     self.session = self.launcher.sessions.fresh();
                 }
                 let reply = linked.call(call, self.launcher.timeout, self.launcher.patience).await;
-                reply.map_err(|what| self.failed(Trouble::Bug, self.launcher.secrets.redact(&what)))?
+                let reply =
+                    reply.map_err(|what| self.failed(Trouble::Bug, self.launcher.secrets.redact(&what)))?;
+                match reply {
+                    Reply::Ok(value) => Reply::Ok(call.result(value).map_err(|why| {
+                        self.failed(
+                            Trouble::Breach(Breach::UnusableResult),
+                            format!("returned a wrong result ({why})"),
+                        )
+                    })?),
+                    other => other,
+                }
             }
             None => self.call_process(call, within).await?,
         };
@@ -231,7 +242,9 @@ impl Client {
                 }
                 Ok(reply)
             });
-            reply.map_err(|why| (Breach::Garbage, format!("sent {} ({why})", self.quote(&line))))
+            reply.map_err(|why| {
+                (breach(call, self.last_id, &line), format!("sent {} ({why})", self.quote(&line)))
+            })
         });
         let reply = match reply {
             Ok(reply) => reply,
@@ -277,4 +290,10 @@ impl Client {
         self.launcher.troubles.lock().entry(trouble).or_insert_with(|| (0, report.clone())).0 += 1;
         ClientError { trouble, what, report }
     }
+}
+
+/// How a rejected line broke the protocol.
+fn breach(call: &Call, id: u64, line: &[u8]) -> Breach {
+    let is_success = matches!(Call::bare(call.function()).reply(id, line), Ok(Reply::Ok(_)));
+    if is_success && call.reply(id, line).is_err() { Breach::UnusableResult } else { Breach::Garbage }
 }

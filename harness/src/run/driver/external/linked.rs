@@ -29,7 +29,7 @@ impl LinkedConnection {
     /// Sends one call, once. An operation may take `timeout`, and `set-up` or `tear-down` may take `patience`.
     ///
     /// # Errors
-    /// The client's own bug, as a predicate: a panic, or a result of the wrong type.
+    /// The client's own bug, as a predicate: a panic, or a false condition reported as a success.
     pub(super) async fn call(
         &mut self,
         call: &Call,
@@ -67,9 +67,7 @@ impl LinkedConnection {
                     "returned Ok(false) for `{function}`; a false condition is Fail(\"condition-failed\")"
                 ));
             }
-            Ok(Response::Ok(value)) => {
-                Reply::Ok(call.result(Some(value)).map_err(|why| format!("returned a wrong result ({why})"))?)
-            }
+            Ok(Response::Ok(value)) => Reply::Ok(Some(value)),
             Ok(Response::Fail(why)) => Reply::Fail(why),
             Err(why) => return Ok(Reply::Info(why)),
         };

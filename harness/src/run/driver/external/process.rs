@@ -30,6 +30,8 @@ pub(super) enum Breach {
     Silence,
     Exit,
     Garbage,
+    /// It reported success, with a result that the history cannot hold.
+    UnusableResult,
 }
 
 /// A running client. Dropping it kills its whole process group.

@@ -1,0 +1,250 @@
+//! Which objects have a successful final read, in any data model.
+//!
+//! Without one, the loss of an object's last writes would go undetected. If final reads were due, and more than one
+//! object in twenty has none, the history does not pass. Otherwise a note says what could not be seen.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use rustc_hash::FxHashMap;
+use serde_json::Value;
+
+use crate::convergence::final_reads::{QuietPeriods, SETTLE};
+use crate::dynamodb::global_table::FINAL_READ;
+use crate::history::{History, Key, Operation, Outcome, POLL, TRANSACTION, elements, key_name};
+use crate::model::descriptor::FinalState;
+use crate::model::{MODELS, api};
+
+/// One in this many objects may lack a successful final read.
+const ONE_IN: u64 = 20;
+
+/// The coverage of the final reads, over the objects that were written. It displays as a sentence about the unread ones.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct FinalCoverage {
+    /// Objects with a successful or indeterminate write.
+    pub keys: u64,
+    /// Those whose final reads all failed, or stopped before the end.
+    pub failed: u64,
+    /// Those for which none was attempted.
+    pub not_attempted: u64,
+    /// The first object in either group.
+    pub example: Option<String>,
+    /// Whether the test meant to read every object.
+    pub is_required: bool,
+}
+
+/// A key, and a register or list in the steps of its transactions.
+type Object<'h> = (Option<&'h Key>, Option<Value>);
+
+/// The reads that may show the final state of one object.
+#[derive(Default)]
+struct LastReads<'h> {
+    is_written: bool,
+    reads: Vec<Operation<'h>>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum ReadOutcome {
+    NotAttempted,
+    Failed,
+    Succeeded,
+}
+
+impl FinalCoverage {
+    /// The coverage of a history by itself. Each write starts a new round of reads.
+    pub(crate) fn of_history(state: FinalState<'_>, history: &History<'_>) -> Self {
+        let operations = history.operations();
+        let quiet = QuietPeriods::new(history.events(), SETTLE);
+        let last_write = operations.iter().rfind(|operation| writes(state, operation));
+        let load_end_ns = last_write.map_or(0, |write| write.end_ns().unwrap_or(write.start_ns()));
+
+        let mut objects: FxHashMap<Object<'_>, LastReads<'_>> = FxHashMap::default();
+        for operation in operations {
+            each_access(state, operation, |object, is_write| {
+                let last = objects.entry(object).or_default();
+                if !is_write {
+                    last.reads.push(*operation);
+                } else if operation.outcome() != Outcome::Fail {
+                    last.is_written = true;
+                    last.reads.clear();
+                }
+            });
+        }
+
+        let coverage = Self::count(state, &objects, |reads| {
+            let first_final = reads.iter().position(|read| is_final(state, read, &quiet, load_end_ns));
+            match first_final {
+                Some(first) => outcome(state, &reads[first..]),
+                None if outcome(state, reads) == ReadOutcome::Succeeded => ReadOutcome::Succeeded,
+                None => ReadOutcome::NotAttempted,
+            }
+        });
+        if matches!(state, FinalState::MarkedRequests) && coverage.not_attempted == coverage.keys {
+            return Self::default();
+        }
+        Self { is_required: coverage.failed > 0, ..coverage }
+    }
+
+    /// The coverage of a run whose final reads began at `from_ns`. `reads` are the read-only functions of a custom model.
+    #[must_use]
+    pub fn of_run(operations: &[Operation<'_>], from_ns: u64, reads: Option<&[&str]>) -> Self {
+        let state = reads.map_or_else(|| final_state_of_workload(operations), FinalState::Reads);
+
+        let mut objects: FxHashMap<Object<'_>, LastReads<'_>> = FxHashMap::default();
+        let mut has_reads = false;
+        for operation in operations {
+            each_access(state, operation, |object, is_write| {
+                let last = objects.entry(object).or_default();
+                has_reads |= !is_write;
+                last.is_written |= is_write && operation.outcome() != Outcome::Fail;
+                if !is_write && operation.start_ns() >= from_ns {
+                    last.reads.push(*operation);
+                }
+            });
+        }
+
+        // Some workloads, such as DynamoDB's locks, have no reads.
+        if !has_reads {
+            objects.clear();
+        }
+        Self { is_required: true, ..Self::count(state, &objects, |reads| outcome(state, reads)) }
+    }
+
+    fn count(
+        state: FinalState<'_>,
+        objects: &FxHashMap<Object<'_>, LastReads<'_>>,
+        outcome: impl Fn(&[Operation<'_>]) -> ReadOutcome,
+    ) -> Self {
+        // The polls of a stream have no key, and show the changes of every one.
+        let polls = objects.get(&(None, None)).filter(|_| matches!(state, FinalState::Stream));
+        let of_stream = polls.map(|polls| outcome(&polls.reads));
+
+        let mut coverage = Self::default();
+        let mut unread = Vec::new();
+        for (object, last) in objects.iter().filter(|(_, last)| last.is_written) {
+            coverage.keys += 1;
+            match of_stream.unwrap_or_else(|| outcome(&last.reads)) {
+                ReadOutcome::Succeeded => continue,
+                ReadOutcome::Failed => coverage.failed += 1,
+                ReadOutcome::NotAttempted => coverage.not_attempted += 1,
+            }
+            unread.push(object);
+        }
+
+        let first = unread.into_iter().map(|(key, part)| (part.as_ref().map(key_name), key)).min();
+        coverage.example = first.map(|(part, key)| {
+            part.or_else(|| key.map(Key::to_string)).unwrap_or_else(|| "the object".to_owned())
+        });
+        coverage
+    }
+
+    /// Whether so many objects lack a successful final read that the history proves too little.
+    #[must_use]
+    pub fn prevents_a_pass(&self) -> bool {
+        self.is_required && (self.failed + self.not_attempted) * ONE_IN > self.keys
+    }
+
+    /// Whether the failed final reads alone are too many.
+    #[must_use]
+    pub fn has_many_failures(&self) -> bool {
+        self.failed * ONE_IN > self.keys
+    }
+}
+
+impl fmt::Display for FinalCoverage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let of = format!("of {} keys that were written", self.keys);
+        match (self.failed, self.not_attempted) {
+            (failed, 0) => write!(f, "no final read of {failed} {of} succeeded")?,
+            (0, others) => write!(f, "no final read of {others} {of} was attempted")?,
+            (failed, others) => {
+                write!(f, "for {failed} {of} no final read succeeded, and for {others} none was attempted")?;
+            }
+        }
+        if let Some(example) = &self.example {
+            write!(f, " (including {example})")?;
+        }
+        f.write_str(": the final state of these keys is unchecked")
+    }
+}
+
+/// How a built-in workload with these operations reads its final state.
+fn final_state_of_workload(operations: &[Operation<'_>]) -> FinalState<'static> {
+    const READS: &[&str] = &["read", FINAL_READ, api::FINAL_READS[0], api::FINAL_READS[1]];
+
+    let mut used = BTreeSet::new();
+    used.extend(operations.iter().map(Operation::f));
+    let model = MODELS.iter().find(|model| used.iter().all(|f| model.function(f).is_some()));
+    match model.map(|model| model.final_state) {
+        Some(state @ (FinalState::Sweep { .. } | FinalState::Stream)) => state,
+        Some(FinalState::MarkedRequests) if operations.iter().any(Operation::is_marked_final) => {
+            FinalState::MarkedRequests
+        }
+        _ => FinalState::Reads(READS),
+    }
+}
+
+/// Visits the objects that an operation accesses, with whether it writes each.
+fn each_access<'h>(
+    state: FinalState<'_>,
+    operation: &Operation<'h>,
+    mut visit: impl FnMut(Object<'h>, bool),
+) {
+    let f = operation.f();
+    let is_read = match state {
+        _ if operation.is_on_index() => return,
+        _ if operation.is_replica_read() => true,
+        FinalState::Transactions => return each_step(operation, visit),
+        FinalState::Reads(_) if f == TRANSACTION => return each_step(operation, visit),
+        FinalState::Reads(reads) | FinalState::Sweep { reads, .. } => reads.contains(&f),
+        FinalState::Stream if f == POLL => return visit((None, None), false),
+        FinalState::Stream => false,
+        FinalState::MarkedRequests => operation.is_marked_final(),
+    };
+    visit((operation.key(), None), !is_read);
+}
+
+fn each_step<'h>(transaction: &Operation<'h>, mut visit: impl FnMut(Object<'h>, bool)) {
+    let mut step = |act: &str, part| visit((transaction.key(), Some(part)), !matches!(act, "r" | "read"));
+
+    // Unpacking the steps of a long history would multiply its memory.
+    if let Some(packed) = transaction.lazy_argument().steps() {
+        return packed.for_each(|packed| step(packed.act, packed.key.to_value()));
+    }
+    for parts in elements(transaction.argument()) {
+        if let [Value::String(act), part, ..] = elements(parts) {
+            step(act, part.clone());
+        }
+    }
+}
+
+fn writes(state: FinalState<'_>, operation: &Operation<'_>) -> bool {
+    let mut writes = false;
+    each_access(state, operation, |_, is_write| writes |= is_write);
+    writes
+}
+
+/// Whether a read after an object's last write was meant to show its final state.
+fn is_final(state: FinalState<'_>, read: &Operation<'_>, quiet: &QuietPeriods<'_>, load_end_ns: u64) -> bool {
+    if read.is_marked_final() || matches!(read.f(), FINAL_READ | "drain") {
+        return true;
+    }
+
+    // An ordinary poll or dequeue is not meant to reach the end, however late it is.
+    !matches!(state, FinalState::Sweep { .. })
+        && !read.is_replica_read()
+        && quiet.is_settled(read, load_end_ns)
+        && quiet.fault_during(read).is_none()
+}
+
+fn outcome(state: FinalState<'_>, reads: &[Operation<'_>]) -> ReadOutcome {
+    if reads.is_empty() {
+        return ReadOutcome::NotAttempted;
+    }
+
+    let has_succeeded = match state {
+        FinalState::Sweep { reaches_end, .. } => reaches_end(reads),
+        _ => reads.iter().any(|read| read.outcome() == Outcome::Ok),
+    };
+    if has_succeeded { ReadOutcome::Succeeded } else { ReadOutcome::Failed }
+}

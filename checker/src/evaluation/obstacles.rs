@@ -1,0 +1,55 @@
+//! What keeps a history from passing. Every verdict, of a command or of the library, comes from [`obstacles`].
+
+use super::{Evaluation, Vacuity};
+use crate::finding::{Finding, Verification};
+use crate::verdict::status::CheckStatus;
+
+/// One reason why a history does not pass.
+#[derive(Debug, Clone)]
+#[allow(missing_docs, reason = "internal, and the names of the fields suffice")]
+pub enum Obstacle<'e> {
+    /// An anomaly that is not permitted, and that no verifier refuted.
+    Finding(&'e Finding),
+    /// A check failed without a finding. It is permitted by its own name.
+    FailedCheck(&'e str),
+    /// A bug in growler.
+    Defect(&'e str),
+    /// A check decided nothing, or only the part with its findings. The rest may hide others.
+    Undecided { check: &'e str, is_partial: bool, why: Option<&'e str> },
+    /// Findings that were only counted, and so may have any cause.
+    Undiagnosed { name: &'e str, count: u64 },
+    /// The number of successful responses that no check saw. They may be just the wrong ones.
+    DiscardedResponses(u64),
+    /// The history proves too little.
+    Vacuous(Vacuity),
+}
+
+/// Everything that keeps an evaluation from passing. `permits` tells whether the user accepts the anomaly of a name.
+pub fn obstacles<'e>(evaluation: &'e Evaluation, permits: &dyn Fn(&str) -> bool) -> Vec<Obstacle<'e>> {
+    let mut obstacles = Vec::new();
+    obstacles.extend(evaluation.defects.iter().map(|defect| Obstacle::Defect(defect)));
+
+    for (check, report) in &evaluation.reports {
+        let standing = report.findings.iter().filter(|finding| finding.verification != Verification::Refuted);
+        obstacles.extend(standing.filter(|finding| !finding.names().any(permits)).map(Obstacle::Finding));
+
+        let status = CheckStatus::of_report(report);
+        if status == CheckStatus::Failed && report.findings.is_empty() && !permits(check) {
+            obstacles.push(Obstacle::FailedCheck(check));
+        }
+
+        let why = report.unknown.first().map(String::as_str);
+        if status == CheckStatus::Undecided || why.is_some() {
+            obstacles.push(Obstacle::Undecided { check, is_partial: status != CheckStatus::Undecided, why });
+        }
+
+        let undiagnosed = report.undiagnosed.iter().filter(|(name, _)| !permits(name));
+        obstacles.extend(undiagnosed.map(|(name, &count)| Obstacle::Undiagnosed { name, count }));
+    }
+
+    if evaluation.responses.discarded > 0 {
+        obstacles.push(Obstacle::DiscardedResponses(evaluation.responses.discarded));
+    }
+    obstacles.extend(evaluation.vacuities().map(Obstacle::Vacuous));
+    obstacles
+}

@@ -1,0 +1,126 @@
+//! What each node finally holds of a log, by the rule of [`crate::convergence::final_reads`].
+//!
+//! A log is read in many polls. So a node's last read of an offset is its last final poll that spans it, or that found the
+//! end of the log before it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::misses::first_unread;
+use super::records::{APPEND, Log, Poll, end};
+use crate::collections::index_sort::IndexSort;
+use crate::convergence::final_reads::{QuietPeriods, Reader, round_start};
+use crate::history::{Operation, Outcome};
+
+/// The last round of final polls.
+pub(super) struct FinalPolls<'l, 'h> {
+    /// The position at which the first was invoked.
+    pub(super) since: usize,
+    /// For each record, a node's last read of its offset that has it.
+    pub(super) holders: Vec<Option<&'l Poll<'h>>>,
+    /// For each node, the poll that found its end. A node whose last poll failed may have caught up since, and has none.
+    pub(super) node_ends: Vec<&'l Poll<'h>>,
+    /// The event that began a fault during which a node reported its end.
+    pub(super) fault: Option<u64>,
+    /// The offsets of all ends in ascending order, each with the latest end at or below it.
+    ends: Vec<(u64, &'l Poll<'h>)>,
+}
+
+impl<'l, 'h> FinalPolls<'l, 'h> {
+    pub(super) fn new(log: &'l Log<'h>, operations: &[Operation<'h>], quiet: &QuietPeriods<'_>) -> Self {
+        let marked = log.polls.iter().map(|poll| poll.op).filter(|poll| poll.is_marked_final());
+        let appends = operations.iter().filter(|operation| operation.f() == APPEND);
+        let start = marked.clone().next_back().map_or(usize::MAX, |last| round_start(appends, last.call));
+
+        let mut last_outcomes = BTreeMap::new();
+        for attempt in operations.iter().filter(|operation| operation.is_marked_final()) {
+            last_outcomes.insert(Reader::of(attempt), attempt.outcome());
+        }
+
+        let mut finals = Self {
+            since: marked.map(|poll| poll.call).find(|&call| call >= start).unwrap_or(usize::MAX),
+            holders: vec![None; log.records.len()],
+            node_ends: Vec::new(),
+            fault: None,
+            ends: Vec::new(),
+        };
+        for (reader, polls) in by_reader(log, start) {
+            let mut ends = standing_ends(log, &polls);
+            finals.fault = finals.fault.or_else(|| quiet.fault_during(ends.last()?.op));
+            ends.retain(|poll| quiet.fault_during(poll.op).is_none());
+
+            finals.add_holders(log, &polls, &ends);
+            finals.ends.extend(ends.iter().filter_map(|&poll| Some((poll.from?, poll))));
+            if last_outcomes.get(&reader) == Some(&Outcome::Ok) {
+                finals.node_ends.extend(ends.iter().rev().min_by_key(|poll| poll.from));
+            }
+        }
+
+        finals.ends.index_sort_by_key(|&(from, _)| from);
+        for at in 1..finals.ends.len() {
+            if finals.ends[at - 1].1.op.call > finals.ends[at].1.op.call {
+                finals.ends[at].1 = finals.ends[at - 1].1;
+            }
+        }
+        finals
+    }
+
+    /// Replays one node's final polls. Each replaces what the earlier ones showed of its offsets.
+    fn add_holders(&mut self, log: &Log<'h>, polls: &[&'l Poll<'h>], ends: &[&Poll<'h>]) {
+        let ends: BTreeSet<usize> = ends.iter().map(|poll| poll.op.call).collect();
+        let mut held = BTreeMap::new();
+        for &poll in polls.iter().filter(|poll| poll.op.is_marked_final()) {
+            let rest = poll.from.filter(|_| ends.contains(&poll.op.call)).map(|from| (from, u64::MAX));
+            if let Some((from, to)) = log.span(poll).or(rest) {
+                while let Some((&replaced, _)) = held.range((from, 0)..=(to, usize::MAX)).next() {
+                    held.remove(&replaced);
+                }
+            }
+            held.extend(poll.records.iter().map(|&record| ((log.records[record].offset, record), poll)));
+        }
+
+        for ((_, record), poll) in held {
+            self.holders[record] = Some(poll);
+        }
+    }
+
+    /// The latest poll that found the end of the log at or before this offset.
+    pub(super) fn denying(&self, offset: u64) -> Option<&'l Poll<'h>> {
+        self.ends[..self.ends.partition_point(|&(from, _)| from <= offset)].last().map(|&(_, poll)| poll)
+    }
+}
+
+/// The successful polls from a position on, in order of invocation.
+fn by_reader<'l, 'h>(log: &'l Log<'h>, start: usize) -> BTreeMap<Reader<'h>, Vec<&'l Poll<'h>>> {
+    let mut readers: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for poll in log.polls.iter().filter(|poll| poll.op.call >= start) {
+        readers.entry(Reader::of(poll.op)).or_default().push(poll);
+    }
+    readers
+}
+
+/// One node's empty final polls, without those after whose invocation it returned a record beyond them.
+fn standing_ends<'l, 'h>(log: &Log<'h>, polls: &[&'l Poll<'h>]) -> Vec<&'l Poll<'h>> {
+    let mut responses: Vec<(usize, u64)> =
+        polls.iter().filter_map(|poll| Some((end(poll.op), log.span(poll)?.1))).collect();
+    responses.index_sort_by_key(|&(position, _)| position);
+
+    let mut ends = Vec::new();
+    let mut highest = None;
+    for &poll in polls.iter().rev().filter(|poll| poll.records.is_empty() && poll.op.is_marked_final()) {
+        while let Some((_, offset)) = responses.pop_if(|(position, _)| *position > poll.op.call) {
+            highest = highest.max(Some(offset));
+        }
+        if poll.from > highest {
+            ends.push(poll);
+        }
+    }
+    ends.reverse();
+    ends
+}
+
+/// Whether the final polls read the log from offset 0 to its end.
+pub(super) fn is_read_to_end(log: &Log<'_>) -> bool {
+    let unread = first_unread(log, log.polls.iter().filter(|poll| poll.op.is_marked_final()));
+    let mut ends = by_reader(log, 0).into_values().flat_map(|polls| standing_ends(log, &polls));
+    ends.any(|poll| poll.from <= Some(unread))
+}

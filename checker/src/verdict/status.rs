@@ -1,0 +1,37 @@
+//! How a check ended. The released [`Validity`] is also valid for a check that examined nothing.
+
+use super::{CheckResult, Report, Validity};
+
+/// How a check ended. Only one that passed may be shown as valid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CheckStatus<'c> {
+    /// It examined responses, and all were right.
+    Passed,
+    /// It found a violation.
+    Failed,
+    /// It could not decide.
+    Undecided,
+    /// It could not have failed, for this reason.
+    NotExamined(&'c str),
+}
+
+impl<'c> CheckStatus<'c> {
+    /// The status of a result, also of one that an earlier release stored.
+    #[must_use]
+    pub fn of(result: &'c CheckResult) -> Self {
+        Self::new(result.valid, result.unchecked())
+    }
+
+    pub(crate) fn of_report(report: &'c Report) -> Self {
+        Self::new(report.valid, report.unchecked.as_deref())
+    }
+
+    fn new(validity: Validity, unchecked: Option<&'c str>) -> Self {
+        match (validity, unchecked) {
+            (Validity::Invalid, _) => Self::Failed,
+            (Validity::Unknown, _) => Self::Undecided,
+            (Validity::Valid, Some(why)) => Self::NotExamined(why),
+            (Validity::Valid, None) => Self::Passed,
+        }
+    }
+}
