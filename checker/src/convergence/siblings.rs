@@ -290,7 +290,6 @@ impl Audit<'_, '_> {
             .answers
             .iter()
             .copied()
-            .into_iter()
             .filter(|&answer| index.dots(answer).is_some_and(|dots| dots.len() > 1));
         let conflicts: Vec<OpId> = conflicts.collect();
         self.counts.ended_with_siblings += u64::from(!conflicts.is_empty());

@@ -8,7 +8,8 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::path::Path;
 
-use growler_checker::verdict::{Anomaly, Validity};
+use growler_checker::internal::CheckStatus;
+use growler_checker::verdict::Anomaly;
 
 use crate::analysis::performance::headlines;
 use crate::files::contents::{Contents, ReportError, open, results_of};

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use futures_util::future::join_all;
+use growler_checker::verdict::Validity;
 use growler_results::Results;
 use growler_results::suite::{Measured, Row, Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
@@ -276,8 +277,10 @@ impl Runner {
             }
             let file = self.folder.measured().join(format!("{}-{promise}.json", job.stem));
             self.reports.borrow_mut().write_text(&file, &outcome.document.to_string());
+            // Checks that found nothing in too little evidence do not show that the promise held.
+            let is_inconclusive = matches!(results.verdict, Verdict::Vacuous | Verdict::Unknown);
             let mut measured = Measured {
-                valid: results.valid,
+                valid: if is_inconclusive { results.valid.max(Validity::Unknown) } else { results.valid },
                 anomalies: Default::default(),
                 reasons: results.reasons,
                 file: self.folder.relative(&file),

@@ -18,7 +18,7 @@ use crate::text::words::duration;
 use crate::verdict::figures::{
     BASELINE, Evaluation, Figure, Metric, NOISY, Performance, QUIET, SURVIVOR, Scope, Status,
 };
-use crate::verdict::{RecoveryMiss, Results, Verdict, VerdictInput};
+use crate::verdict::{RecoveryMiss, Results, VerdictInput};
 
 /// The time that other processes affected: each busy period, and as long again for the queues that it left to drain.
 #[derive(Debug, Clone, Default)]
