@@ -195,13 +195,18 @@ fn values_that_do_not_fit_the_model_get_no_verdict() {
     let generated = |history: HistoryBuilder| history.invoke(0, "generate", ()).ok(0, ());
     for (model, history) in [
         ("mutex", acquire(held(), 1, 2, 200)),
-        ("leased-mutex", acquire(held(), 1, 2.5, 200)),
         ("leased-mutex", call(held(), 1, "acquire", (Value::Null, json!(2)), 200)),
         ("leased-mutex", call(held(), 1, "acquire", (json!({"lease_ms": 0}), json!(2)), 200)),
         ("unique-ids", generated(generated(HistoryBuilder::new()))),
     ] {
         assert_eq!(evaluated(Some(model), &history.events()).validity(), Validity::Unknown, "{model}");
     }
+}
+
+#[test]
+fn a_token_of_the_wrong_type_is_the_systems_anomaly() {
+    let evaluation = evaluated(None, &acquire(held(), 1, 2.5, 200).events());
+    assert_eq!(evaluation.findings().next().unwrap().name(), "phantom-value");
 }
 
 #[test]

@@ -30,7 +30,7 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     provenance: None,
     staleness: Staleness::Undefined("a source of ids has no reads"),
     final_state: FinalState::MarkedRequests,
-    impossible_result: Descriptor::misshapen_result,
+    impossible_result: |_, _| None,
     why_vacuous: |_| None,
     test_needs: "two calls of `generate` that succeed",
 };

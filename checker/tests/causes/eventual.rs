@@ -275,7 +275,7 @@ fn a_final_value_without_a_write_hides_no_later_loss_or_resurrection() {
 
 #[test]
 fn an_acknowledged_write_between_final_reads_is_not_called_indeterminate() {
-    let history = final_read(HistoryBuilder::new().write(0, 1), 1, 1).write(0, 2);
+    let history = final_read(HistoryBuilder::new().write(0, 1).invoke(0, "write", 2), 1, 1).ok(0, 2);
     let evaluation = Store::Register.evaluate(&final_read(history, 2, 2).events());
     let reason = "the final reads of 1 key disagree, but writes that had not been acknowledged when the first of \
                   them began may have been applied between them";
@@ -307,7 +307,7 @@ fn a_write_is_lost_if_the_last_final_read_of_every_node_lacks_it() {
         for (reads, name) in [
             (&[("n1", new), ("n2", new), ("n1", old), ("n2", old)][..], lost),
             (&[("n1", new), ("n1", old), ("n1", old)], lost),
-            (&[("n1", old), ("n1", new)], "diverged"),
+            (&[("n1", old), ("n2", new)], "diverged"),
             (&[("n2", new), ("n1", new), ("n1", old)], "diverged"),
             (&[("n1", new), ("n2", new), ("n1", old)], "diverged"),
         ] {
@@ -322,8 +322,8 @@ fn a_write_is_lost_if_the_last_final_read_of_every_node_lacks_it() {
 }
 
 #[test]
-fn a_loss_does_not_hide_that_an_earlier_final_read_was_behind() {
-    let evaluation = ending_with("set", &[("n1", &json!([2])), ("n1", &json!([1]))]);
+fn a_loss_does_not_hide_that_the_nodes_disagree() {
+    let evaluation = ending_with("set", &[("n1", &json!([])), ("n2", &json!([1]))]);
     assert!(!evaluation.passes(&["lost-element"]) && !evaluation.passes(&["diverged"]), "{evaluation:#?}");
     assert!(evaluation.passes(&["lost-element", "diverged"]), "{evaluation:#?}");
 }

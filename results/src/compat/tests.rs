@@ -217,7 +217,7 @@ fn keys_without_a_final_answer_are_told_vacuous_or_not_recovered() {
         )
     };
     assert_eq!(verdict(&ending(5, true)), (Verdict::Pass, Vec::new()));
-    assert_eq!(ending(5, true).all_notes(), [sentence(5)]);
+    assert_eq!(ending(5, true).all_notes(), [format!("blind spot: {}", sentence(5))]);
     assert_eq!(verdict(&ending(6, false)), (Verdict::Vacuous, vec![sentence(6)]));
     assert_eq!(ending(6, false).all_notes(), Vec::<String>::new());
     let red = format!("{NOT_RECOVERED}: {}", sentence(6));

@@ -18,7 +18,7 @@ pub(super) fn forbidden(check: &str, promise: &str) -> String {
     if let Some((_, why)) = OUTSIDE_THE_MODEL.iter().chain(DOCUMENTED).find(|(name, _)| *name == check) {
         return (*why).to_owned();
     }
-    if check == "provenance" {
+    if matches!(check, "provenance" | "result-types") {
         return "Every consistency model forbids it: a returned value must have been written before the \
              response, and carry its own version."
             .to_owned();

@@ -6,7 +6,7 @@ use growler_checker::Evaluation;
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
 use growler_checker::finding::{Finding, Note, NoteKind};
 use growler_checker::internal::facts::run::RunFacts;
-use growler_checker::internal::{Report, with_run};
+use growler_checker::internal::{FinalCoverage, Report, with_run};
 use growler_checker::verdict::{Anomaly, Validity};
 
 use super::{
@@ -84,7 +84,14 @@ impl VerdictInput {
     /// The notes, which do not affect the verdict.
     pub(crate) fn notes(&self) -> Vec<Note> {
         let of_run = self.run_notes.iter().filter(|note| note.kind != NoteKind::NodesNotWatched);
-        let evaluation = self.whole_evaluation();
+        let mut evaluation = self.whole_evaluation();
+        // Most files have unread keys. That only matters if the file could pass.
+        let is_refuted =
+            evaluation.validity() == Validity::Invalid && self.expectations == Expectations::default();
+        if is_refuted && self.run.is_none() {
+            evaluation = with_run(evaluation, self.stats.ok, Some(FinalCoverage::default()));
+        }
+
         let mut notes: Vec<Note> = of_run.chain(evaluation.notes()).cloned().collect();
         let reports = &self.evaluation.reports;
         let mut of_history = reports.iter().filter(|(name, _)| *name != figures::CHECK).peekable();

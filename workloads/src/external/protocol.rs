@@ -166,7 +166,8 @@ impl Call {
     fn can_record(&self, value: &Value) -> bool {
         match self.returns {
             Returns::Token => !value.is_null(),
-            Returns::Id => is_exact(value),
+            // Any other value is an ID, so this one is missing or was rounded.
+            Returns::Id => false,
             Returns::Steps { .. } => steps(&self.value, value, |read| Some(read.clone())).is_some(),
             _ => true,
         }

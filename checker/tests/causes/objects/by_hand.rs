@@ -18,13 +18,13 @@ enum Step {
 use Step::{Add, Failed, Final, Read};
 
 fn counter(promise: &str, steps: &[Step]) -> Evaluation {
-    let step = |history: HistoryBuilder, step: &Step| match *step {
+    let step = |history: HistoryBuilder, (reader, step): (u64, &Step)| match *step {
         Add(delta) => history.invoke(0, "add", delta).ok(0, delta),
         Failed(delta) => history.invoke(0, "add", delta).fail(0),
         Read(sum) => history.read(0, sum),
-        Final(sum) => history.read(1, sum).edit(|event| event.via = Some("final".into())),
+        Final(sum) => history.read(reader, sum).edit(|event| event.via = Some("final".into())),
     };
-    evaluated("counter", promise, &steps.iter().fold(HistoryBuilder::new(), step).events())
+    evaluated("counter", promise, &(1..).zip(steps).fold(HistoryBuilder::new(), step).events())
 }
 
 /// The names of the findings, sorted, each once.
