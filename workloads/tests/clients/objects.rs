@@ -169,17 +169,12 @@ fn a_drain_waits_for_the_load_and_tries_every_node_before_it_gives_up() {
 }
 
 #[test]
-fn results_must_have_the_type_of_their_function() {
+fn a_result_is_left_to_the_checks_unless_it_is_missing_or_rounded() {
     let cases: [(&str, &str, &[&str], &[&str]); 5] = [
-        ("mutex", "acquire", &["7", "\"me\""], &["null", "true", "1.5", "[7]"]),
-        ("queue", "dequeue", &["7", "null"], &["\"7\"", "[]"]),
-        ("log", "append", &["0", "null"], &["-1", "\"0\"", "1.5"]),
-        (
-            "log",
-            "poll",
-            &["[]", "null", "[[5,1],[2,1]]"],
-            &["[1]", "[[1]]", "[[-1,1]]", "[[1,null]]", "[[1,1,1]]"],
-        ),
+        ("mutex", "acquire", &["7", "\"me\"", "true", "1.5", "[7]"], &["null"]),
+        ("queue", "dequeue", &["7", "null", "\"7\"", "[]"], &[]),
+        ("log", "append", &["0", "null", "-1", "\"0\"", "1.5"], &[]),
+        ("log", "poll", &["[]", "null", "[[5,1],[2,1]]", "[1]", "[[1]]", "[[-1,1]]", "[[1,null]]"], &[]),
         ("unique-ids", "generate", &["1", "\"a\"", "[\"n1\",2]"], &["null", "0.5", "[36893488147419103232]"]),
     ];
     for (name, f, valid, invalid) in cases {
