@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use growler_checker::history::History;
+use growler_checker::verdict::Validity;
 use growler_checker::{Options, evaluate};
 use growler_results::formats::{Format, read_from};
 
@@ -44,13 +45,68 @@ fn a_process_polls_on_from_its_last_offset_in_each_log() {
 }
 
 #[test]
-fn a_process_may_start_anywhere_after_an_assign_or_a_failed_poll() {
-    let assign = operation(1, "assign", r#"["8" "9"]"#, "ok", r#"["8" "9"]"#);
+fn a_process_may_start_anywhere_after_a_new_assignment_or_an_unrecorded_poll() {
+    let assign = ["[]", r#"["8" "9"]"#].map(|keys| operation(1, "assign", keys, "ok", keys)).concat();
+    let bare = operation(1, "poll", "[[:poll]]", "ok", "[[:poll]]");
     let failed = operation(1, "poll", "[[:poll]]", "fail", "[[:poll]]");
-    for before in [assign, failed] {
+    for before in [assign, bare, failed] {
         let crash = operation(2, "crash", "nil", "info", "nil");
         assert!(anomalies(&[before, crash, poll(r#""8" [[0 1]], "9" [[2 3]]"#)]).is_empty());
     }
+}
+
+#[test]
+fn a_process_keeps_the_offset_of_a_key_that_stays_assigned() {
+    for (keys, end) in [(r#"["7" "9"]"#, "ok"), ("[9]", "ok"), ("[]", "fail")] {
+        let assign = operation(1, "assign", keys, end, keys);
+        assert_eq!(anomalies(&[assign, poll(r#""9" [[2 3]]"#)]), ["skipped-record"], "{keys}");
+    }
+}
+
+/// Two sends, a poll of the first, and a last phase whose polls complete like this. Both formats must agree.
+fn after_final_polls(polls: &[(&str, &str)]) -> Validity {
+    let mut operations = vec![
+        (0, "send", r#"[[:send "9" 1]]"#, "ok", r#"[[:send "9" [0 1]]]"#),
+        (0, "poll", "[[:poll]]", "ok", r#"[[:poll {"9" [[0 1]]}]]"#),
+        (0, "send", r#"[[:send "9" 2]]"#, "ok", r#"[[:send "9" [1 2]]]"#),
+        (0, "crash", "nil", "info", "nil"),
+        (1, "assign", "[9]", "ok", "[9]"),
+    ];
+    operations.extend(polls.iter().map(|&(end, result)| (1, "poll", "[[:poll]]", end, result)));
+
+    let mut edn = String::new();
+    let mut txt = String::new();
+    for (process, f, argument, end, result) in operations {
+        edn += &operation(process, f, argument, end, result)
+            .replace(":assign", ":assign :seek-to-beginning? true");
+        txt += &format!("{process}\t:invoke\t:{f}\t{argument}\n{process}\t:{end}\t:{f}\t{result}\n");
+    }
+
+    let [edn, txt] = [(Format::JepsenEdn, edn), (Format::JepsenTxt, txt)].map(|(format, text)| {
+        let read = read_from(text.as_bytes(), Path::new("history"), format).unwrap();
+        evaluate(&History::new(&read.events).unwrap(), &Options::default()).unwrap().validity()
+    });
+    assert_eq!(edn, txt, "{polls:?}");
+    edn
+}
+
+#[test]
+fn the_last_consumers_must_catch_up() {
+    let first = ("ok", r#"[[:poll {"9" [[0 1]]}]]"#);
+    let second = ("ok", r#"[[:poll {"9" [[1 2]]}]]"#);
+    for empty in ["[[:poll {}]]", "[[:poll nil]]", r#"[[:poll {"9" []}]]"#].map(|result| ("ok", result)) {
+        assert_eq!(after_final_polls(&[first, empty, second]), Validity::Valid);
+        assert_eq!(after_final_polls(&[first, empty, empty]), Validity::Invalid);
+        assert_eq!(after_final_polls(&[empty]), Validity::Invalid);
+    }
+    assert_eq!(after_final_polls(&[second]), Validity::Invalid);
+    assert_eq!(after_final_polls(&[first]), Validity::Unknown);
+    assert_eq!(after_final_polls(&[("info", "[[:poll]]")]), Validity::Unknown);
+}
+
+#[test]
+fn a_bare_poll_is_neither_an_empty_log_nor_a_final_read() {
+    assert_eq!(after_final_polls(&[("ok", "[[:poll]]")]), Validity::Valid);
 }
 
 #[test]

@@ -45,6 +45,13 @@ fn reading_alone_keeps_the_names_for_a_users_own_model() {
 }
 
 #[test]
+fn an_echo_history_is_rejected_as_what_it_is() {
+    let text = "0 :invoke :echo \"a\"\n0 :ok :echo {:echo \"a\", :type \"echo_ok\"}\n";
+    let error = read_from(text.as_bytes(), Path::new("history"), Format::JepsenTxt).unwrap_err();
+    assert!(error.reason.contains("echo workload"), "{error}");
+}
+
+#[test]
 fn ids_of_any_type_must_differ() {
     let history = |second: &str| {
         let call = |id| format!("0\t:invoke\t:generate\tnil\n0\t:ok\t:generate\t{id}\n");

@@ -15,6 +15,7 @@ mod left_out;
 mod long_histories;
 mod maelstrom;
 mod objectives;
+mod parsers;
 mod perfetto;
 mod ranges;
 mod report;

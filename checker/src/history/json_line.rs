@@ -235,7 +235,7 @@ impl Draft {
 
     /// Builds the event. Fails if a required field is missing.
     #[inline]
-    fn finish<E: Error>(self) -> Result<Event, E> {
+    fn finish<E: Error>(self, names: &mut Names) -> Result<Event, E> {
         Ok(Event {
             index: self.index,
             time: self.time,
@@ -254,7 +254,8 @@ impl Draft {
             observed: self.observed,
             error: self.error,
             consistency: self.consistency,
-            via: self.via,
+            // An explicit `via` wins. Earlier releases accepted lines with both, so they are not an error.
+            via: self.via.or_else(|| self.is_final.then(|| names.name(super::FINAL))),
             node: self.node,
             partition: self.partition,
             intended: self.intended,
@@ -289,11 +290,7 @@ impl<'de> serde::de::Visitor<'de> for EventVisitor<'_> {
         while let Some(field) = map.next_key()? {
             draft.take(field, &mut map, self.0)?;
         }
-        // An explicit `via` wins over `final?`. Earlier releases accepted lines with both, so they are not an error.
-        if draft.is_final {
-            draft.via.get_or_insert_with(|| self.0.name(super::FINAL));
-        }
-        draft.finish()
+        draft.finish(self.0)
     }
 }
 

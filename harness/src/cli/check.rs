@@ -207,7 +207,8 @@ impl CheckCommand {
             run: run.map(|run| run.end.clone()),
             ..VerdictInput::default()
         };
-        let model = self.model(&events, format, test)?;
+        // Without a successful read, a set cannot be told from a counter.
+        let model = if implied.is_some() { "set".to_owned() } else { self.model(&events, format, test)? };
         let history = self.whole(events, &model)?;
         let recorded = test.map(|test| &test.promise).filter(|name| !name.is_empty());
         let promise = self.promise.as_ref().or(recorded).map(String::as_str).or(implied);

@@ -221,6 +221,15 @@ fn a_full_disk_is_an_environment_error_and_a_wrong_path_a_usage_error() {
 }
 
 #[test]
+fn a_broadcast_without_a_successful_read_is_undecided() {
+    let directory = tempfile::tempdir().unwrap();
+    let history = directory.path().join("history.txt");
+    let events = "0 :invoke :broadcast 0\n0 :ok :broadcast 0\n1 :invoke :read nil\n1 :fail :read nil\n";
+    fs::write(&history, events).unwrap();
+    assert!(matches!(check(&history, &[]), 2 | 3));
+}
+
+#[test]
 fn a_broadcast_is_eventual_by_default_and_keeps_its_name_for_a_custom_model() {
     let directory = tempfile::tempdir().unwrap();
     let history = directory.path().join("history.edn");

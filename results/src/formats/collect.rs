@@ -33,6 +33,8 @@ pub(super) struct Collector {
     next_process: u64,
     /// The positions of the events with `:seek-to-beginning? true`.
     rewinds: Vec<usize>,
+    /// Whether the format has no place for such fields.
+    omits_fields: bool,
 }
 
 /// The most names that a warning lists.
@@ -57,6 +59,11 @@ pub(super) struct OptionalFields {
 }
 
 impl Collector {
+    /// For a format that has only the process, type, function, value and error of an event.
+    pub(super) fn without_fields() -> Self {
+        Self { omits_fields: true, ..Self::default() }
+    }
+
     /// Adds the next event of the file.
     pub(super) fn push(
         &mut self,
@@ -179,10 +186,17 @@ impl Collector {
             ParseError::new(Position { line: line.into(), column: 1 }, reason)
         };
         let operations = pair(events).map_err(|error| {
-            error_at(events.partition_point(|event| event.index < index_of(&error)), error.to_string())
+            let position = events.partition_point(|event| event.index < index_of(&error));
+            let reason = if events.get(position).is_some_and(is_echo) {
+                NO_ECHO_MODEL.to_owned()
+            } else {
+                error.to_string()
+            };
+            error_at(position, reason)
         })?;
         if kafka::is_recognised(&operations) {
-            let (events, warning) = kafka::as_logs(events, &operations, &self.rewinds)
+            let rewinds = (!self.omits_fields).then_some(self.rewinds.as_slice());
+            let (events, warning) = kafka::as_logs(events, &operations, rewinds)
                 .map_err(|(position, reason)| error_at(position, reason))?;
             self.history.events = events;
             self.warn(warning);
@@ -236,6 +250,13 @@ fn rename_transactions(events: &mut [Event]) -> bool {
         events.iter_mut().filter(is_client).for_each(|event| event.f = "txn".into());
     }
     all && otherwise
+}
+
+const NO_ECHO_MODEL: &str =
+    "this is a history of Maelstrom's echo workload, which stores nothing, so growler has no model for it";
+
+fn is_echo(event: &Event) -> bool {
+    event.f == "echo" && event.value.get("type").is_some_and(|kind| kind == "echo_ok")
 }
 
 fn index_of(error: &PairError) -> u64 {

@@ -1,49 +1,47 @@
 //! Turns a history of Maelstrom's `kafka` workload into one of the model `log`.
 //!
-//! There, `send` has the value `[[:send key value]]` and completes with `[[:send key [offset value]]]`. `poll` has `[[:poll]]`
-//! and completes with `[[:poll {key [[offset value] …]}]]`. A poll does not record where it started: a process continues
-//! after the highest offset that it has polled, and at 0 after an `assign` with `:seek-to-beginning? true`. After another
-//! `assign`, or a poll that did not succeed, its offset is unknown.
+//! [`calls`] translates each operation, and [`final_polls`] finds the polls that must show the ends of the logs.
 
-use std::collections::HashMap;
+mod calls;
+mod final_polls;
 
-use growler_checker::history::{Event, Number, Operation, Outcome, POLL, Process};
-use serde_json::Value;
+use growler_checker::history::{Event, FINAL, Number, Operation, POLL, Process};
 
-/// An operation on one log.
-struct Call {
-    f: &'static str,
-    key: String,
-    argument: Value,
-    result: Value,
-}
-
-/// The offset from which each process polls each log next, where that is known.
-type Positions = HashMap<Process, HashMap<String, u64>>;
-
-/// The position of an event that does not fit the workload, and why.
-type Misfit = (usize, String);
+use calls::{ASSIGN, CRASH, Call, Consumers, Misfit, SEND, Translated, is_bare_poll, step};
 
 /// Whether these are the workload's functions, and a `send` has its form.
 pub(super) fn is_recognised(operations: &[Operation<'_>]) -> bool {
-    operations.iter().all(|operation| matches!(operation.f(), "send" | POLL | "assign" | "crash"))
-        && operations.iter().any(|operation| step(operation.argument(), "send").is_some())
+    operations.iter().all(|operation| matches!(operation.f(), SEND | POLL | ASSIGN | CRASH))
+        && operations.iter().any(|operation| step(operation.argument(), SEND).is_some())
 }
 
-/// The new events, and a warning that says what changed. `rewinds` has the positions of the events that seek to the beginning.
+/// The new events, and a warning that says what changed. `rewinds` has the positions of the events that seek to the
+/// beginning, if the format records that.
 pub(super) fn as_logs(
     events: &[Event],
     operations: &[Operation<'_>],
-    rewinds: &[usize],
+    rewinds: Option<&[usize]>,
 ) -> Result<(Vec<Event>, String), Misfit> {
-    let nemesis = events.iter().cloned().enumerate().filter(|(_, event)| event.process == Process::Nemesis);
-    let mut placed: Vec<(usize, Event)> = nemesis.collect();
-    let (mut positions, mut processes, mut left_out) = (Positions::new(), 0.., 0);
+    let rewinds = rewinds.map_or_else(|| final_polls::implied_rewinds(operations), <[usize]>::to_vec);
+    let mut consumers = Consumers::default();
+    let mut translated = Vec::with_capacity(operations.len());
     for operation in operations {
-        let calls = calls(operation, rewinds.binary_search(&operation.call).is_ok(), &mut positions)?;
-        left_out += usize::from(calls.is_empty());
+        let calls = consumers.translate(operation, rewinds.binary_search(&operation.call).is_ok())?;
+        translated.push(Translated { operation, calls });
+    }
+    final_polls::mark(operations, &rewinds, &mut translated);
+
+    let warning = warning(&translated, !rewinds.is_empty());
+    Ok((events_of(translated, events), warning))
+}
+
+fn events_of(translated: Vec<Translated<'_, '_>>, events: &[Event]) -> Vec<Event> {
+    let nemesis = events.iter().enumerate().filter(|(_, event)| event.process == Process::Nemesis);
+    let mut placed: Vec<(usize, Event)> = nemesis.map(|(at, event)| (at, event.clone())).collect();
+    let mut processes = 0..;
+    for Translated { operation, calls } in translated {
         // The parts of a poll are concurrent, so each needs a process. `client` keeps the original one.
-        for (Call { f, key, argument, result }, process) in calls.into_iter().zip(&mut processes) {
+        for (Call { f, key, argument, result, is_final }, process) in calls.into_iter().zip(&mut processes) {
             let ends = [(Some(operation.call), argument), (operation.ret, result)];
             for (at, value) in ends.into_iter().filter_map(|(at, value)| Some((at?, value))) {
                 let old = &events[at];
@@ -51,98 +49,32 @@ pub(super) fn as_logs(
                 event.key = Some(key.as_str().into());
                 event.client = old.session().and_then(Number::new);
                 event.time = old.time;
+                event.via = is_final.then(|| FINAL.into());
                 event.error.clone_from(&old.error);
                 event.node.clone_from(&old.node);
                 placed.push((at, event));
             }
         }
     }
+
     placed.sort_by_key(|&(at, _)| at);
-    let numbered = placed.into_iter().zip(0..).map(|((_, event), index)| Event { index, ..event });
+    placed.into_iter().zip(0..).map(|((_, event), index)| Event { index, ..event }).collect()
+}
+
+fn warning(translated: &[Translated<'_, '_>], has_rewinds: bool) -> String {
+    let left_out = translated.iter().filter(|one| one.calls.is_empty()).count();
     let mut warning = format!(
         "this is a history of Maelstrom's kafka workload: a send is treated as an `append`, and a poll as one `poll` \
          for each key that it returned, so events are renumbered; operations that show no log (assign, crash, polls \
          without a key) are left out: {left_out}"
     );
-    if rewinds.is_empty() {
+    if !has_rewinds {
         warning += "; no assign has :seek-to-beginning?, which only history.edn records, so the loss of a log's first \
                     records may go unnoticed";
     }
-    Ok((numbered.collect(), warning))
-}
-
-/// The only step of a value, if it has this function.
-fn step<'v>(value: &'v Value, f: &str) -> Option<&'v [Value]> {
-    let [step] = value.as_array()?.as_slice() else { return None };
-    let (name, rest) = step.as_array()?.split_first()?;
-    (name == f).then_some(rest)
-}
-
-/// A key, as it appears in the response to a poll.
-fn name(key: &Value) -> String {
-    key.as_str().map_or_else(|| key.to_string(), str::to_owned)
-}
-
-fn calls(operation: &Operation<'_>, rewinds: bool, positions: &mut Positions) -> Result<Vec<Call>, Misfit> {
-    let process = operation.invocation.process;
-    let response = operation.result().zip(operation.ret).filter(|_| operation.outcome() == Outcome::Ok);
-    match (operation.f(), response) {
-        ("send", _) => Ok(vec![append(operation, response)?]),
-        (POLL, Some((response, at))) => {
-            polls(response, positions.entry(process).or_default()).ok_or_else(|| {
-                (
-                    at,
-                    "a poll should complete with [[:poll {key [[offset value] …]}]], with offsets from 0"
-                        .to_owned(),
-                )
-            })
-        }
-        ("assign", Some(_)) if rewinds => {
-            let keys = operation.argument().as_array().into_iter().flatten();
-            positions.insert(process, keys.map(|key| (name(key), 0)).collect());
-            Ok(Vec::new())
-        }
-        _ => {
-            positions.remove(&process);
-            Ok(Vec::new())
-        }
+    if translated.iter().any(|one| is_bare_poll(one.operation)) {
+        warning += "; some polls are ok with [[:poll]], without their records, so the loss of a log's last records may \
+                    go unnoticed: check the run's history.txt too, which may have them";
     }
-}
-
-fn append(send: &Operation<'_>, response: Option<(&Value, usize)>) -> Result<Call, Misfit> {
-    let Some([key, value]) = step(send.argument(), "send") else {
-        return Err((send.call, "a send should have the value [[:send key value]]".to_owned()));
-    };
-    let is_record = |pair: &Value| match pair.as_array().map(Vec::as_slice) {
-        Some([offset, same]) => same == value && (offset.is_u64() || offset.is_null()),
-        _ => false,
-    };
-    let result = match response.map(|(response, at)| (step(response, "send"), at)) {
-        None => value,
-        Some((Some([same, pair]), _)) if same == key && is_record(pair) => pair,
-        Some((_, at)) => {
-            let reason = "a send should complete with [[:send key [offset value]]], with the key and value of its \
-                          invocation and an offset from 0";
-            return Err((at, reason.to_owned()));
-        }
-    };
-    Ok(Call { f: "append", key: name(key), argument: value.clone(), result: result.clone() })
-}
-
-/// One poll for each key of a response, and moves the process on. None if the response is malformed.
-fn polls(response: &Value, next: &mut HashMap<String, u64>) -> Option<Vec<Call>> {
-    let [Value::Object(logs)] = step(response, POLL)? else { return None };
-    let poll = |(key, records): (&String, &Value)| {
-        // Maelstrom accepts null for no records, which is how Go writes an empty slice.
-        let records = if records.is_null() { Vec::new() } else { records.as_array()?.clone() };
-        let from = next.get(key).copied();
-        let mut after = from;
-        for record in &records {
-            let [offset, _] = record.as_array()?.as_slice() else { return None };
-            after = after.max(Some(offset.as_u64()?.saturating_add(1)));
-        }
-        next.extend(after.map(|offset| (key.clone(), offset)));
-        Some(Call { f: POLL, key: key.clone(), argument: from.into(), result: records.into() })
-    };
-    logs.iter().map(poll).collect()
+    warning
 }

@@ -38,7 +38,7 @@ pub(super) enum LineFormat {
 }
 
 pub(super) fn read(mut input: impl BufRead, format: LineFormat) -> Result<ReadHistory, ParseError> {
-    let mut collector = Collector::default();
+    let mut collector = Collector::without_fields();
     let mut words = Converter::default();
     let mut line = Vec::new();
     let mut others = 0_u64;

@@ -37,7 +37,7 @@ pub(super) fn event(line: &str, names: &mut Names) -> Option<Event> {
         }
     }
     scanner.mark(b'}')?;
-    if scanner.at == line.len() { draft.finish::<serde_json::Error>().ok() } else { None }
+    if scanner.at == line.len() { draft.finish::<serde_json::Error>(names).ok() } else { None }
 }
 
 struct Scanner<'t> {
