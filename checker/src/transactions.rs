@@ -14,7 +14,7 @@
 //! 4. In each strongly connected [`component`], [`cycles::search`] finds the shortest cycle for each of the [`phenomena`].
 //! 5. Where reads leave the order of some writes open, [`inference`] decides whether any order is free of cycles.
 //! 6. The [`analysis`] continues without the culprits of each cycle ([`cycles::exclusion`]), so that none hides another.
-//! 7. [`diagnosis`] names the violations after their [`diagnosis::causes`], such as [`losses`]. [`diagnosis::proof`] gives
+//! 7. [`diagnosis`] attributes the violations to their causes, such as [`losses`]. [`diagnosis::proof`] gives
 //!    their facts, which [`evidence::dependencies`](crate::evidence::dependencies) verifies from the history alone.
 //!
 //! **Completeness.** An indeterminate transaction counts as committed only once one of its writes is read. Its end is

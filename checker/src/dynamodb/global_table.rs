@@ -59,7 +59,9 @@ impl Check for GlobalTable {
             let accesses = with_known_origin(key, &all, &mut findings);
             let granted = steps.min(budget.steps / BUDGET_SHARES);
             let mut left = granted;
-            reversals::check(key, &accesses, &mut left, &mut findings);
+            let failed: Vec<_> =
+                all.iter().filter(|access| access.operation.outcome() == Outcome::Fail).copied().collect();
+            reversals::check(key, &accesses, &failed, &mut left, &mut findings);
             steps -= granted - left;
             if accesses.iter().any(|access| access.is_write) {
                 written += 1;

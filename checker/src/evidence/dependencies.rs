@@ -37,7 +37,11 @@ pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<R
             [] => return Err(CertificateFault::Empty),
             // An indeterminate transaction proves nothing unless it is known to have committed.
             members if members.iter().any(|op| op.outcome() == Outcome::Info && !told.happened(op)) => false,
-            members if found.kind == anomaly::LOST_WRITE => {
+            // In a register, a repeated write shows as the loss of the write that had replaced it.
+            members
+                if found.kind == anomaly::LOST_WRITE
+                    || (found.kind == anomaly::DOUBLE_APPLY && model == "rw-register") =>
+            {
                 loss::is_shown(&told, members)
                     && (found.dependencies.is_empty()
                         || told.is_circle(found, false)?

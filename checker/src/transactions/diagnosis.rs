@@ -3,7 +3,8 @@
 //! Lost writes, rolled-back writes and misordered lists cause further anomalies, and keep others from being seen. So they
 //! are reported first and removed, and the rest is analyzed again. Then the [`Prefixes`] in which they still existed are added.
 
-pub(crate) mod causes;
+pub(crate) mod attribution;
+mod findings;
 pub(crate) mod prefixes;
 pub(crate) mod proof;
 
@@ -13,22 +14,18 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::analysis::{Analysis, Cycles, blame};
 use super::cycles::exclusion::Exclusions;
-use super::cycles::search::Step;
-use super::diagnosis::causes::{Causes, Symptom, Traces};
+use super::diagnosis::attribution::{Attribution, Traces};
+use super::diagnosis::findings::{cycle_finding, direct_finding, loss_finding};
 use super::diagnosis::prefixes::Prefixes;
 use super::diagnosis::proof::Prover;
 use super::direct_anomalies::{Cause, DirectAnomaly, wrong_responses};
-use super::graph::Relation;
-use super::losses::{Missing, completions};
+use super::losses::completions;
 use super::observations::step::Objects;
 use super::observations::{NONE, ParsedHistory, Selection};
 use super::phenomena::{Level, Within};
 use super::subhistory::Case;
 use super::versions::Versions;
-use crate::anomaly::{self, Anomaly};
 use crate::dynamodb::diagnosis::Diagnoser;
-use crate::finding::facts::isolation::{IsolationFacts, Loss};
-use crate::finding::{Finding, Op};
 use crate::verdict::collector::{Findings, KEPT};
 use crate::verdict::{Budget, Report};
 
@@ -39,11 +36,13 @@ pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_>, budg
     if analysis.anomalies.is_empty() && analysis.cycles.is_empty() {
         return reporter.report(&analysis);
     }
-    let Causes { lost, unexplained, removal, prefixes, traces } = Causes::new(level, &parsed, &analysis);
+
+    let Attribution { lost, unexplained, removal, prefixes, traces } =
+        Attribution::new(level, &parsed, &analysis);
     reporter.traces = traces;
     let prover = Prover { parsed: &parsed, versions: &analysis.versions };
     for (missing, symptom) in &lost {
-        reporter.findings.add(lost_write(prover, level, missing, symptom.as_ref()));
+        reporter.findings.add(loss_finding(prover, level, missing, symptom.as_ref()));
     }
     reporter.anomalies(prover, &unexplained);
     if let Some(key) = overwritten_yet_read(level, &parsed, &analysis.anomalies) {
@@ -53,6 +52,7 @@ pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_>, budg
             parsed.name(key)
         ));
     }
+
     if let Some(removal) = &removal {
         parsed.select(Selection::without(&parsed, &removal.reads, &removal.writes));
         analysis = Analysis::new(level, &parsed, removal.exclusions.clone(), budget);
@@ -60,6 +60,7 @@ pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_>, budg
     }
     reporter.cycles(Prover { parsed: &parsed, versions: &analysis.versions }, &analysis.cycles);
     reporter.unchecked_keys(&parsed, &analysis.versions);
+
     if let Some((prefixes, removal)) = prefixes.zip(removal) {
         reporter.prefixes(level, &prefixes, removal.exclusions, &analysis.cycles, budget);
     }
@@ -89,7 +90,8 @@ fn overwritten_yet_read(
         let read = parsed.reads[read as usize];
         let (written, last) = spans.entry((read.key, read.seen)).or_insert((NONE, 0));
         let known = failed.map(|end| end as u32).into_iter().chain(parsed.acknowledged(read.by));
-        (*written, *last) = (known.fold(*written, u32::min), parsed.began(read.by).max(*last));
+        *written = known.fold(*written, u32::min);
+        *last = parsed.began(read.by).max(*last);
     }
     let writes = completions(parsed);
     let is_overwritten = |key: u32, (written, last): (u32, u32)| {
@@ -106,7 +108,8 @@ pub(crate) fn examine_so_far(
     budget: &Budget,
 ) -> (Report, Versions) {
     let analysis = Analysis::new(level, parsed, Exclusions::default(), budget);
-    let (mut reporter, prover) = (Reporter::new(&analysis), Prover { parsed, versions: &analysis.versions });
+    let mut reporter = Reporter::new(&analysis);
+    let prover = Prover { parsed, versions: &analysis.versions };
     reporter.anomalies(prover, &analysis.anomalies);
     reporter.cycles(prover, &analysis.cycles);
     (reporter.report(&analysis), analysis.versions)
@@ -136,21 +139,7 @@ impl Reporter {
         let counts = wrong_responses(parsed, anomalies);
         for (&direct, cause) in anomalies.iter().zip(causes).filter(|&(_, cause)| self.reported.insert(cause))
         {
-            let facts = prover.facts(direct);
-            let mut finding =
-                Finding::new(direct.kind(), None, prover.indexes(direct.transactions(parsed)), facts.clone());
-            match facts {
-                IsolationFacts::RepeatedElement { write, persists, .. } => {
-                    finding = finding.with_context(write.op.index());
-                    if persists {
-                        finding.specialise(anomaly::DOUBLE_APPLY);
-                    }
-                }
-                _ if direct.victims(parsed).iter().any(|&write| self.traces.is_missing(parsed, write)) => {
-                    finding = finding.named_after_mildest(&[direct.kind(), anomaly::LOST_WRITE]);
-                }
-                _ => {}
-            }
+            let mut finding = direct_finding(prover, &self.traces, direct);
             finding.count = counts[&cause];
             self.findings.add(finding);
         }
@@ -188,7 +177,8 @@ impl Reporter {
             return None;
         }
         let part = |cases, blamed| Cycles { cases, blamed, others: Vec::new(), ..*found };
-        let (mut parts, mut undiagnosed) = (BTreeMap::<String, Cycles>::new(), 0);
+        let mut parts = BTreeMap::<String, Cycles>::new();
+        let mut undiagnosed = 0;
         for steps in &found.others {
             let other = part(vec![Case::of(steps.clone())], Vec::new());
             match name_of(&other) {
@@ -279,88 +269,4 @@ fn unreported(parsed: &ParsedHistory<'_>, cycles: Vec<Cycles>, reported: &[Cycle
         Some(found)
     };
     cycles.into_iter().filter_map(rest).collect()
-}
-
-/// Whether a cycle is one read that missed a write which had completed.
-fn is_stale_read(steps: &[Step]) -> bool {
-    let count = |relations: &[Relation]| {
-        steps.iter().filter(|step| relations.contains(&step.label.relation())).count()
-    };
-    count(&[Relation::Anti, Relation::Update]) == 1
-        && count(&[Relation::Session, Relation::Item, Relation::RealTime]) > 0
-}
-
-fn cycle_finding(prover: Prover<'_>, traces: &Traces, found: &Cycles) -> Finding {
-    let (parsed, steps) = (prover.parsed, &found.cases[0].steps);
-    let missed = || steps.iter().flat_map(|step| step.missed_writes(parsed));
-    let vanished = || missed().filter(|&write| traces.is_missing(parsed, write));
-    let unseen = vanished().chain(missed()).find(|&write| traces.is_unseen(parsed, write));
-    let (anomaly, facts) = cycle(prover, found, &found.cases, unseen);
-    let mut finding = Finding { count: found.count(), ..Finding::of(anomaly, facts) };
-    // A cycle keeps its name, which says what level it violates.
-    finding.also_fits.extend(is_stale_read(steps).then(|| anomaly::STALE_READ.to_owned()));
-    finding.also_fits.extend(vanished().next().map(|_| anomaly::LOST_WRITE.to_owned()));
-    finding
-}
-
-fn cycle(
-    prover: Prover<'_>,
-    found: &Cycles,
-    cases: &[Case],
-    unseen: Option<u32>,
-) -> (Anomaly, IsolationFacts) {
-    let (anomaly, cycle) = prover.cycle(found.name, cases);
-    let facts = IsolationFacts::DependencyCycle { cycle, unseen: unseen.map(|write| prover.write(write)) };
-    (Anomaly { irreducible: found.is_minimal, ..anomaly }, facts)
-}
-
-/// A level that respects real time forbids the loss itself. For any other, the proof includes a symptom.
-fn lost_write(
-    prover: Prover<'_>,
-    level: &Level,
-    missing: &Missing,
-    symptom: Option<&Symptom<'_>>,
-) -> Finding {
-    let loss = Loss {
-        write: prover.write(missing.write),
-        last_seen: missing.last_seen.map(|read| prover.read_at(read)),
-        read: prover.read_at(missing.read),
-        older: missing.older.map(|write| prover.write(write)),
-        successor: missing.successor.map(|write| prover.write(write)),
-        later_reads: missing.later_reads,
-    };
-    let (mut proof, contradiction) = match symptom.filter(|_| !level.forbids_stale_reads()) {
-        None => (Anomaly::claim(anomaly::LOST_WRITE, &[]), None),
-        Some(Symptom::DirectAnomaly(direct)) => {
-            let ops = prover.indexes(direct.transactions(prover.parsed));
-            (Anomaly::claim(direct.kind(), &ops), Some(prover.facts(*direct)))
-        }
-        Some(Symptom::Cycle(found, cases)) => {
-            let (proof, facts) = cycle(prover, found, cases, None);
-            (proof, Some(facts))
-        }
-    };
-    let reads = loss.last_seen.iter().chain([&loss.read]).map(|read| read.op);
-    let writes = loss.older.iter().chain(&loss.successor).chain([&loss.write]).map(|write| write.op);
-    proof.ops.extend(reads.chain(writes).filter_map(Op::index));
-    proof.ops.sort_unstable();
-    proof.ops.dedup();
-    anomaly::LOST_WRITE.clone_into(&mut proof.kind);
-
-    // The names of cycles must not match, since they also stand for stale reads. Under real time, a lost update has one too.
-    let general = symptom.and_then(|symptom| match symptom {
-        Symptom::DirectAnomaly(DirectAnomaly::LostUpdate { .. }) if level.forbids_stale_reads() => None,
-        Symptom::DirectAnomaly(direct) => Some(direct.kind()),
-        Symptom::Cycle(..) => None,
-    });
-    let general_names = general.into_iter().chain([anomaly::NONSERIALIZABLE]).map(str::to_owned).collect();
-    let (cause, count) =
-        (Some(loss.write.op), if loss.write.is_append { loss.later_reads as u64 } else { 1 });
-    // An older value also comes back if its write is applied again.
-    let may_be_repeated = !loss.write.is_append && !prover.parsed.reads[missing.read as usize].seen.is_null();
-    let facts =
-        IsolationFacts::LostWrite { loss: Box::new(loss), contradiction: contradiction.map(Box::new) };
-    let mut finding = Finding { general_names, cause, count, ..Finding::of(proof, facts) };
-    finding.also_fits.extend(may_be_repeated.then(|| anomaly::DOUBLE_APPLY.to_owned()));
-    finding
 }

@@ -54,6 +54,10 @@ fn each_anomaly_has_its_name() {
         ("Aw1 Ar- Ar1 Aw- Af1 Bf1", "replicated-delete-undone stale-read"),
         ("Aw1 Aw2 Ar1 Af2 Bf2", "stale-read"),
         ("Ax1 Br1", "aborted-read"),
+        ("Aw1 Ax- Af- Bf-", "aborted-read"),
+        ("Ax- Aw1 Af- Bf-", "replicated-write-lost"),
+        ("A?1 Ar1 Aw2 Af1 Bf1", "double-apply"),
+        ("A?1 Ar1 Aw2 Ar1 Af2 Bf2", "stale-read"),
         ("Aw1 Br7", "phantom-value"),
         ("Br1 Aw1", "future-read"),
     ] {

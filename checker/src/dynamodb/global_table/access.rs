@@ -69,6 +69,14 @@ impl<'h> Access<'h> {
         self.operation.f() == FINAL_READ
     }
 
+    pub(super) fn is_delete(&self) -> bool {
+        self.is_write && self.value.is_null()
+    }
+
+    pub(super) fn is_read_in(&self, region: &str) -> bool {
+        !self.is_write && self.region == region
+    }
+
     pub(super) fn is_acknowledged_write(&self) -> bool {
         self.is_write && self.ret != OPEN
     }

@@ -1,22 +1,31 @@
 //! Reports each read in which a region regressed, and checks the key again without the reads that have the same cause.
 
+use std::collections::BTreeSet;
+
 use super::access::Access;
 use super::order::{OutOfSteps, contradiction};
-use crate::anomaly::STALE_READ;
 use crate::anomaly::dynamodb::{REPLICATED_DELETE_UNDONE, REPLICATED_WRITE_LOST};
 use crate::collections::index_sort::IndexSort;
 use crate::finding::Finding;
+use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, Repetition, causes};
 use crate::finding::facts::copies::CopyFacts;
 use crate::history::Key;
 use crate::verdict::collector::Findings;
 
-pub(super) fn check(key: &Key, all: &[Access<'_>], steps: &mut u64, findings: &mut Findings) {
+/// `failed` has the writes that failed, and `all` the other operations.
+pub(super) fn check<'h>(
+    key: &Key,
+    all: &[Access<'h>],
+    failed: &[Access<'h>],
+    steps: &mut u64,
+    findings: &mut Findings,
+) {
     let mut rest = all.to_vec();
     loop {
         match contradiction(&rest, steps) {
             Ok(None) => return,
             Ok(Some((read, proof))) => {
-                let reversal = Reversal::new(read, proof, all);
+                let reversal = Reversal::new(read, proof, all, failed);
                 rest.retain(|access| !reversal.explains(access));
                 findings.add(reversal.finding(key));
             }
@@ -28,90 +37,168 @@ pub(super) fn check(key: &Key, all: &[Access<'_>], steps: &mut u64, findings: &m
     }
 }
 
+/// The name of a cause in a global table.
+fn name(cause: Cause) -> &'static str {
+    match cause {
+        Cause::LostWrite => REPLICATED_WRITE_LOST,
+        Cause::UndoneDelete => REPLICATED_DELETE_UNDONE,
+        other => other.name(),
+    }
+}
+
 /// A read that no order of the writes allows after the operations of `proof`.
 struct Reversal<'a, 'h> {
     read: Access<'h>,
+    /// In order of invocation.
     proof: Vec<Access<'h>>,
     all: &'a [Access<'h>],
+    failed: &'a [Access<'h>],
     /// The region's later reads of the same value are wrong too, if they complete before this position.
     until: usize,
 }
 
 impl<'a, 'h> Reversal<'a, 'h> {
-    fn new(read: Access<'h>, mut proof: Vec<Access<'h>>, all: &'a [Access<'h>]) -> Self {
+    fn new(
+        read: Access<'h>,
+        mut proof: Vec<Access<'h>>,
+        all: &'a [Access<'h>],
+        failed: &'a [Access<'h>],
+    ) -> Self {
         proof.index_sort_by_key(|access| access.call);
-        let moves_on = |later: &&Access<'_>| {
-            let is_other_read = !later.is_write && later.region == read.region && later.value != read.value;
-            // Unlike a unique value, absence can recur.
-            let is_delete = later.is_write && later.value.is_null() && read.value.is_null();
-            later.call > read.ret && (is_other_read || is_delete)
-        };
-        let until = all.iter().find(moves_on).map_or(usize::MAX, |later| later.call);
-        Self { read, proof, all, until }
+        let until = all.iter().find(|later| moves_on(&read, later)).map_or(usize::MAX, |later| later.call);
+        Self { read, proof, all, failed, until }
     }
 
     fn explains(&self, other: &Access<'_>) -> bool {
         let read = &self.read;
-        let repeats = !other.is_write && other.region == read.region && other.value == read.value;
+        let repeats = other.is_read_in(read.region) && other.value == read.value;
         other.call == read.call || (repeats && other.call > read.call && other.ret < self.until)
     }
 
-    /// The region's first operation that shows or writes another value after the wrong reads began.
-    fn later(&self, wrong: &[&Access<'h>]) -> Option<&'a Access<'h>> {
-        let last = wrong.last().map_or(self.read.call, |last| last.call);
-        self.all.iter().find(|later| {
-            let is_later = if later.is_write {
-                later.is_acknowledged_write() && later.ret > last
-            } else {
-                later.call > last
-            };
-            is_later && later.region == self.read.region && later.value != self.read.value
-        })
+    fn wrong_reads(&self) -> impl DoubleEndedIterator<Item = &Access<'h>> {
+        self.all.iter().filter(|other| self.explains(other))
+    }
+
+    /// The operations of the proof that wrote or showed another value.
+    fn newer(&self) -> impl DoubleEndedIterator<Item = &Access<'h>> {
+        self.proof.iter().filter(|other| other.value != self.read.value)
+    }
+
+    /// The last of those, preferably in the read's region.
+    fn missed(&self) -> &Access<'h> {
+        let in_region = self.newer().rfind(|other| other.region == self.read.region);
+        in_region.or_else(|| self.newer().next_back()).unwrap_or(&self.read)
+    }
+
+    /// The put of an operation's value.
+    fn source(&self, access: &Access<'_>) -> Option<&'a Access<'h>> {
+        self.all.iter().find(|write| write.is_write && !write.is_delete() && write.value == access.value)
+    }
+
+    /// The region's first operation that shows or writes another value after the last wrong read began.
+    fn later(&self) -> Option<&'a Access<'h>> {
+        let last = self.wrong_reads().next_back().unwrap_or(&self.read).call;
+        self.all
+            .iter()
+            .filter(|other| other.region == self.read.region && other.value != self.read.value)
+            .find(|other| {
+                if other.is_write {
+                    other.is_acknowledged_write() && other.ret > last
+                } else {
+                    other.call > last
+                }
+            })
+    }
+
+    /// Whether a later read of the region shows a missed value, which no new delete explains.
+    fn is_recovery(&self, other: &Access<'_>) -> bool {
+        let is_later_read = other.is_read_in(self.read.region) && other.call > self.read.ret;
+        if !is_later_read || self.newer().all(|newer| newer.value != other.value) {
+            return false;
+        }
+
+        let between = self.missed().call + 1..other.ret;
+        !other.value.is_null()
+            || !self.all.iter().any(|delete| delete.is_delete() && between.contains(&delete.call))
+    }
+
+    /// The number of other regions that had a final read, and ended with the old value too.
+    fn agreeing_regions(&self) -> usize {
+        let finals = self.all.iter().filter(|other| other.is_final() && other.region != self.read.region);
+        let regions: BTreeSet<&str> = finals.map(|read| read.region).collect();
+        let last_reads =
+            regions.iter().filter_map(|region| self.all.iter().rfind(|last| last.is_read_in(region)));
+        last_reads.filter(|last| last.value == self.read.value).count()
+    }
+
+    fn persistence(&self) -> Persistence {
+        let has_moved_on = self.later().is_some();
+        let is_at_deadline = self.read.is_final() && !self.read.operation.is_eventual();
+        if has_moved_on && self.all.iter().any(|other| self.is_recovery(other)) {
+            Persistence::Temporary
+        } else if is_at_deadline && !has_moved_on {
+            Persistence::Permanent
+        } else {
+            Persistence::without_recovery(self.wrong_reads().count() + self.agreeing_regions(), has_moved_on)
+        }
+    }
+
+    /// A failed delete that would explain a read of absence.
+    fn failed_delete(&self) -> Option<&'a Access<'h>> {
+        let mut rewrites = self.failed.iter().filter(|write| write.value == self.read.value);
+        rewrites.find(|write| write.call < self.read.ret && write.operation.ret > Some(self.missed().call))
+    }
+
+    /// Whether the old value's write was indeterminate, and had been read before the missed value replaced it.
+    fn may_be_resent(&self) -> bool {
+        let replaced = self.missed().ret.min(self.read.call);
+        self.source(&self.read).is_some_and(|write| !write.is_acknowledged_write())
+            && self.all.iter().any(|other| other.value == self.read.value && other.ret < replaced)
+    }
+
+    fn evidence(&self) -> Evidence {
+        let misses_delete = self.newer().any(|other| other.value.is_null());
+        Evidence {
+            is_old_state: true,
+            persistence: self.persistence(),
+            missed: Some(if misses_delete { MissedWrite::Delete } else { MissedWrite::Update }),
+            failed_write_fits: self.failed_delete().is_some(),
+            repetition: self.may_be_resent().then_some(Repetition::Likely),
+        }
     }
 
     fn finding(&self, key: &Key) -> Finding {
-        let Self { read, proof, all, .. } = self;
-        let newer = || proof.iter().filter(|other| other.value != read.value);
-        let missed =
-            newer().rfind(|other| other.region == read.region).or(newer().next_back()).unwrap_or(read);
-        let is_source =
-            |write: &&Access<'_>| write.is_write && write.value == missed.value && !write.value.is_null();
-        let cause = all.iter().find(is_source).unwrap_or(missed);
-        let wrong: Vec<_> = all.iter().filter(|other| self.explains(other)).collect();
-        let later = self.later(&wrong);
-        let ends_the_same = |other: &Access<'_>| {
-            let last = all.iter().rfind(|last| !last.is_write && last.region == other.region);
-            other.is_final()
-                && other.region != read.region
-                && last.is_some_and(|last| last.value == read.value)
-        };
-        let is_at_deadline = read.is_final() && !read.operation.is_eventual();
-        let lasts = later.is_none() && (wrong.len() > 1 || is_at_deadline || all.iter().any(ends_the_same));
-        let is_back = |other: &Access<'_>| {
-            let is_later_read = !other.is_write && other.region == read.region && other.call > read.ret;
-            is_later_read && newer().any(|newer| newer.value == other.value)
-        };
-        let is_undelete = newer().any(|other| other.value.is_null());
-        let loss = if is_undelete { REPLICATED_DELETE_UNDONE } else { REPLICATED_WRITE_LOST };
+        let later = self.later();
         let facts = CopyFacts::SupersededValue {
-            earlier: proof.iter().map(Access::facts).collect(),
-            read: read.facts(),
+            earlier: self.proof.iter().map(Access::facts).collect(),
+            read: self.read.facts(),
             later: later.map(Access::facts),
         };
-        let ops = proof.iter().chain([read]).map(Access::index).collect();
-        let deletes =
-            all.iter().filter(|other| other.is_write && other.value.is_null() && other.call < read.ret);
-        let mut finding =
-            Finding::new(loss, Some(key), ops, facts).with_context(deletes.chain(later).map(Access::index));
-        if !lasts {
-            let is_deleted_again = |back: &Access<'_>| {
-                let mut deletes = all.iter().filter(|delete| delete.is_write && delete.value.is_null());
-                back.value.is_null()
-                    && deletes.any(|delete| missed.call < delete.call && delete.call < back.ret)
-            };
-            let may_be_lost = all.iter().all(|other| !is_back(other) || is_deleted_again(other));
-            finding = finding.named_after_mildest(&[STALE_READ, loss][..=usize::from(may_be_lost)]);
+        let ops = self.proof.iter().chain([&self.read]).map(Access::index).collect();
+        let deletes = self.all.iter().filter(|other| other.is_delete() && other.call < self.read.ret);
+        let missed = self.missed();
+
+        let causes = causes(self.evidence());
+        let mut finding = Finding::new(name(causes.main), Some(key), ops, facts)
+            .with_context(deletes.chain(later).chain(self.failed_delete()).map(Access::index))
+            .caused_by(self.source(missed).unwrap_or(missed).index());
+        finding.count = self.wrong_reads().count() as u64;
+
+        for other in causes.also_fits {
+            // The loss says only that the region went back for good, which is true whatever brought the value back.
+            let is_implied =
+                causes.main != Cause::Lag && matches!(other, Cause::LostWrite | Cause::UndoneDelete);
+            let names = if is_implied { &mut finding.general_names } else { &mut finding.also_fits };
+            names.push(name(other).to_owned());
         }
-        Finding { count: wrong.len() as u64, ..finding.caused_by(cause.index()) }
+        finding
     }
+}
+
+/// Whether an operation ends the period in which a region shows the value of a wrong read.
+fn moves_on(read: &Access<'_>, later: &Access<'_>) -> bool {
+    let is_other_read = later.is_read_in(read.region) && later.value != read.value;
+    // Unlike a unique value, absence can recur.
+    let is_rewrite = later.is_delete() && read.value.is_null();
+    later.call > read.ret && (is_other_read || is_rewrite)
 }

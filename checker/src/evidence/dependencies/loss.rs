@@ -60,13 +60,14 @@ impl<'h> Write<'_, '_, 'h> {
 
     /// Whether a register had this value before the write.
     fn is_newer_than(&self, seen: &Value) -> bool {
-        let wrote_before = |member: &&Operation<'h>| {
-            precedes(member, self.writer) && writes(member, self.key).contains(&seen)
+        let had_before = |member: &&Operation<'h>| {
+            let has_read = member.outcome() == Outcome::Ok && reads(member, self.key).contains(&seen);
+            precedes(member, self.writer) && (has_read || writes(member, self.key).contains(&seen))
         };
         if seen.is_null() {
             return self.told.writers(self.key, seen).is_empty();
         }
-        reads(self.writer, self.key).contains(&seen) || self.members.iter().any(wrote_before)
+        reads(self.writer, self.key).contains(&seen) || self.members.iter().any(had_before)
     }
 
     /// Whether every read that returned it had completed before this transaction began.

@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
-use crate::anomaly::Anomaly;
+use crate::anomaly::{ABORTED_READ, Anomaly, DOUBLE_APPLY};
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
-use crate::finding::wording::{capitalised, clipped, listed, seconds, shown};
+use crate::finding::wording::{APPLIED_AGAIN, capitalised, clipped, listed, seconds, shown};
 use crate::history::Outcome;
 
 facts! {
@@ -109,7 +109,14 @@ impl CopyFacts {
     pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         let key = anomaly.key.as_ref().map(|key| clipped(&key.to_string())).unwrap_or_default();
         let body = self.of_regions(text).or_else(|| self.of_restore(text, &key)).unwrap_or_default();
-        format!("On key {key}, {body}")
+        let cause = match (self, anomaly.kind.as_str()) {
+            (Self::SupersededValue { .. }, DOUBLE_APPLY) => APPLIED_AGAIN,
+            (Self::SupersededValue { .. }, ABORTED_READ) => {
+                " A delete that failed in between would explain this."
+            }
+            _ => "",
+        };
+        format!("On key {key}, {body}{cause}")
     }
 
     fn of_regions(&self, text: &Narrator<'_, '_>) -> Option<String> {

@@ -7,10 +7,10 @@ pub use cycle::{Case, Cycle, Edge, Order};
 use serde_json::Value;
 pub use step::{Read, Write};
 
-use crate::anomaly::{Anomaly, Dependency};
+use crate::anomaly::{Anomaly, DOUBLE_APPLY, Dependency};
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, Visitor, facts};
-use crate::finding::wording::{capitalised, quoted};
+use crate::finding::wording::{APPLIED_AGAIN, capitalised, quoted};
 
 facts! {
     enum IsolationFacts {
@@ -90,8 +90,9 @@ impl IsolationFacts {
         dependencies.iter_mut().zip(reasons).for_each(|(dependency, reason)| dependency.because = reason);
     }
 
-    pub(super) fn explain(&self, text: &Narrator<'_, '_>, _: &Anomaly) -> String {
-        self.sentence(text)
+    pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
+        let is_repeated = matches!(self, Self::LostWrite { .. }) && anomaly.kind == DOUBLE_APPLY;
+        self.sentence(text) + if is_repeated { APPLIED_AGAIN } else { "" }
     }
 
     fn sentence(&self, text: &Narrator<'_, '_>) -> String {

@@ -75,6 +75,19 @@ fn the_reads_before_each_of_two_losses_are_checked() {
 }
 
 #[test]
+fn an_indeterminate_write_that_comes_back_for_good_was_applied_twice() {
+    for (last, name) in [(1, "double-apply"), (2, "G-single-key-realtime")] {
+        let old = json!([["r", "x", 1]]);
+        let mut events = sequential(&json!([[["w", "x", 1]], old, [["w", "x", 2]], old, [["r", "x", last]]]));
+        events[1].kind = EventType::Info;
+
+        let evaluation = evaluated("rw-register", "strict-serializable", &events);
+        assert_eq!(names(&evaluation), [name]);
+        assert!(evaluation.passes(&[name]));
+    }
+}
+
+#[test]
 fn every_read_of_a_wrong_element_is_counted() {
     let history = |list: Value| {
         let read = json!([["r", "x", list]]);

@@ -39,7 +39,7 @@ pub(crate) struct Traces {
     missing: FxHashSet<(u32, Atom)>,
 }
 
-pub(crate) struct Causes<'c, 'h> {
+pub(crate) struct Attribution<'c, 'h> {
     /// The lost writes that violate the level.
     pub(crate) lost: Vec<(Missing, Option<Symptom<'c>>)>,
     /// The direct anomalies that follow from no other cause.
@@ -54,7 +54,24 @@ fn identity(parsed: &ParsedHistory<'_>, write: u32) -> (u32, Atom) {
     (parsed.original(write.key), write.value)
 }
 
+fn has_failed(parsed: &ParsedHistory<'_>, write: u32) -> bool {
+    parsed.operation(parsed.writes[write as usize].by).outcome() == Outcome::Fail
+}
+
 impl Traces {
+    fn new(parsed: &ParsedHistory<'_>, losses: &Losses) -> Self {
+        let mut traces = Self::default();
+        for write in (0..parsed.writes.len() as u32).filter(|&write| !has_failed(parsed, write)) {
+            if !losses.is_seen(write) {
+                traces.unseen.insert(identity(parsed, write));
+            }
+            if losses.of(write).is_some() {
+                traces.missing.insert(identity(parsed, write));
+            }
+        }
+        traces
+    }
+
     pub(crate) fn is_unseen(&self, parsed: &ParsedHistory<'_>, write: u32) -> bool {
         self.unseen.contains(&identity(parsed, write))
     }
@@ -64,31 +81,20 @@ impl Traces {
     }
 }
 
-impl<'c, 'h> Causes<'c, 'h> {
+impl<'c, 'h> Attribution<'c, 'h> {
     pub(crate) fn new(level: &Level, parsed: &ParsedHistory<'h>, analysis: &'c Analysis) -> Self {
         let losses = Losses::new(parsed, &analysis.versions);
-        let outcome = |write: u32| parsed.operation(parsed.writes[write as usize].by).outcome();
         let mut symptoms = symptoms(parsed, analysis, &losses);
         let lost =
-            losses.missing.iter().filter(|one| one.is_lost).map(|one| (*one, symptoms.remove(&one.write)));
+            losses.missing.iter().filter(|one| one.is_lost()).map(|one| (*one, symptoms.remove(&one.write)));
         let lost: Vec<_> =
             lost.filter(|(_, symptom)| symptom.is_some() || level.forbids_stale_reads()).collect();
 
-        // The analysis finds an aborted append only in a key's longest read, and a rollback takes it out of that.
         let mut unexplained = analysis.anomalies.clone();
         if parsed.objects == Objects::Lists
             && level.is_refuted_by(Phenomenon::CircularInformation, Within::Nothing)
         {
-            let known: FxHashSet<u32> = aborted(&unexplained).collect();
-            let failed = losses
-                .missing
-                .iter()
-                .filter(|one| outcome(one.write) == Outcome::Fail && !known.contains(&one.write));
-            unexplained.extend(
-                failed.filter_map(|one| {
-                    Some(DirectAnomaly::Aborted { read: one.last_seen?, write: one.write })
-                }),
-            );
+            unexplained.extend(rolled_back_appends(parsed, &losses, &analysis.anomalies));
         }
 
         let writes = explained_writes(parsed, &losses, !lost.is_empty(), &unexplained);
@@ -101,6 +107,7 @@ impl<'c, 'h> Causes<'c, 'h> {
             }
             _ => !direct.victims(parsed).iter().any(|&write| writes[write as usize]),
         });
+
         let mut removal =
             Removal { reads: reads.clone(), writes: writes.clone(), exclusions: Exclusions::default() };
         removal.settle_conflicts(parsed, &unexplained);
@@ -108,17 +115,47 @@ impl<'c, 'h> Causes<'c, 'h> {
         let removed = Marks { reads: &removal.reads, writes: &removal.writes };
         let prefixes =
             Prefixes::new(level, parsed, &losses, Marks { reads: &reads, writes: &writes }, removed);
+
         let is_needed = removal.reads.contains(&true) || removal.writes.contains(&true);
 
-        let committed = |write: &u32| outcome(*write) != Outcome::Fail;
-        let unseen = (0..parsed.writes.len() as u32).filter(|&write| !losses.is_seen(write));
-        let missing = losses.missing.iter().map(|one| one.write);
-        let traces = Traces {
-            unseen: unseen.filter(committed).map(|write| identity(parsed, write)).collect(),
-            missing: missing.filter(committed).map(|write| identity(parsed, write)).collect(),
-        };
+        let traces = Traces::new(parsed, &losses);
         Self { lost, unexplained, removal: is_needed.then_some(removal), prefixes, traces }
     }
+}
+
+/// The reads of failed appends that disappeared again. The analysis finds only those in a key's longest read.
+fn rolled_back_appends(
+    parsed: &ParsedHistory<'_>,
+    losses: &Losses,
+    known: &[DirectAnomaly],
+) -> Vec<DirectAnomaly> {
+    let known: FxHashSet<u32> = aborted(known).collect();
+    losses
+        .missing
+        .iter()
+        .filter(|one| has_failed(parsed, one.write) && !known.contains(&one.write))
+        .filter_map(|one| Some(DirectAnomaly::Aborted { read: one.last_seen?, write: one.write }))
+        .collect()
+}
+
+/// Whether an edge that misses a write follows from its loss. It does not while the write was still being read.
+fn follows_from_loss(parsed: &ParsedHistory<'_>, losses: &Losses, step: &Step, write: u32) -> bool {
+    let Some(missing) = losses.of(write).filter(|missing| missing.is_lost()) else { return false };
+    match step.label.relation() {
+        Relation::Write => parsed.objects == Objects::Lists && !losses.is_seen(write),
+        _ => !losses.is_seen(write) || parsed.began(step.from) > missing.since,
+    }
+}
+
+/// The lost writes from which a cycle follows.
+fn victims(parsed: &ParsedHistory<'_>, losses: &Losses, steps: &[Step]) -> Vec<u32> {
+    let mut victims = Vec::new();
+    for step in steps {
+        victims.extend(
+            step.missed_writes(parsed).filter(|&write| follows_from_loss(parsed, losses, step, write)),
+        );
+    }
+    victims
 }
 
 /// The first violation that follows from each lost write.
@@ -127,31 +164,21 @@ fn symptoms<'a>(
     analysis: &'a Analysis,
     losses: &Losses,
 ) -> FxHashMap<u32, Symptom<'a>> {
-    let lost = |write: u32| losses.of(write).filter(|missing| missing.is_lost);
     let mut symptoms = FxHashMap::default();
     for &direct in &analysis.anomalies {
-        for write in direct.victims(parsed).into_iter().filter(|&write| lost(write).is_some()) {
+        for write in
+            direct.victims(parsed).into_iter().filter(|&write| losses.of(write).is_some_and(Missing::is_lost))
+        {
             symptoms.entry(write).or_insert(Symptom::DirectAnomaly(direct));
         }
     }
-    // While a write was still being read, an edge into it did not follow from its loss.
-    let victims = |steps: &[Step]| -> Vec<u32> {
-        let follows = |step: &Step, missing: &Missing| match step.label.relation() {
-            Relation::Write => parsed.objects == Objects::Lists && !losses.is_seen(missing.write),
-            _ => !losses.is_seen(missing.write) || parsed.began(step.from) > missing.since,
-        };
-        let pairs = steps.iter().flat_map(|step| step.missed_writes(parsed).map(move |write| (step, write)));
-        pairs
-            .filter(|&(step, write)| lost(write).is_some_and(|missing| follows(step, missing)))
-            .map(|(_, write)| write)
-            .collect()
-    };
+
     for found in &analysis.cycles {
-        for write in found.cases.iter().flat_map(|case| victims(&case.steps)) {
+        for write in found.cases.iter().flat_map(|case| victims(parsed, losses, &case.steps)) {
             symptoms.entry(write).or_insert(Symptom::Cycle(found, Cow::Borrowed(&found.cases)));
         }
         for steps in &found.others {
-            for write in victims(steps) {
+            for write in victims(parsed, losses, steps) {
                 symptoms
                     .entry(write)
                     .or_insert_with(|| Symptom::Cycle(found, vec![Case::of(steps.clone())].into()));
@@ -171,23 +198,23 @@ fn explained_writes(
     anomalies: &[DirectAnomaly],
 ) -> Vec<bool> {
     let failed: FxHashSet<u32> = aborted(anomalies).map(|write| parsed.writes[write as usize].by).collect();
-    let lost = || {
-        let lost = losses.missing.iter().filter(|one| one.is_lost && is_loss_reported);
-        lost.map(|one| parsed.writes[one.write as usize])
-    };
-    let transactions: FxHashSet<u32> = lost().map(|write| write.by).collect();
-    let lists: FxHashSet<u32> =
-        lost().filter(|_| parsed.objects == Objects::Lists).map(|write| write.key).collect();
-    let is_explained = |(write, at): (&Write, u32)| {
-        let (is_failed, is_truncated) = (failed.contains(&write.by), lists.contains(&write.key));
+    let lost = losses.missing.iter().filter(|one| one.is_lost() && is_loss_reported);
+    let lost: Vec<Write> = lost.map(|one| parsed.writes[one.write as usize]).collect();
+    let transactions: FxHashSet<u32> = lost.iter().map(|write| write.by).collect();
+    let keys: FxHashSet<u32> = lost.iter().map(|write| write.key).collect();
+
+    let mut explained = Vec::with_capacity(parsed.writes.len());
+    for (write, at) in parsed.writes.iter().zip(0..) {
+        let is_failed = failed.contains(&write.by);
+        let is_truncated = parsed.objects == Objects::Lists && keys.contains(&write.key);
         let may_be_absent = is_failed || (is_truncated && parsed.partial.contains(&write.key));
-        match losses.of(at) {
+        explained.push(match losses.of(at) {
             Some(one) if one.is_dependent && is_loss_reported => true,
             Some(_) => is_failed || is_truncated || transactions.contains(&write.by),
             None => may_be_absent && !losses.is_seen(at) && parsed.is_removable(at),
-        }
-    };
-    parsed.writes.iter().zip(0..).map(is_explained).collect()
+        });
+    }
+    explained
 }
 
 impl Removal {
@@ -220,7 +247,9 @@ impl Removal {
                 continue;
             }
             let (first, majority) = disputes.entry(key).or_insert((place, 0));
-            (*first, *majority, dissents[read as usize]) = (place.min(*first), *majority + 1, true);
+            *first = place.min(*first);
+            *majority += 1;
+            dissents[read as usize] = true;
             for write in direct.victims(parsed) {
                 let weakest = Strength(Phenomenon::DirtyWrite, Within::Nothing);
                 self.exclusions.add_write(weakest, parsed.writes[write as usize].by, key);

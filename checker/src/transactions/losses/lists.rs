@@ -1,0 +1,50 @@
+//! The evidence about an append that disappeared from its list.
+
+use super::sightings::{Missing, Sightings, responses, write_start};
+use crate::finding::cause::Persistence;
+use crate::transactions::observations::{NONE, ParsedHistory};
+use crate::transactions::versions::lists::Lists;
+
+/// The number of elements at the end of a list that are searched for a later append.
+const TAIL: usize = 16;
+
+/// `reads` are the acknowledged reads of the append's key. None unless they show that it disappeared.
+pub(super) fn missing(
+    parsed: &ParsedHistory<'_>,
+    lists: &Lists,
+    sightings: &Sightings,
+    write: u32,
+    reads: &[u32],
+) -> Option<Missing> {
+    let (mut missing, later) = sightings.first_miss(parsed, write, reads)?;
+    let key = parsed.writes[write as usize].key;
+    let sighting = sightings.of(write);
+    let was_seen = sighting.until.is_some();
+
+    if let Some((_, place)) = sighting.last {
+        // Only a read that is too short, or that shows its position, proves that it is gone.
+        missing.read = *later.iter().find(|&&read| parsed.reads[read as usize].skipped <= place)?;
+    } else if parsed.partial.contains(&key) && (was_seen || !lists.is_clear(key) || lists.has_gaps(key)) {
+        // It may be among the elements that the reads omit.
+        return None;
+    } else if !was_seen && lists.place(write) != NONE {
+        // Its own transaction read it too early, which is an anomaly of its own.
+        return None;
+    }
+
+    missing.successor = later_append(parsed, missing.read, missing.since);
+    // No earlier state has a later append without this one. If this one was seen, though, either read may be wrong.
+    missing.evidence.is_old_state = missing.successor.is_none() || was_seen;
+    missing.evidence.persistence = Persistence::without_recovery(responses(parsed, later), false);
+    Some(missing)
+}
+
+/// The first append at the end of a read's list that began after an event.
+fn later_append(parsed: &ParsedHistory<'_>, read: u32, event: u32) -> Option<u32> {
+    let read = &parsed.reads[read as usize];
+    let elements = parsed.others(read);
+    elements[elements.len().saturating_sub(TAIL)..]
+        .iter()
+        .filter_map(|&element| parsed.writer(read.key, element))
+        .find(|&append| write_start(parsed, append) > event)
+}

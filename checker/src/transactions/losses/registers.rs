@@ -1,0 +1,223 @@
+//! The evidence about the writes of a register after which reads returned an older value.
+
+use rustc_hash::FxHashMap;
+
+use super::sightings::{Missing, Sightings, read_end, read_start, reads_after, responses, write_start};
+use crate::finding::cause::{Persistence, Repetition};
+use crate::history::Outcome;
+use crate::transactions::observations::atom::Atom;
+use crate::transactions::observations::{NONE, ParsedHistory, Read};
+use crate::transactions::versions::registers::Registers;
+
+/// The writes that a read missed while slow reads still returned them, each with that read. A crash may have lost them.
+pub(super) type Doubts = FxHashMap<u32, u32>;
+
+/// Among some reads of a register, those that returned the oldest values.
+#[derive(Debug, Clone, Copy, Default)]
+struct Oldest {
+    /// The two oldest, by different transactions.
+    reads: [Option<u32>; 2],
+    /// The oldest by a transaction that replaced the value.
+    update: Option<u32>,
+}
+
+pub(super) struct Register<'r> {
+    parsed: &'r ParsedHistory<'r>,
+    order: &'r Registers,
+    sightings: &'r Sightings,
+    /// The last write of each transaction.
+    writes: Vec<u32>,
+    reads: &'r [u32],
+    /// The oldest among the last n reads, for each n.
+    oldest: Vec<Oldest>,
+    /// How many transactions read each value and replaced it.
+    replacements: FxHashMap<Atom, usize>,
+}
+
+impl<'r> Register<'r> {
+    pub(super) fn new(
+        parsed: &'r ParsedHistory<'r>,
+        order: &'r Registers,
+        sightings: &'r Sightings,
+        writes: &[u32],
+        reads: &'r [u32],
+    ) -> Self {
+        let writes: Vec<u32> =
+            writes.iter().copied().filter(|&write| parsed.writes[write as usize].is_last).collect();
+        let mut replacements = FxHashMap::default();
+        for value in writes.iter().filter_map(|&write| replaced(parsed, order, write)) {
+            *replacements.entry(value).or_default() += 1;
+        }
+
+        let mut oldest = Oldest::default();
+        let mut register =
+            Self { parsed, order, sightings, writes, reads, oldest: vec![oldest], replacements };
+        for &read in reads.iter().rev() {
+            oldest = register.with_read(oldest, read);
+            register.oldest.push(oldest);
+        }
+        register
+    }
+
+    /// The writes that disappeared, from the last to the first.
+    pub(super) fn missing(&self, doubts: &mut Doubts) -> Vec<Missing> {
+        let mut found = Vec::new();
+        // When the first of the later writes that survived had completed.
+        let mut overwritten: Option<u32> = None;
+        for &write in self.writes.iter().rev() {
+            if let Some(missing) = self.disappearance(write, overwritten) {
+                found.push(missing);
+                continue;
+            }
+
+            let acknowledged = self.parsed.acknowledged(self.parsed.writes[write as usize].by);
+            if let Some(read) = acknowledged.and_then(|end| self.doubtful_miss(write, end)) {
+                doubts.insert(write, read);
+            }
+            if let Some(end) = acknowledged.or(self.sightings.of(write).until) {
+                overwritten = Some(overwritten.map_or(end, |first| first.min(end)));
+            }
+        }
+        found
+    }
+
+    fn disappearance(&self, write: u32, overwritten: Option<u32>) -> Option<Missing> {
+        let parsed = self.parsed;
+        if parsed.writes[write as usize].value.is_null() {
+            return None;
+        }
+        let (mut missing, later) = self.sightings.first_miss(parsed, write, self.reads)?;
+
+        // The best witness is a transaction that wrote over the older value while this one was current.
+        let oldest = self.oldest[later.len()];
+        let misses: Vec<u32> =
+            oldest.reads.into_iter().flatten().take_while(|&read| self.is_older(read, write)).collect();
+        let update = oldest.update.filter(|&read| {
+            self.is_older(read, write) && overwritten.is_none_or(|end| read_start(parsed, read) < end)
+        });
+        missing.read = update.or(misses.first().copied())?;
+
+        let Read { by, key, seen, .. } = *self.read(missing.read);
+        if self.is_earlier(missing.read, write) {
+            missing.older = parsed.writer(key, seen);
+            missing.older_seen = self.confirmation(missing.read);
+        }
+        if update.is_some() {
+            missing.successor =
+                parsed.writes_of(by).filter(|(own, _)| own.key == key).last().map(|(_, at)| at);
+        }
+
+        // A write that acted on the older value counts once a second transaction has read the key.
+        let is_forked = replaced(parsed, self.order, write) == Some(seen) && self.replacements[&seen] > 1;
+        let is_acted_on = (update.is_some() || is_forked) && responses(parsed, later) > 1;
+        let repetition = if missing.older_seen.is_some() { Repetition::Likely } else { Repetition::Possible };
+        missing.evidence.is_old_state = !is_acted_on;
+        missing.evidence.persistence = Persistence::without_recovery(misses.len(), overwritten.is_some());
+        missing.evidence.repetition = (!seen.is_null()).then_some(repetition);
+        Some(missing)
+    }
+
+    /// A read that missed an acknowledged write, and may have come after every read that returned it.
+    fn doubtful_miss(&self, write: u32, acknowledged: u32) -> Option<u32> {
+        let last_seen = acknowledged.max(self.sightings.of(write).began);
+        [last_seen, acknowledged]
+            .into_iter()
+            .map(|event| self.oldest[reads_after(self.parsed, self.reads, event).len()])
+            .flat_map(|oldest| [oldest.update, oldest.reads[0]])
+            .flatten()
+            .find(|&read| self.is_older(read, write) && self.sightings.may_precede(self.parsed, write, read))
+    }
+
+    fn read(&self, at: u32) -> &Read {
+        &self.parsed.reads[at as usize]
+    }
+
+    /// The first read of this read's value, if only reads show that its write took effect.
+    fn confirmation(&self, read: u32) -> Option<u32> {
+        let write = self.parsed.writer(self.read(read).key, self.read(read).seen)?;
+        let outcome = self.parsed.operation(self.parsed.writes[write as usize].by).outcome();
+        self.sightings.of(write).first.filter(|_| outcome == Outcome::Info && !self.read(read).seen.is_null())
+    }
+
+    /// The event by which a read's value had certainly been written. None is before all events.
+    fn written_by(&self, read: u32) -> Option<u32> {
+        match self.confirmation(read) {
+            Some(first) => read_end(self.parsed, first),
+            None => acknowledged_by(self.parsed, self.order, self.read(read)),
+        }
+    }
+
+    /// Whether a read's value was written before a write began.
+    fn is_earlier(&self, read: u32, write: u32) -> bool {
+        self.written_by(read) < Some(write_start(self.parsed, write))
+    }
+
+    /// Whether a read's value certainly precedes a write.
+    fn is_older(&self, read: u32, write: u32) -> bool {
+        self.is_earlier(read, write) || Some(self.read(read).seen) == replaced(self.parsed, self.order, write)
+    }
+
+    fn is_as_old(&self, read: u32, other: Option<u32>) -> bool {
+        other.is_none_or(|other| self.written_by(read) <= self.written_by(other))
+    }
+
+    /// Adds an earlier read, which wins ties.
+    fn with_read(&self, mut oldest: Oldest, read: u32) -> Oldest {
+        let [first, second] = oldest.reads;
+        let is_same_reader = first.is_some_and(|first| self.read(first).by == self.read(read).by);
+        if self.is_as_old(read, first) {
+            oldest.reads = [Some(read), if is_same_reader { second } else { first }];
+        } else if self.is_as_old(read, second) && !is_same_reader {
+            oldest.reads[1] = Some(read);
+        }
+
+        if self.read(read).updates && self.is_as_old(read, oldest.update) {
+            oldest.update = Some(read);
+        }
+        oldest
+    }
+}
+
+/// The value that a write replaced, if its transaction read one.
+fn replaced(parsed: &ParsedHistory<'_>, order: &Registers, write: u32) -> Option<Atom> {
+    let write = parsed.writes[write as usize];
+    let seen = parsed.reads.get(write.after as usize)?.seen;
+    (seen != write.value && (!seen.is_null() || order.begins_empty(write.key))).then_some(seen)
+}
+
+/// The event that acknowledged the write of a read's value, or [`NONE`]. The initial state precedes all events, and is None.
+fn acknowledged_by(parsed: &ParsedHistory<'_>, order: &Registers, read: &Read) -> Option<u32> {
+    if read.seen.is_null() {
+        return if order.begins_empty(read.key) { None } else { Some(NONE) };
+    }
+    let writer = parsed.writer(read.key, read.seen).map(|write| parsed.writes[write as usize].by);
+    Some(writer.and_then(|by| parsed.acknowledged(by)).unwrap_or(NONE))
+}
+
+/// The key of each acknowledged write, when it began, and when the first of it and its successors completed. Sorted.
+pub(crate) fn completions(parsed: &ParsedHistory<'_>) -> Vec<(u32, u32, u32)> {
+    let spans =
+        parsed.writes.iter().map(|write| (write.key, parsed.began(write.by), parsed.acknowledged(write.by)));
+    let mut writes: Vec<_> = spans.filter_map(|(key, began, end)| Some((key, began, end?))).collect();
+    writes.sort_unstable();
+    for at in (1..writes.len()).rev() {
+        if writes[at - 1].0 == writes[at].0 {
+            writes[at - 1].2 = writes[at - 1].2.min(writes[at].2);
+        }
+    }
+    writes
+}
+
+/// The reads of registers that returned a value although a later write had completed, as a transaction and a key.
+pub(crate) fn stale_reads(parsed: &ParsedHistory<'_>, registers: &Registers) -> Vec<(u32, u32)> {
+    let writes = completions(parsed);
+    let mut stale = Vec::new();
+    for read in parsed.reads.iter().filter(|read| registers.is_clear(read.key)) {
+        let written = (read.key, acknowledged_by(parsed, registers, read));
+        let later = writes.get(writes.partition_point(|&(key, began, _)| (key, Some(began)) <= written));
+        if later.is_some_and(|&(key, _, end)| key == read.key && end < parsed.began(read.by)) {
+            stale.push((read.by, read.key));
+        }
+    }
+    stale
+}
