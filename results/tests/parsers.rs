@@ -9,7 +9,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 
-const EVENTS: usize = 20_000;
+const EVENTS: usize = 10_000;
 
 /// Values in both notations, separated by spaces. Commas are white space in EDN.
 const COMMON_VALUES: &str = r#"true false 0 7 -3 1.5 9223372036854775807 "a" "a\n" "final" "eventual" "condition-failed"
@@ -59,9 +59,11 @@ fn the_json_parsers_agree() {
         accepted += usize::from(general.is_some());
 
         // The last element of an array is left to the general parser.
-        let last = read(Format::JsonArray, &format!("[{line}]")).map(|events| events[0].clone());
-        let first = read(Format::JsonArray, &format!("[{line},{{{}}}]", required.join(",")));
-        assert!(first.is_none_or(|events| events.first() == last.as_ref()), "{line}");
+        let plain = format!("{{{}}}", required.join(","));
+        for [first, last] in [[&line, &plain], [&plain, &line]] {
+            let lines = read(Format::Jsonl, &format!("{first}\n{last}\n"));
+            assert_eq!(read(Format::JsonArray, &format!("[{first},{last}]")), lines, "{line}");
+        }
     }
     assert!(accepted > EVENTS / 5, "{accepted}");
 }

@@ -226,7 +226,7 @@ fn a_broadcast_without_a_successful_read_is_undecided() {
     let history = directory.path().join("history.txt");
     let events = "0 :invoke :broadcast 0\n0 :ok :broadcast 0\n1 :invoke :read nil\n1 :fail :read nil\n";
     fs::write(&history, events).unwrap();
-    assert!(matches!(check(&history, &[]), 2 | 3));
+    assert!(matches!(run(&["check", history.to_str().unwrap()]).status.code(), Some(2 | 3)));
 }
 
 #[test]
