@@ -64,6 +64,7 @@ fn a_process_keeps_the_offset_of_a_key_that_stays_assigned() {
 }
 
 /// Two sends, a poll of the first, and a last phase whose polls complete like this. Both formats must agree.
+/// A vacuous history counts as unknown.
 fn after_final_polls(polls: &[(&str, &str)]) -> Validity {
     let mut operations = vec![
         (0, "send", r#"[[:send "9" 1]]"#, "ok", r#"[[:send "9" [0 1]]]"#),
@@ -84,7 +85,8 @@ fn after_final_polls(polls: &[(&str, &str)]) -> Validity {
 
     let [edn, txt] = [(Format::JepsenEdn, edn), (Format::JepsenTxt, txt)].map(|(format, text)| {
         let read = read_from(text.as_bytes(), Path::new("history"), format).unwrap();
-        evaluate(&History::new(&read.events).unwrap(), &Options::default()).unwrap().validity()
+        let evaluation = evaluate(&History::new(&read.events).unwrap(), &Options::default()).unwrap();
+        if evaluation.passes(&[]) { Validity::Valid } else { evaluation.validity().max(Validity::Unknown) }
     });
     assert_eq!(edn, txt, "{polls:?}");
     edn
