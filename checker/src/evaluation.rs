@@ -13,6 +13,7 @@ mod verification;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Mutex, PoisonError};
 
 use serde_json::Value;
 
@@ -28,6 +29,7 @@ use crate::anomaly::admits;
 use crate::finding::{Finding, Note, Verification};
 use crate::history::History;
 use crate::initial::Begun;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
 
 /// Checks a history, as `growler check` does. The [crate's front page](crate) has an example.
@@ -128,11 +130,14 @@ pub fn with_run(mut evaluation: Evaluation, ok: u64, final_reads: Option<FinalCo
 }
 
 /// Follows an evaluation, so that a caller can limit its time and memory and keep what was found until then.
-pub trait Progress {
+pub trait Progress: Send {
     /// The budget of the next check, or `None` to stop.
     fn budget(&mut self, _check: &'static str, usual: Budget) -> Option<Budget> {
         Some(usual)
     }
+
+    /// A check found violations, and has not examined the whole history yet. `report` gives them as they stand.
+    fn refuted(&mut self, _check: &'static str, _report: &dyn Fn() -> Report) {}
 
     /// A check found violations, which are verified next. `report` gives them as they stand.
     fn found(&mut self, _check: &'static str, _report: &dyn Fn() -> Report) {}
@@ -232,7 +237,7 @@ impl Plan {
 
         let mut defects = Vec::new();
         let mut report = guarded(&mut defects, &format!("the check {name}"), || {
-            let mut report = check.examine(history, budget);
+            let mut report = histories.examine(check, budget, progress);
             account_for(name, &self.model, understood, &mut report);
             report
         })
@@ -256,6 +261,25 @@ impl Plan {
 }
 
 impl Histories<'_, '_> {
+    /// Runs a check, and passes its violations on as soon as it finds them.
+    fn examine(&self, check: &dyn Check, budget: &Budget, progress: &mut dyn Progress) -> Report {
+        let progress = Mutex::new(progress);
+        let publish = |findings: &[Finding]| {
+            let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
+            progress.refuted(check.name(), &|| self.interim_report(check.name(), findings));
+        };
+        check.examine_with(self.checked, budget, &Interim::new(&publish))
+    }
+
+    fn interim_report(&self, check: &str, findings: &[Finding]) -> Report {
+        let mut report = Report { valid: Validity::Invalid, findings: findings.to_vec(), ..Report::valid() };
+        for finding in &mut report.findings {
+            check.clone_into(&mut finding.check);
+        }
+        self.conclude(&mut report);
+        report
+    }
+
     /// Names the findings after their causes, and puts them into the terms of the given history and into words.
     fn conclude(&self, report: &mut Report) {
         naming::diagnose(self.checked, report);

@@ -50,6 +50,9 @@ pub struct Finding {
     /// More general names that are true of it too, the latest first. `--allow` and `--expect` match them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub general_names: Vec<String>,
+    /// Whether a limit ended the search for its cause. It then has a general name, and may be any case of that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub undiagnosed: bool,
     /// The operation at fault, such as the write that was lost. Findings with the same name, key and cause are one.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -99,6 +102,7 @@ impl Finding {
             count: 1,
             also_fits: Vec::new(),
             general_names: Vec::new(),
+            undiagnosed: false,
             cause: None,
             api_calls: Vec::new(),
             verification: Verification::NotRun,
@@ -182,6 +186,9 @@ impl Finding {
         let sentence = &mut self.anomaly.explanation;
         if !self.anomaly.irreducible && !self.facts.is_unstated() {
             sentence.push_str(NOT_MINIMAL);
+        }
+        if self.undiagnosed {
+            sentence.push_str(" A limit ended the search for the cause.");
         }
         if let Verification::Undecided { reason } = &self.verification {
             sentence.push_str(&format!(" This is not confirmed: {reason}."));

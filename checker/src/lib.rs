@@ -71,5 +71,6 @@ pub mod internal {
     pub use crate::invariants::transfers::serial::{BANK_PROMISES, check_of_transfers};
     pub use crate::model::descriptor::instead_of_staleness;
     pub use crate::verdict::Report;
+    pub use crate::verdict::interim::Interim;
     pub use crate::verdict::status::CheckStatus;
 }

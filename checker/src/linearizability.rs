@@ -15,6 +15,7 @@
 //! The budget is divided among keys by their number of operations, so the result does not depend on the order in which
 //! keys are checked or on the number of threads.
 
+pub(crate) mod budget;
 pub(crate) mod counterexample;
 pub mod general;
 #[doc(hidden)]
@@ -43,6 +44,7 @@ use crate::collections::ids::Id;
 use crate::collections::parallel::in_parallel;
 use crate::history::{History, Key, PairError};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// Checks that every item is linearizable under the model `register` or `cas-register`. Its name in verdicts is
@@ -126,13 +128,13 @@ impl Check for Linearizable {
         "linearizable"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         match self.objects(history) {
             Ok(objects) => {
                 let all = entries_of(&objects);
-                let findings = register_check::judge_all(&objects, self.engine, |object| {
+                let findings = register_check::judge_all(&objects, self.engine, interim, |object| {
                     share(budget, object.entries.len(), all)
                 });
                 let mut result = merge(&objects, findings);

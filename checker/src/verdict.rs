@@ -6,6 +6,7 @@
 mod annotations;
 pub(crate) mod collector;
 mod facets;
+pub(crate) mod interim;
 mod reach;
 mod report;
 #[cfg(feature = "schema")]
@@ -128,6 +129,17 @@ pub trait Check: Send + Sync {
         self.judge(history, budget).into()
     }
 
+    /// Like `examine`, for a caller who may stop waiting. A check that works on after its first violation implements this.
+    #[doc(hidden)]
+    fn examine_with(
+        &self,
+        history: &History<'_>,
+        budget: &Budget,
+        _interim: &interim::Interim<'_>,
+    ) -> Report {
+        self.examine(history, budget)
+    }
+
     /// Checks raw events, and returns unknown if they are not a well-formed history. To run several checks, build one
     /// [`History`] and call `judge` on each.
     fn check(&self, events: &[Event], budget: &Budget) -> CheckResult {
@@ -146,10 +158,18 @@ pub trait Check: Send + Sync {
 }
 
 /// Implements [`Check::judge`] for a check that implements [`Check::examine`]. The trait cannot provide both.
+/// `with_interim` implements both for a check that implements [`Check::examine_with`].
 macro_rules! judge_by_examining {
     () => {
         fn judge(&self, history: &History<'_>, budget: &Budget) -> $crate::verdict::CheckResult {
             self.examine(history, budget).into_result(history)
+        }
+    };
+    (with_interim) => {
+        judge_by_examining!();
+
+        fn examine(&self, history: &History<'_>, budget: &Budget) -> $crate::verdict::Report {
+            self.examine_with(history, budget, &Default::default())
         }
     };
 }

@@ -10,5 +10,7 @@ mod eventual;
 mod objects;
 mod registers;
 mod sentences;
+mod short_stories;
+mod stories;
 mod support;
 mod transactions;

@@ -161,7 +161,7 @@ impl<'a, 'h> Diagnoser<'a, 'h> {
         let anomaly = &finding.anomaly;
         let proof: Vec<_> = anomaly.ops.iter().filter_map(find).collect();
         let Some(first) = proof.iter().find(|operation| operation.api().is_some()) else { return };
-        if names::is_specific(&anomaly.kind) {
+        if names::is_specific(&anomaly.kind) || finding.undiagnosed {
             return;
         }
         let case = Case {

@@ -1,7 +1,8 @@
 //! What keeps a history from passing. Every verdict, of a command or of the library, comes from [`obstacles`].
 
 use super::{Evaluation, Vacuity};
-use crate::finding::{Finding, Verification};
+use crate::anomaly;
+use crate::finding::{Finding, Severity, Verification};
 use crate::verdict::status::CheckStatus;
 
 /// One reason why a history does not pass.
@@ -10,6 +11,8 @@ use crate::verdict::status::CheckStatus;
 pub enum Obstacle<'e> {
     /// An anomaly that is not permitted, and that no verifier refuted.
     Finding(&'e Finding),
+    /// An anomaly whose cause was not found within a limit, and may be a permitted one.
+    UndiagnosedFinding(&'e Finding),
     /// A check failed without a finding. It is permitted by its own name.
     FailedCheck(&'e str),
     /// A bug in growler.
@@ -24,6 +27,17 @@ pub enum Obstacle<'e> {
     Vacuous(Vacuity),
 }
 
+/// Whether a finding lacks its cause, and the user accepts a name that it might get.
+fn may_be_permitted(finding: &Finding, permits: &dyn Fn(&str) -> bool) -> bool {
+    let mut names = anomaly::catalogue().iter().map(|kind| kind.name);
+    // A check may also narrow a name to one of another family, such as a session guarantee.
+    finding.undiagnosed && names.any(|name| permits(name) && is_about_responses(name))
+}
+
+fn is_about_responses(name: &str) -> bool {
+    Severity::of(name) != Severity::Service
+}
+
 /// Everything that keeps an evaluation from passing. `permits` tells whether the user accepts the anomaly of a name.
 pub fn obstacles<'e>(evaluation: &'e Evaluation, permits: &dyn Fn(&str) -> bool) -> Vec<Obstacle<'e>> {
     let mut obstacles = Vec::new();
@@ -31,7 +45,14 @@ pub fn obstacles<'e>(evaluation: &'e Evaluation, permits: &dyn Fn(&str) -> bool)
 
     for (check, report) in &evaluation.reports {
         let standing = report.findings.iter().filter(|finding| finding.verification != Verification::Refuted);
-        obstacles.extend(standing.filter(|finding| !finding.names().any(permits)).map(Obstacle::Finding));
+        for finding in standing.filter(|finding| !finding.names().any(permits)) {
+            let is_open = may_be_permitted(finding, permits);
+            obstacles.push(if is_open {
+                Obstacle::UndiagnosedFinding(finding)
+            } else {
+                Obstacle::Finding(finding)
+            });
+        }
 
         let status = CheckStatus::of_report(report);
         if status == CheckStatus::Failed && report.findings.is_empty() && !permits(check) {

@@ -18,6 +18,17 @@ pub(crate) struct Evidence {
     pub(crate) repetition: Option<Repetition>,
 }
 
+impl Evidence {
+    /// The whole object has an order if reads may lag for a while.
+    pub(crate) const PASSING_LAG: Self = Self {
+        is_old_state: true,
+        persistence: Persistence::Temporary,
+        missed: None,
+        failed_write_fits: false,
+        repetition: None,
+    };
+}
+
 /// Whether the wrong state lasted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Persistence {
@@ -87,6 +98,18 @@ pub(crate) struct Causes {
     /// The one that names the finding.
     pub(crate) main: Cause,
     pub(crate) also_fits: Vec<Cause>,
+}
+
+impl Causes {
+    /// All of them, the main one first.
+    pub(crate) fn all(&self) -> impl Iterator<Item = Cause> {
+        std::iter::once(self.main).chain(self.also_fits.iter().copied())
+    }
+
+    /// The names of those that do not name the finding.
+    pub(crate) fn other_names(&self) -> Vec<&'static str> {
+        self.also_fits.iter().map(|cause| cause.name()).collect()
+    }
 }
 
 /// The causes that fit. The first row that does names the finding.

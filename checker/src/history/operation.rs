@@ -73,6 +73,12 @@ impl Outcome {
 }
 
 impl<'h> Operation<'h> {
+    /// Whether its request may have been sent more than once, because it was retried or not acknowledged.
+    pub(crate) fn may_have_been_resent(&self) -> bool {
+        let mut events = std::iter::once(self.invocation).chain(self.completion);
+        self.outcome() != Outcome::Ok || events.any(|event| event.extra().attempt > Some(1))
+    }
+
     /// Its outcome. An open operation is `Info`.
     #[must_use]
     pub fn outcome(&self) -> Outcome {

@@ -8,8 +8,10 @@ use serde_json::Value;
 
 use super::general::{Answer, END, Exhausted};
 use super::register::object::{Action, Entry, Object};
-use crate::finding::Finding;
+use crate::anomaly::{NONLINEARIZABLE, STALE_READ};
+use crate::finding::facts::object::ObjectFacts;
 use crate::finding::wording::named;
+use crate::finding::{Finding, Op};
 use crate::history::{Key, Moment};
 use crate::verdict::{Facet, Facets, Reach, Report, Validity};
 
@@ -18,14 +20,28 @@ pub(crate) struct ObjectReport {
     /// The result for the history without the excluded observations.
     pub(crate) rest: Answer,
     pub(crate) findings: Vec<Finding>,
-    /// Exclusions do not affect operations that returned before this moment. `None` if no such moment is known.
-    pub(crate) same_until: Option<Moment>,
+    /// Whether all findings are stale reads, although no order exists in which reads only lag.
+    pub(crate) has_more_than_lag: bool,
+    pub(crate) same_until: Unaffected,
     /// The results by kind of observation, if the model distinguishes them.
     pub(crate) apart: Option<FacetResults>,
     /// The steps used to search for orders.
     pub(crate) steps: u64,
     /// The steps used to search for certificates.
     pub(crate) certificate_steps: u64,
+}
+
+/// Exclusions do not affect operations that returned before this moment. `None` if no such moment is known.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Unaffected(Option<Moment>);
+
+impl Unaffected {
+    pub(crate) const ALL: Self = Self(Some(END));
+
+    /// Records an exclusion that may affect the operations that returned from `position` on. `None`: it may affect any.
+    pub(crate) fn limit(&mut self, position: Option<usize>) {
+        self.0 = self.0.min(position.map(Moment::of));
+    }
 }
 
 /// One object's results by kind of observation.
@@ -95,6 +111,28 @@ pub(crate) trait CheckedObject {
     fn spans(&self) -> Box<dyn DoubleEndedIterator<Item = Span> + '_>;
 }
 
+/// The finding of a search that got stuck `at` this moment. Its proof is the whole object.
+pub(crate) fn plain_finding(object: &dyn CheckedObject, at: Moment) -> Finding {
+    let indexes: Vec<u64> = object.spans().map(|span| span.index).collect();
+    let nearest = object.spans().min_by_key(|span| span.ret.since(at).max(at.since(span.ret)));
+    let response = Op::Index(nearest.expect("an object without operations has an order").index);
+    let facts = ObjectFacts::SearchFailed { response, operations: indexes.len() };
+
+    let mut finding = Finding::new(NONLINEARIZABLE, object.key(), indexes, facts);
+    finding.anomaly.irreducible = false;
+    finding
+}
+
+/// Whether there are findings, and `--allow stale-read` would accept them all.
+pub(crate) fn are_stale_reads(findings: &[Finding]) -> bool {
+    !findings.is_empty() && findings.iter().all(|finding| finding.name() == STALE_READ)
+}
+
+/// The result for the rest of an object, if it has a further violation and no budget is left to prove it.
+pub(crate) fn unproved(at: Moment) -> Answer {
+    Answer::Unknown { from: Moment::START, to: at, why: Exhausted::Steps }
+}
+
 pub(crate) fn merge<O: CheckedObject>(objects: &[O], reports: Vec<ObjectReport>) -> Report {
     let objects: Vec<&dyn CheckedObject> =
         objects.iter().map(|object| object as &dyn CheckedObject).collect();
@@ -118,6 +156,12 @@ fn merge_all(objects: &[&dyn CheckedObject], reports: Vec<ObjectReport>) -> Repo
         if let Answer::Unknown { from, to, why } = report.rest {
             result.valid = result.valid.max(Validity::Unknown);
             result.unknown.push(undecided(*object, from, to, why));
+        }
+        if report.has_more_than_lag {
+            let key = named(object.key());
+            result.unknown.push(format!(
+                "{key}: each stale read fits by itself, but no order of the writes gives them all"
+            ));
         }
         if let Some(apart) = report.apart {
             result.facets.get_or_insert(Facets::RIGHT).add(apart.facets);
@@ -165,7 +209,7 @@ fn reach(object: &dyn CheckedObject, report: &ObjectReport) -> Option<Reach> {
     let ends = report.findings.iter().filter_map(|found| found.anomaly.ops.iter().filter_map(end).max());
     let (_, ends_at) = ends.min()?;
     let has_order = report.rest == Answer::Linearizable;
-    let ordered = report.same_until.filter(|_| has_order);
+    let ordered = report.same_until.0.filter(|_| has_order);
     let ordered = ordered.map(|until| spans.iter().filter(|span| span.ret < until).count() as u64);
     Some(Reach { key: object.key().cloned(), operations: spans.len() as u64, ordered, ends_at })
 }

@@ -81,9 +81,11 @@
 //!
 //! All three are needed: were either push free to happen at another moment, the pop would be right.
 
+mod blame;
 mod certificate;
 mod exclude;
 mod explain;
+mod lag;
 mod listing;
 mod object_check;
 mod rollbacks;
@@ -108,6 +110,7 @@ use crate::provenance::ObjectKind;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::specification::Model;
 use crate::specification::register::Symbol;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, Usage, judge_by_examining};
 
 /// Maps the operations of a history to those of a model.
@@ -164,7 +167,7 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
         None
     }
 
-    /// Whether a step may ask another process. Then an object's findings after its first get only a small budget.
+    /// Whether a step may ask another process. Then the work after an object's first search gets only a small budget.
     #[doc(hidden)]
     fn has_slow_steps(&self) -> bool {
         false
@@ -343,7 +346,7 @@ impl<V: Vocabulary> Modelled<V> {
 
     /// Searches for an order with all entries but the `strong` ones weakened. With `None`, nothing is weakened.
     fn solve(&self, object: &Object<'_, V::Op>, strong: Option<&[usize]>, limits: Limits) -> (Answer, u64) {
-        let mut jobs: Vec<Job<V::Op>> = match strong {
+        let jobs = match strong {
             None => object.jobs(),
             Some(strong) => {
                 let mut is_strong = vec![false; object.entries.len()];
@@ -355,9 +358,18 @@ impl<V: Vocabulary> Modelled<V> {
                     Weak::Anytime(op) | Weak::InTime(op) if can_help(op) => entry.weak_job(),
                     _ => None,
                 };
-                object.entries.iter().zip(is_strong).filter_map(job).collect()
+                let jobs = object.entries.iter().zip(is_strong).filter_map(job);
+
+                // What begins after the last strong response cannot explain it.
+                let responses = strong.iter().map(|&at| &object.entries[at]).filter(|entry| entry.must);
+                let last = responses.map(|entry| entry.ret).max().unwrap_or(Moment::START);
+                jobs.filter(|job| job.call <= last).collect()
             }
         };
+        self.solve_jobs(jobs, limits)
+    }
+
+    fn solve_jobs(&self, mut jobs: Vec<Job<V::Op>>, limits: Limits) -> (Answer, u64) {
         if let Some(found) = self.vocabulary.unexplained(&jobs) {
             return (Answer::Not { at: jobs[found.job].ret }, jobs.len() as u64);
         }
@@ -378,16 +390,16 @@ impl<V: Vocabulary> Check for Modelled<V> {
         "linearizable"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let objects = match self.objects(history) {
             Ok(objects) => objects,
             Err(error) => return Report::undecided(error.to_string()),
         };
         let all = objects.iter().map(|object| object.entries.len()).sum();
         let judged = in_parallel(objects.iter(), |object| {
-            self.judge(object, share(budget, object.entries.len(), all))
+            self.judge(object, share(budget, object.entries.len(), all), interim)
         });
         let (reports, tallies): (Vec<_>, Vec<_>) = judged.into_iter().unzip();
         let mut report = merge(&objects, reports);

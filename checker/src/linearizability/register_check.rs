@@ -14,38 +14,26 @@
 //! Unless other keys implicate conditions or images, reads come last if [stale reads](super::register::stale_reads)
 //! explain everything, since that is the mildest cause.
 //!
-//! If every response of one kind is wrong, [`Remainder`] excludes many at once. The work after the first anomaly has its
-//! own small budget ([`GOING_ON`]).
+//! If every response of one kind is wrong, [`Remainder`] excludes many at once.
 
+use super::budget::{ObjectBudget, StepCost};
 use super::counterexample::certificate;
 use super::counterexample::classify::{self, Classified, Denied};
 use super::counterexample::remainder::{MOST, Remainder};
 use super::counterexample::weaken::Weakening;
-use super::general::{Answer, END, Exhausted, Limits};
-use super::merge::{FacetResults, ObjectReport, Observed};
+use super::general::{Answer, Limits};
+use super::merge::{
+    FacetResults, ObjectReport, Observed, Unaffected, are_stale_reads, plain_finding, unproved,
+};
 use super::register::object::Object;
 use super::register::problem::Problem;
 use super::register::solve::{Engine, Solution};
 use super::register::stale_reads;
+use crate::anomaly::STALE_READ;
 use crate::collections::parallel::in_parallel;
 use crate::history::{Moment, Operation};
+use crate::verdict::interim::Interim;
 use crate::verdict::{Facet, Validity};
-
-/// The steps per operation that all searches after the first may take together. If they run out, the rest of the item is
-/// undecided, so that the report of a known violation is not delayed.
-const GOING_ON: u64 = 1_000;
-
-/// The minimum step budget of those searches.
-const LEAST: u64 = 100_000;
-
-/// Checking one kind of observation alone may use the remaining budget divided by this.
-const SORT_SHARE: u64 = 8;
-
-/// The step cap of that check, unless `SORT_EACH` steps per operation are more. It only assigns blame, and a million
-/// operations take less than a second.
-const SORT_MOST: u64 = 2_000_000;
-/// See [`SORT_MOST`].
-const SORT_EACH: u64 = 2;
 
 /// How many members of a certificate are tested as the source of the wrong observation.
 const SUSPECTS: usize = 8;
@@ -60,9 +48,11 @@ const FACETS: [Facet; 3] = [Facet::Reads, Facet::Conditions, Facet::Images];
 pub(crate) fn judge_all(
     objects: &[Object<'_>],
     engine: Engine,
+    interim: &Interim<'_>,
     limits: impl Fn(&Object<'_>) -> Limits + Sync,
 ) -> Vec<ObjectReport> {
-    let mut findings = in_parallel(objects.iter(), |object| judge(object, engine, limits(object), None));
+    let mut findings =
+        in_parallel(objects.iter(), |object| judge(object, engine, limits(object), None, interim));
     let wrong = |finding: &ObjectReport| {
         finding.apart.as_ref().map_or([false; 3], |apart| apart.alone.map(is_refuted))
     };
@@ -72,8 +62,9 @@ pub(crate) fn judge_all(
     let suspected = FACETS[suspected];
     let is_open = |finding: &ObjectReport| !finding.findings.is_empty() && wrong(finding) == [false; 3];
     let open: Vec<usize> = (0..objects.len()).filter(|&at| is_open(&findings[at])).collect();
-    let again =
-        in_parallel(open.iter(), |&at| judge(&objects[at], engine, limits(&objects[at]), Some(suspected)));
+    let again = in_parallel(open.iter(), |&at| {
+        judge(&objects[at], engine, limits(&objects[at]), Some(suspected), interim)
+    });
     for (at, finding) in open.into_iter().zip(again) {
         findings[at] = finding;
     }
@@ -81,15 +72,22 @@ pub(crate) fn judge_all(
 }
 
 /// Checks one item. `suspected` is the kind of observation that other keys implicate.
-fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<Facet>) -> ObjectReport {
+fn judge(
+    object: &Object<'_>,
+    engine: Engine,
+    limits: Limits,
+    suspected: Option<Facet>,
+    interim: &Interim<'_>,
+) -> ObjectReport {
     let mut progress = CheckProgress::new(limits, object.entries.len());
     let mut remainder = Remainder::new(object);
-    let whole = progress.solve(object, &[], engine);
+    let whole = progress.solve(object, &[], engine, limits);
     let mut rest = whole.answer;
     let mut whole = Some(whole);
     let mut alone = [validity(rest); 3];
     let (mut sorts, mut stages) = (FACETS, 0..0);
-    if matches!(rest, Answer::Not { .. }) {
+    if let Answer::Not { at } = rest {
+        interim.refuted(|| plain_finding(object, at));
         alone = progress.judge_each(object, engine, |sort, other| other != sort);
         let are_writes_right = alone[1..].iter().all(|&sort| !is_refuted(sort));
         if are_writes_right && suspected.is_none_or(|sort| sort == Facet::Reads) {
@@ -110,21 +108,31 @@ fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<
         loop {
             // The last stage can reuse the result for the whole history, if nothing has been excluded yet.
             let known = whole.take_if(|_| untold.is_empty() && remainder.is_whole());
-            let solution = known.unwrap_or_else(|| progress.solve(&remainder.left, untold, engine));
+            let solution = known.unwrap_or_else(|| {
+                progress.solve(&remainder.left, untold, engine, progress.budget.for_search())
+            });
             rest = solution.answer;
             let Answer::Not { at } = rest else { break };
             let Some(found) =
                 progress.finding((object, &remainder.left), at, &solution, engine, sorts[stage])
             else {
-                rest = undecided(at);
+                rest = unproved(at);
                 break 'stages;
             };
+            let earlier = found
+                .last_witness
+                .and_then(|end| progress.stale_read_before(end, (object, &remainder.left), engine));
+            let found = earlier.unwrap_or(found);
             for &Denied { op, facet } in &found.excluded {
                 // An observation matters only from the operation's return, but a condition also determines its effect.
                 let Operation { call, ret, .. } = object.ops[op];
-                progress.same_until(if facet == Facet::Conditions { Some(call) } else { ret });
+                progress.same_until.limit(if facet == Facet::Conditions { Some(call) } else { ret });
             }
             progress.denies(found.denied.facet);
+            // Other keys may yet shift the blame for what is wrong only in combination.
+            if suspected.is_some() || alone.into_iter().any(is_refuted) {
+                interim.found(&found.finding);
+            }
             remainder.add(found);
         }
     }
@@ -140,8 +148,17 @@ fn judge(object: &Object<'_>, engine: Engine, limits: Limits, suspected: Option<
         left: Observed::of(&left),
         unchecked,
     };
-    let CheckProgress { same_until, steps, certificate_steps, .. } = progress;
-    ObjectReport { rest, findings, same_until, apart: Some(apart), steps, certificate_steps }
+    let has_more_than_lag = are_stale_reads(&findings) && progress.refutes_lag(object, engine);
+    let CheckProgress { same_until, budget: ObjectBudget { steps, certificate_steps, .. }, .. } = progress;
+    ObjectReport {
+        rest,
+        findings,
+        has_more_than_lag,
+        same_until,
+        apart: Some(apart),
+        steps,
+        certificate_steps,
+    }
 }
 
 /// Blames only the suspected kind, if it is among the wrong ones: other keys implicate it and no other kind.
@@ -157,109 +174,56 @@ fn blamed(wrong: [Validity; 3], suspected: Option<Facet>) -> [Validity; 3] {
 }
 
 /// The budget and progress of one object's check.
-pub(crate) struct CheckProgress {
-    /// What the first search for an order may cost, and the first for a certificate.
-    limits: Limits,
-    /// What is left for all other searches for an order, in steps.
-    to_order: u64,
-    /// What is left for all other searches for a certificate, in steps.
-    to_prove: u64,
-    /// Whether a violation is proved already. Later proofs share a small budget.
-    pub(crate) has_finding: bool,
-    /// The steps of the searches for an order.
-    pub(crate) steps: u64,
-    /// The steps of the searches for certificates.
-    pub(crate) certificate_steps: u64,
+struct CheckProgress {
+    budget: ObjectBudget,
     /// The kind of observation that each anomaly blamed.
     denied: Vec<Facet>,
     /// Whether stale reads explain everything.
     lags: bool,
-    /// Exclusions do not affect operations that returned before this moment.
-    pub(crate) same_until: Option<Moment>,
+    same_until: Unaffected,
 }
 
 impl CheckProgress {
     /// Starts the check of an object with this many operations.
-    pub(crate) fn new(limits: Limits, operations: usize) -> Self {
-        let later = limits.steps.min((GOING_ON * operations as u64).max(LEAST));
-        Self {
-            limits,
-            to_order: later,
-            to_prove: later,
-            steps: 0,
-            certificate_steps: 0,
-            denied: Vec::new(),
-            has_finding: false,
-            lags: false,
-            same_until: Some(END),
-        }
-    }
-
-    /// Lowers the budgets of the searches that follow the first finding.
-    pub(crate) fn limit_later(&mut self, steps: u64) {
-        (self.to_order, self.to_prove) = (self.to_order.min(steps), self.to_prove.min(steps));
-    }
-
-    /// What the next search for an order may cost.
-    pub(crate) fn to_order(&self) -> Limits {
-        if self.steps == 0 { self.limits } else { Limits { steps: self.to_order, ..self.limits } }
-    }
-
-    /// What the next search for a certificate may cost.
-    pub(crate) fn to_prove(&self) -> Limits {
-        if self.has_finding { Limits { steps: self.to_prove, ..self.limits } } else { self.limits }
-    }
-
-    /// Counts a search for an order.
-    pub(crate) fn ordered(&mut self, steps: u64) {
-        if self.steps > 0 {
-            self.to_order = self.to_order.saturating_sub(steps);
-        }
-        self.steps += steps;
-    }
-
-    /// Counts a search for a certificate.
-    pub(crate) fn proved(&mut self, steps: u64) {
-        if self.has_finding {
-            self.to_prove = self.to_prove.saturating_sub(steps);
-        }
-        self.certificate_steps += steps;
+    fn new(limits: Limits, operations: usize) -> Self {
+        let budget = ObjectBudget::new(limits, operations, StepCost::Computation);
+        Self { budget, denied: Vec::new(), lags: false, same_until: Unaffected::ALL }
     }
 
     /// Records that an anomaly blamed this kind of observation.
-    pub(crate) fn denies(&mut self, facet: Facet) {
-        self.has_finding = true;
+    fn denies(&mut self, facet: Facet) {
         self.denied.push(facet);
-        let is_enough = self.denied.iter().filter(|&&denied| denied == facet).take(MOST + 1).count() == MOST;
-        self.same_until = self.same_until.filter(|_| !is_enough);
-    }
-
-    /// Records that an exclusion does not affect operations that returned before `position`. `None`: it may affect any.
-    pub(crate) fn same_until(&mut self, position: Option<usize>) {
-        self.same_until = self.same_until.zip(position).map(|(before, now)| before.min(Moment::of(now)));
+        // From then on, observations are excluded in bulk.
+        if self.denied.iter().filter(|&&denied| denied == facet).count() == MOST {
+            self.same_until.limit(None);
+        }
     }
 
     /// Searches for an order, ignoring the kinds of observation in `untold`.
-    fn solve(&mut self, object: &Object<'_>, untold: &[Facet], engine: Engine) -> Solution {
+    fn solve(&mut self, object: &Object<'_>, untold: &[Facet], engine: Engine, limits: Limits) -> Solution {
         let (problem, places) = Problem::without(object, untold);
-        let mut solution = problem.solve(engine, self.to_order());
-        self.ordered(solution.steps);
+        let mut solution = problem.solve(engine, limits);
+        self.budget.searched(solution.steps);
         solution.suspects.iter_mut().for_each(|job| *job = places[*job]);
         solution
     }
 
-    /// The limits of a search that only assigns blame.
-    fn to_blame(&self, object: &Object<'_>) -> Limits {
-        let most = (SORT_EACH * object.entries.len() as u64).max(SORT_MOST);
-        Limits { steps: (self.to_order / SORT_SHARE).min(most), ..self.limits }
+    /// Whether the object has no order even if every read may lag.
+    fn refutes_lag(&mut self, object: &Object<'_>, engine: Engine) -> bool {
+        if self.lags {
+            return false;
+        }
+        let solution = stale_reads::relaxed(object, None).solve(engine, self.budget.for_trial());
+        self.budget.searched(solution.steps);
+        matches!(solution.answer, Answer::Not { .. })
     }
 
     /// Finds out whether the object [lags](Self::lags).
     fn look_for_lag(&mut self, object: &Object<'_>, engine: Engine) {
         self.lags = object.entries.iter().any(|entry| entry.says(Facet::Reads))
             && stale_reads::problems(object).any(|problem| {
-                let Solution { answer, steps, .. } = problem.solve(engine, self.to_blame(object));
-                self.ordered(steps);
+                let Solution { answer, steps, .. } = problem.solve(engine, self.budget.for_trial());
+                self.budget.searched(steps);
                 answer == Answer::Linearizable
             });
     }
@@ -272,7 +236,7 @@ impl CheckProgress {
         engine: Engine,
         is_untold: impl Fn(Facet, Facet) -> bool + Sync,
     ) -> [Validity; 3] {
-        let part = self.to_blame(object);
+        let part = self.budget.for_trial();
         let judged = in_parallel(FACETS.iter(), |&sort| {
             let (untold, told): (Vec<Facet>, Vec<Facet>) =
                 FACETS.iter().partition(|&&other| is_untold(sort, other));
@@ -282,7 +246,7 @@ impl CheckProgress {
             let Solution { answer, steps, .. } = Problem::without(object, &untold).0.solve(engine, part);
             (validity(answer), steps)
         });
-        judged.iter().for_each(|&(_, steps)| self.ordered(steps));
+        judged.iter().for_each(|&(_, steps)| self.budget.searched(steps));
         [0, 1, 2].map(|at| judged[at].0)
     }
 
@@ -297,8 +261,9 @@ impl CheckProgress {
         sort: Facet,
     ) -> Option<Classified> {
         let mut history = Weakening::new(object);
-        let (certificate, steps) = certificate::find(&mut history, at, solution, engine, self.to_prove());
-        self.proved(steps);
+        let (certificate, steps) =
+            certificate::find(&mut history, at, solution, engine, self.budget.for_next_proof());
+        self.budget.shrank(steps);
         // The first certificate is always reported. A later one must be irreducible: if its budget ran out, it may contain
         // every operation, and be too large to read or to describe in time.
         if !certificate.irreducible && !self.denied.is_empty() {
@@ -308,12 +273,29 @@ impl CheckProgress {
         for &member in certificate.members.iter().take(SUSPECTS) {
             for facet in { FACETS }.into_iter().filter(|&facet| object.entries[member].says(facet)) {
                 let problem = history.problem_without(&certificate.members, (member, facet));
-                let Solution { answer, steps, .. } = problem.solve(engine, self.to_prove());
-                self.proved(steps);
+                let Solution { answer, steps, .. } = problem.solve(engine, self.budget.for_next_proof());
+                self.budget.shrank(steps);
                 cures.extend(matches!(answer, Answer::Linearizable).then_some((member, facet)));
             }
         }
         Some(classify::finding(recorded, &history, &certificate, &cures, sort, self.lags))
+    }
+
+    /// A stale read that began by `end`. A write that is undone afterwards is excluded, which would hide that read.
+    fn stale_read_before(
+        &mut self,
+        end: Moment,
+        (recorded, object): (&Object<'_>, &Object<'_>),
+        engine: Engine,
+    ) -> Option<Classified> {
+        let mut earlier = object.clone();
+        earlier.entries.retain(|entry| entry.call <= end || !entry.says(Facet::Reads));
+        let solution =
+            self.solve(&earlier, &[Facet::Conditions, Facet::Images], engine, self.budget.for_trial());
+
+        let Answer::Not { at } = solution.answer else { return None };
+        let found = self.finding((recorded, &earlier), at, &solution, engine, Facet::Reads)?;
+        (found.finding.name() == STALE_READ).then_some(found)
     }
 
     /// The kinds of observation to blame: those that are invalid `alone`; otherwise those in an invalid pair; otherwise
@@ -331,11 +313,6 @@ impl CheckProgress {
             }
         }
     }
-}
-
-/// The result when a violation was detected but the budget ran out before it could be described.
-pub(crate) fn undecided(at: Moment) -> Answer {
-    Answer::Unknown { from: Moment::START, to: at, why: Exhausted::Steps }
 }
 
 fn is_refuted(answer: Validity) -> bool {

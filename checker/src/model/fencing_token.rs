@@ -6,6 +6,7 @@ use crate::finding::wording::quoted;
 use crate::finding::{Note, NoteKind};
 use crate::history::{History, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
 /// The value of a token that can be compared.
@@ -32,10 +33,10 @@ impl<C: Check> Check for Fenced<C> {
         self.0.name()
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
-        let mut report = self.0.examine(history, budget);
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+        let mut report = self.0.examine_with(history, budget, interim);
         report_incomparable(history, &mut report);
         report
     }

@@ -32,6 +32,7 @@ mod removals;
 
 use groups::Grouped;
 use precedence::Precedence;
+use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::descriptor::{
@@ -153,6 +154,31 @@ impl Vocabulary for Set {
         never.or_else(|| precedence.violation()).or_else(|| removals::stale_read(jobs))
     }
 
+    /// An add helps only if a read shows its element, and a remove only if the element must be both present and absent.
+    fn can_help(&self, strong: &[&SetOp]) -> impl Fn(&SetOp) -> bool {
+        let mut reads = 0;
+        let mut shown_by: FxHashMap<Symbol, usize> = FxHashMap::default();
+        let mut added = Elements::default();
+        for op in strong {
+            match op {
+                SetOp::Read { shown, .. } => {
+                    reads += 1;
+                    shown.iter().for_each(|element| *shown_by.entry(element).or_default() += 1);
+                }
+                SetOp::Add(element) | SetOp::AddLike(element) => _ = added.insert(*element),
+                SetOp::Remove(_) | SetOp::Never => {}
+            }
+        }
+
+        move |op| match op {
+            SetOp::Add(element) | SetOp::AddLike(element) => shown_by.contains_key(element),
+            SetOp::Remove(element) => {
+                shown_by.get(element).map_or(added.has(*element), |&count| count < reads)
+            }
+            SetOp::Read { .. } | SetOp::Never => false,
+        }
+    }
+
     fn decide(&self, jobs: &[Job<SetOp>], _: Limits) -> (Option<Answer>, u64) {
         let is_plain = |job: &Job<SetOp>| !matches!(job.op, SetOp::Remove(_)) && (job.must || job.ret == END);
         (jobs.iter().all(is_plain).then_some(Answer::Linearizable), 0)
@@ -195,11 +221,29 @@ impl Vocabulary for Set {
                 SetOp::Add(_) | SetOp::AddLike(_) | SetOp::Remove(_) => {}
             }
         }
+        drop_constants(jobs, &known);
         let once = |element: Symbol| {
             let known = &known[element as usize];
             known.adds == 1 && !known.removed && !known.is_open
         };
         groups::form(jobs, once);
+    }
+}
+
+/// Takes the elements that every read shows out of the problem. The reads already wait for their first adds.
+fn drop_constants(jobs: &mut Vec<Job<SetOp>>, known: &[Element]) {
+    let mut constants = Elements::default();
+    for (symbol, element) in (0..).zip(known) {
+        if !element.removed && !element.is_hidden && element.first_shown.is_some() {
+            constants.insert(symbol);
+        }
+    }
+
+    jobs.retain(|job| !matches!(job.op, SetOp::Add(element) if constants.has(element)));
+    for job in jobs {
+        if let SetOp::Read { shown, .. } = &mut job.op {
+            constants.iter().for_each(|element| shown.remove(element));
+        }
     }
 }
 
@@ -209,6 +253,8 @@ struct Element {
     removed: bool,
     /// Whether some read leaves its presence unknown.
     is_open: bool,
+    /// Whether some read lacks it.
+    is_hidden: bool,
     /// The first return among the reads that show it.
     first_shown: Option<Moment>,
     /// The last call among the reads that do not.
@@ -222,6 +268,7 @@ fn elements(jobs: &[Job<SetOp>]) -> Vec<Element> {
         adds: 0,
         removed: false,
         is_open: false,
+        is_hidden: false,
         first_shown: None,
         last_hidden: Moment::START,
         earliest: Moment::END,
@@ -258,6 +305,7 @@ fn elements(jobs: &[Job<SetOp>]) -> Vec<Element> {
                 let first = element.first_shown.get_or_insert(job.ret);
                 *first = job.ret.min(*first);
             } else if !open.has(at) {
+                element.is_hidden = true;
                 element.last_hidden = element.last_hidden.max(job.call);
             }
         }

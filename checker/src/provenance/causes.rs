@@ -9,7 +9,7 @@
 
 pub(crate) mod counter;
 mod missed_writes;
-mod overwrites;
+pub(crate) mod overwrites;
 mod queue;
 mod set;
 pub(crate) mod strings;
@@ -134,12 +134,12 @@ fn cite(operations: &[Operation<'_>], place: usize) -> Op {
     Op::from(&operations[place])
 }
 
-fn call(operation: &Operation<'_>) -> Moment {
+pub(crate) fn call(operation: &Operation<'_>) -> Moment {
     Moment::of(operation.call)
 }
 
 /// The last moment at which an operation may take effect.
-fn end(operation: &Operation<'_>) -> Moment {
+pub(crate) fn end(operation: &Operation<'_>) -> Moment {
     Moment::or_end(operation.ret.filter(|_| operation.outcome() != Outcome::Info))
 }
 

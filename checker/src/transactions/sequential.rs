@@ -22,13 +22,15 @@ use steps::Steps;
 
 use crate::history::History;
 use crate::linearizability::Linearizable;
+use crate::linearizability::budget::{StepCost, shrinking_steps};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
 /// The most violations that are searched for.
 const MOST: usize = 10;
 
-/// The attempt to linearize, and all minimising together, each get the step budget divided by this.
+/// The attempt to linearize, and the minimising of one proof, get at most the step budget divided by this.
 const PART: u64 = 4;
 
 /// Checks that all registers together are sequentially consistent. Its name in verdicts is `sequential`.
@@ -40,9 +42,9 @@ impl Check for Sequential {
         "sequential"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let objects = match self.0.objects(history) {
             Ok(objects) => objects,
             Err(error) => return Report::undecided(error.to_string()),
@@ -57,8 +59,8 @@ impl Check for Sequential {
             let report = findings.report();
             Report { unchecked: unchecked.clone().filter(|_| report.valid == Validity::Valid), ..report }
         };
-        let mut minimising = Budget { steps: budget.steps / PART, ..*budget };
-        if self.0.orders(history, &minimising).is_ok_and(|keys| keys.iter().all(|key| key.order.is_some())) {
+        let part = Budget { steps: budget.steps / PART, ..*budget };
+        if self.0.orders(history, &part).is_ok_and(|keys| keys.iter().all(|key| key.order.is_some())) {
             return report(findings);
         }
         let mut left = *budget;
@@ -72,7 +74,13 @@ impl Check for Sequential {
                     break;
                 }
                 Answer::Contradiction(core) if found < MOST => {
-                    findings.list(counterexample::exclude(&objects, &mut steps, core, &mut minimising));
+                    interim.refuted(|| counterexample::plain(&objects, &steps, &core));
+                    let searched = budget.steps - left.steps;
+                    let shrinking = shrinking_steps(searched, steps.all.len(), StepCost::Computation);
+                    let mut minimising = Budget { steps: shrinking.min(part.steps), ..*budget };
+                    let finding = counterexample::exclude(&objects, &mut steps, core, &mut minimising);
+                    interim.found(&finding);
+                    findings.list(finding);
                 }
                 Answer::Contradiction(_) => {
                     findings

@@ -5,6 +5,8 @@
 //! only. The statements below share no code with the checker. Where one speaks of what is possible, the oracle
 //! tries every order.
 
+mod effects;
+
 use std::collections::BTreeMap;
 use std::iter::successors;
 
@@ -13,6 +15,7 @@ use crate::oracle::history::{ABSENT, Answer, Call, Op, Value, events};
 use crate::oracle::orders::{LATER, Meaning, Needs, as_recorded, meanings, orderable, weakened};
 use crate::oracle::{profiles, random};
 use crate::oracle_scale::times;
+use effects::{a_look, a_write, at, end, leaves, precedes, saw, wrote};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::verdict::{Anomaly, Budget, Check};
 use rand::rngs::ChaCha8Rng;
@@ -26,50 +29,6 @@ struct Found<'h> {
     members: u32,
     /// The certificate alone in full, the rest weakened.
     meanings: Vec<Meaning>,
-}
-
-/// The value that an operation says was in force.
-fn saw(op: &Op) -> Option<Value> {
-    match (op.call, op.answer()) {
-        (_, Answer::Ok(Some(seen)) | Answer::Refused(Some(seen))) => Some(seen),
-        (Call::Cas(old, _), Answer::Ok(None)) => Some(old),
-        _ => None,
-    }
-}
-
-/// The value that an operation wrote, or may have written.
-fn wrote(op: &Op) -> Option<Value> {
-    match (op.call, op.answer()) {
-        (Call::Write(new) | Call::Cas(_, new), Answer::Ok(_) | Answer::Info) => Some(new),
-        _ => None,
-    }
-}
-
-/// Where it ended, if its answer says that it happened or was refused.
-fn end(op: &Op) -> Option<usize> {
-    op.ended.filter(|(_, answer)| matches!(answer, Answer::Ok(_) | Answer::Refused(_))).map(|(at, _)| at)
-}
-
-/// The end of an operation, with another answer.
-fn at(op: &Op, answer: Answer) -> Option<(usize, Answer)> {
-    op.ended.map(|(place, _)| (place, answer))
-}
-
-fn precedes(one: &Op, other: &Op) -> bool {
-    end(one).is_some_and(|end| end < other.called)
-}
-
-/// The value that it certainly left or saw in force.
-fn leaves(op: &Op) -> Option<Value> {
-    end(op).and_then(|_| wrote(op).or(saw(op)))
-}
-
-fn a_write(value: Value, start: usize, end: usize) -> Meaning {
-    Meaning { start, end, must: false, needs: Needs::Anything, leaves: Some(value) }
-}
-
-fn a_look(value: Value, start: usize, end: usize) -> Meaning {
-    Meaning { start, end, must: true, needs: Needs::This(value), leaves: None }
 }
 
 impl<'h> Found<'h> {
@@ -240,6 +199,16 @@ impl<'h> Found<'h> {
             || self.ops.iter().any(|op| precedes(newer, op) && acted(op))
             || self.witnesses(seer, newer).next().is_some()
             || self.ops.iter().any(again)
+            || self.ends_without(newer)
+    }
+
+    /// Whether the last two responses are reads that miss the newer value, whichever older ones they return.
+    fn ends_without(&self, newer: &Op) -> bool {
+        let is_written = |value: Value| value == ABSENT || self.ops.iter().any(|op| wrote(op) == Some(value));
+        let responses =
+            self.recorded.iter().filter(|op| leaves(op).is_some() && saw(op).is_none_or(is_written));
+        let misses = |op: &&Op| op.call == Call::Read && precedes(newer, op) && saw(op) != leaves(newer);
+        responses.rev().take(2).filter(misses).count() == 2
     }
 
     /// Whether only reads saw the old value again, and at most one of them began after another write had been

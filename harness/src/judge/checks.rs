@@ -39,9 +39,15 @@ pub(crate) struct Checks {
 
 /// What the checking thread reports about the current check.
 enum Step {
-    /// Its violations, not yet verified.
-    Found(Report),
+    Found(Violations),
     Finished(Finished),
+}
+
+/// The violations of a running check, not yet verified.
+struct Violations {
+    report: Report,
+    /// Whether the check has examined the whole history.
+    is_complete: bool,
 }
 
 /// The checking thread's end of the channel.
@@ -61,10 +67,15 @@ impl Progress for Reporter {
         (!self.steps.is_closed()).then_some(Budget { bytes: usual.bytes.min(bytes), ..usual })
     }
 
+    fn refuted(&mut self, check: &'static str, report: &dyn Fn() -> Report) {
+        info!("{check}: a violation found after {:.1?}", self.began.elapsed());
+        let _ = self.steps.send(Step::Found(Violations { report: report(), is_complete: false }));
+    }
+
     fn found(&mut self, check: &'static str, report: &dyn Fn() -> Report) {
         info!("{check}: violations found in {:.1?}", self.began.elapsed());
         // Nobody listens once the time is over.
-        let _ = self.steps.send(Step::Found(report()));
+        let _ = self.steps.send(Step::Found(Violations { report: report(), is_complete: true }));
     }
 
     fn finished(&mut self, check: &'static str, mut outcome: Finished) {
@@ -107,7 +118,7 @@ impl Checks {
                 tokio::select! {
                     biased;
                     step = received.recv() => match step {
-                        Some(Step::Found(report)) => found = Some(report),
+                        Some(Step::Found(violations)) => found = Some(violations),
                         Some(Step::Finished(outcome)) => break outcome,
                         None => {
                             evaluation.defects.push(format!("the check {name} crashed"));
@@ -127,8 +138,12 @@ impl Checks {
 
 /// The outcome of a check that was cut short. Violations whose verification did not end stand, as they do when the verifier
 /// cannot decide.
-fn unfinished(name: &str, found: Option<Report>, why: &str) -> Finished {
-    let Some(report) = found else { return Report::undecided(why).into() };
+fn unfinished(name: &str, found: Option<Violations>, why: &str) -> Finished {
+    let Some(Violations { mut report, is_complete }) = found else { return Report::undecided(why).into() };
+    if !is_complete {
+        report.unknown.push(why.to_owned());
+    }
+
     let note =
         Note::new(NoteKind::NotConfirmed, format!("the violations that the check {name} found ({why})"));
     Finished { remarks: vec![note], ..report.into() }

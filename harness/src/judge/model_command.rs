@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 
 use growler_checker::finding::Note;
 use growler_checker::history::{History, Operation, Outcome};
-use growler_checker::internal::{CustomCall, Report};
+use growler_checker::internal::{CustomCall, Interim, Report};
 use growler_checker::linearizability::modelled::{Modelled, Names, Said, Vocabulary, VocabularyError, Weak};
 use growler_checker::model::Model;
 use growler_checker::verdict::{Budget, Check, CheckResult};
@@ -51,12 +51,17 @@ impl ModelCommand {
         self.failure.get().cloned()
     }
 
-    fn search(&self, history: &History<'_>, budget: &Budget) -> Result<Report, String> {
+    fn search(
+        &self,
+        history: &History<'_>,
+        budget: &Budget,
+        interim: &Interim<'_>,
+    ) -> Result<Report, String> {
         let session = Session::start(&self.command)?;
         let (initial, reads) = (session.initial.clone(), session.reads.clone());
         let session = Mutex::new(Ok(session));
-        let mut report =
-            Modelled::new(Specification { initial, reads, session: &session }).examine(history, budget);
+        let mut report = Modelled::new(Specification { initial, reads, session: &session })
+            .examine_with(history, budget, interim);
         session.into_inner()?.confirm(&self.command)?;
         let rejected = history.operations().iter().filter(|operation| operation.condition_failed()).count();
         if rejected > 0 {
@@ -79,7 +84,11 @@ impl Check for ModelCommand {
     }
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
-        self.failure().map_or_else(|| self.search(history, budget), Err).unwrap_or_else(|why| {
+        self.examine_with(history, budget, &Interim::default())
+    }
+
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+        self.failure().map_or_else(|| self.search(history, budget, interim), Err).unwrap_or_else(|why| {
             self.failure.get_or_init(|| why);
             Report::undecided("the model command failed")
         })

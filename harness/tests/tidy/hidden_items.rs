@@ -9,6 +9,9 @@ use syn::{Attribute, Ident, UseTree, Visibility};
 /// The hidden items that releases have promised: on each line a file, and then its items.
 const RELEASED: &str = include_str!("hidden_items.txt");
 
+/// Trait methods with a parameter whose type is only in `internal`. The contract excludes them with that type.
+const INTERNAL_METHODS: [&str; 1] = ["examine_with"];
+
 type Sources = BTreeMap<PathBuf, String>;
 
 /// Collects the hidden public items of one file, and of the modules that it hides.
@@ -187,7 +190,9 @@ impl Visit<'_> for Collector<'_> {
     }
 
     fn visit_trait_item_fn(&mut self, item: &syn::TraitItemFn) {
-        self.record_member(&item.attrs, &item.sig.ident.to_string());
+        if !INTERNAL_METHODS.iter().any(|name| item.sig.ident == name) {
+            self.record_member(&item.attrs, &item.sig.ident.to_string());
+        }
     }
 }
 

@@ -69,7 +69,8 @@ pub(super) fn reasons(
     let has_expected = names.chain(nameless(reports)).any(|name| expectations.expects(name, admits));
     // The expected anomaly might have appeared later.
     let is_interrupted = input.run.as_ref().is_some_and(|run| run.interrupted.is_some());
-    if !expectations.expect.is_empty() && !is_interrupted && !has_expected {
+    let is_open = obstacles.iter().any(|obstacle| matches!(obstacle, Obstacle::UndiagnosedFinding(_)));
+    if !expectations.expect.is_empty() && !is_interrupted && !is_open && !has_expected {
         let expected = join_and(&expectations.expect, "or");
         reasons.push(Reason::new(Verdict::Violation, format!("expected {expected}, but it was not found")));
     }
@@ -93,6 +94,10 @@ fn reason(obstacle: &Obstacle<'_>) -> Option<Reason> {
     Some(match obstacle {
         Obstacle::Finding(_) => return None,
         Obstacle::FailedCheck(check) => Reason::new(Verdict::Violation, format!("the check {check} failed")),
+        Obstacle::UndiagnosedFinding(finding) => {
+            let why = format!("a limit ended the search for the cause of a {} finding", finding.name());
+            Reason::new(Verdict::Unknown, format!("{why}, so it may be a known anomaly or another"))
+        }
         Obstacle::Defect(why) => Reason::new(Verdict::Internal, *why),
         Obstacle::Undecided { check, is_partial, why } => {
             let what = if *is_partial { " all of it" } else { "" };

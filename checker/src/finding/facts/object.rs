@@ -59,6 +59,12 @@ facts! {
         NoOrder { proof: Proof },
         /// A user's own model gave this reason.
         Custom { why: String, proof: Proof },
+        /// This many `operations` have no order, and the proof was not shrunk. The search got stuck at `response`.
+        SearchFailed { response: Op, operations: usize },
+        /// The proof has no order, but the whole object has one if reads may lag. `read` is the one that is excluded.
+        LaggingRead { read: Op, proof: Proof },
+        /// This many `reads` show an `older` write again, which was indeterminate or retried.
+        RepeatedWrite { miss: Miss, older: Op, reads: usize },
     }
 
     /// A read that does not show a write. `value` is the element or the value written. An `earlier_read` showed it, if no
@@ -148,7 +154,10 @@ impl Miss {
     fn stale(&self, text: &Narrator<'_, '_>, later_read: Option<Op>, overwritten_by: Option<Op>) -> String {
         let why = match (later_read, overwritten_by) {
             (Some(read), _) => {
-                format!("That read was stale, and the write is not lost: {}", self.read_clause(text, read))
+                format!(
+                    "That read was stale, and the write had not been lost: {}",
+                    self.read_clause(text, read)
+                )
             }
             (None, Some(write)) => {
                 format!("The read was stale, unless the write was lost before {}", text.clause(write))
@@ -200,6 +209,13 @@ impl ObjectFacts {
             }
             Self::Resurrected { miss, reads } => miss
                 .explain(text, &format!("The removed element is in the set for good: {}", agreeing(*reads))),
+            Self::RepeatedWrite { miss, older, reads } => {
+                let older = capitalised(&text.noun(*older));
+                miss.explain(
+                    text,
+                    &format!("{older} appears to have been applied twice: {}", agreeing(*reads)),
+                )
+            }
             Self::UndoneByFailedWrite { miss, failed } => {
                 miss.explain(text, &format!("A failed operation was applied: {}", text.clause(*failed)))
             }
@@ -294,6 +310,14 @@ impl ObjectFacts {
             }
             Self::NoOrder { proof } => proof
                 .explain(text, "No order of these operations agrees with both real time and their results"),
+            Self::SearchFailed { response, operations } => format!(
+                "no order of {operations} operations agrees with both real time and their results. The search got stuck where {}.",
+                quoting::clause(text, *response, &[])
+            ),
+            Self::LaggingRead { proof, .. } => proof.explain(
+                text,
+                "A read was stale: these results have an order only if reads may return an earlier state",
+            ),
             Self::Custom { why, proof } => format!("{why}: {}.", proof.clauses(text)),
             _ => return None,
         })

@@ -15,8 +15,7 @@
 //!    or retried, and the first replacement was observed in between. If only a read of a competing write can be denied, rule
 //!    6 applies.
 //! 6. An overwritten value reappeared ([`reappearance`]): `lost-update` if a conditional write was applied to it. Otherwise
-//!    the later operations decide ([`missed_write`]) between `stale-read`, `resurrected`, `double-apply` and `lost-write`;
-//!    or `aborted-read`, if a [`failed`] write of that value explains it.
+//!    [`missed_write`] collects the evidence for [`crate::finding::cause`].
 //! 7. Otherwise `nonlinearizable`.
 //!
 //! For example, the sequence write 1, cas 1→2, cas 1→3, all acknowledged, matches rule 5: `lost-update`.
@@ -35,6 +34,7 @@ mod failed;
 mod missed_write;
 mod origin;
 mod reappearance;
+mod stale_witness;
 
 use std::collections::HashSet;
 
@@ -50,7 +50,8 @@ use super::weaken::Weakening;
 use crate::anomaly;
 use crate::collections::groups::Buckets;
 use crate::finding::Finding;
-use crate::history::Outcome;
+use crate::finding::cause::{Evidence, causes};
+use crate::history::{Moment, Outcome};
 use crate::linearizability::general::END;
 use crate::linearizability::register::object::{Action, Entry, Object};
 use crate::specification::register::{ABSENT, Symbol};
@@ -117,7 +118,7 @@ impl Shape {
             }
             Self::MetItself { .. } | Self::CompetingWrites(_) => anomaly::DOUBLE_APPLY,
             Self::Stale(_) => anomaly::STALE_READ,
-            Self::Reversion(undone) => undone.causes()[0],
+            Self::Reversion(undone) => undone.causes.main.name(),
             Self::Other => anomaly::NONLINEARIZABLE,
         }
     }
@@ -138,8 +139,8 @@ impl Shape {
             Self::Stale(Stale { back, overwritten, .. }) => {
                 [back.newer].into_iter().chain(*overwritten).collect()
             }
-            Self::Reversion(Reversion { back, again, before, .. }) => {
-                [back.newer, *again].into_iter().chain(*before).collect()
+            Self::Reversion(Reversion { back, before, .. }) => {
+                [back.newer].into_iter().chain(*before).collect()
             }
             Self::HeldOnOld { back, .. } => vec![back.newer],
             Self::CompetingWrites(CompetingWrites { heirs, spells, between, .. }) => {
@@ -160,6 +161,8 @@ pub(crate) struct Classified {
     pub(crate) excluded: Vec<Denied>,
     /// If an old value reappeared and persisted, the last operation that saw it. All writes of one rollback share it.
     pub(crate) rollback: Option<usize>,
+    /// If the undone writes had been read, when the last of those reads began.
+    pub(crate) last_witness: Option<Moment>,
     /// Whether its exclusions can affect only proofs of which the excluded operations are members.
     pub(crate) is_local: bool,
 }
@@ -186,12 +189,20 @@ pub(crate) fn finding(
     let (others, count) = if denied == case.named(&shape) { case.explained(&shape) } else { (Vec::new(), 1) };
     let (name, shape) = case.name(shape, denied);
     let ops = members.iter().map(|&entry| object.operation(entry).index).collect();
-    let name = if fitting.is_empty() { name } else { anomaly::STALE_READ };
+    let is_undiagnosed = !certificate.irreducible && shape == Shape::Other && !lags;
+    let name = if lags && (!fitting.is_empty() || !certificate.irreducible) {
+        causes(Evidence::PASSING_LAG).main.name()
+    } else if is_undiagnosed {
+        anomaly::NONLINEARIZABLE
+    } else {
+        name
+    };
     let causes = [vec![name], case.also_fits(&shape, denied), fitting].concat();
     let mut finding = Finding::new(name, object.key, ops, case.facts(&shape, denied))
         .with_context(context)
         .named_after_mildest(&causes);
     finding.cause = case.cause(&shape, denied).map(|op| (&object.ops[op]).into());
+    finding.undiagnosed = is_undiagnosed;
     finding.count = count.max(1) as u64;
     finding.anomaly.irreducible = certificate.irreducible;
     if members.len() <= COMPARED {
@@ -207,8 +218,12 @@ pub(crate) fn finding(
         }
         _ => None,
     };
+    let last_witness = match &shape {
+        Shape::Reversion(undone) => undone.reads.last().map(|&at| case.entry(at).call),
+        _ => None,
+    };
     let is_local = excluded.iter().all(|&one| case.is_local(one));
-    Classified { finding, denied, excluded, rollback, is_local }
+    Classified { finding, denied, excluded, rollback, last_witness, is_local }
 }
 
 /// The largest certificate whose members are compared pairwise. Larger ones take minutes and are unreadable anyway.
@@ -418,13 +433,7 @@ impl Case<'_, '_> {
 
     /// Whether the value's only write may have been applied twice, because it was indeterminate or retried.
     fn was_unanswered(&self, value: Symbol) -> bool {
-        self.only_writer(value).is_some_and(|writer| {
-            let operation = self.object.operation(writer);
-            let events = [Some(operation.invocation), operation.completion];
-            let resent =
-                events.into_iter().flatten().any(|event| event.extra().attempt.is_some_and(|n| n > 1));
-            resent || operation.outcome() == Outcome::Info
-        })
+        self.only_writer(value).is_some_and(|writer| self.object.operation(writer).may_have_been_resent())
     }
 
     /// The value that the register definitely held right after an operation.
@@ -455,7 +464,9 @@ impl Case<'_, '_> {
         {
             context.push(self.object.ops[*failed].index);
         }
-        if let Shape::Stale(Stale { later: Some(later), .. }) = shape {
+        if let Shape::Stale(Stale { later: Some(later), .. })
+        | Shape::Reversion(Reversion { again: later, .. }) = shape
+        {
             context.push(self.object.ops[*later].index);
         }
         context

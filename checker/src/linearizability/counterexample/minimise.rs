@@ -8,10 +8,14 @@
 //! The budget is counted in steps, so results are deterministic. An undecided attempt is never taken for a result: its
 //! members are kept, and at the end the removal of each member is tried once more.
 
+use std::collections::BTreeMap;
+
 use crate::linearizability::general::{Answer, Limits};
 
 /// One attempt may use the remaining budget divided by this, since attempts are many and mostly small.
 const ATTEMPT_SHARE: u64 = 8;
+/// The most members of an attempt whose result is remembered.
+const REMEMBERED: usize = 16;
 
 /// Checks a set of members with all others weakened, and also returns its cost in steps.
 pub(crate) trait Prove: FnMut(&[usize], Limits) -> (Answer, u64) {}
@@ -22,6 +26,8 @@ pub(crate) struct Minimiser<P> {
     prove: P,
     limits: Limits,
     steps: u64,
+    /// The results of the attempts with few members, which come up again and again.
+    known: BTreeMap<Vec<usize>, bool>,
 }
 
 /// A minimised proof.
@@ -35,7 +41,7 @@ pub(crate) struct Core {
 
 impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
     pub(crate) fn new(limits: Limits, prove: P) -> Self {
-        Self { prove, limits, steps: 0 }
+        Self { prove, limits, steps: 0, known: BTreeMap::new() }
     }
 
     /// Caps the remaining budget at `steps`.
@@ -53,6 +59,21 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
 
     /// Whether these entries prove a violation with all others weakened; none if undecided.
     fn attempt(&mut self, members: &[usize]) -> Option<bool> {
+        if members.len() > REMEMBERED {
+            return self.search(members);
+        }
+
+        let mut sorted = members.to_vec();
+        sorted.sort_unstable();
+        if let Some(&is_proof) = self.known.get(&sorted) {
+            return Some(is_proof);
+        }
+        let is_proof = self.search(members)?;
+        self.known.insert(sorted, is_proof);
+        Some(is_proof)
+    }
+
+    fn search(&mut self, members: &[usize]) -> Option<bool> {
         if self.is_spent() {
             return None;
         }

@@ -139,7 +139,7 @@ impl<'o, 'h> Remainder<'o, 'h> {
 
     /// Adds a finding, and excludes what it explains.
     pub(crate) fn add(&mut self, classified: Classified) {
-        let Classified { mut finding, denied, excluded, rollback, is_local } = classified;
+        let Classified { mut finding, denied, excluded, rollback, is_local, .. } = classified;
         self.left.to_mut().set_aside(excluded.iter().map(|one| (one.op, one.facet)));
         self.denied.push((denied, rollback.is_none()));
         let is_same = |(earlier, its): &(Finding, Option<usize>)| {

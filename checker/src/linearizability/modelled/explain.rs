@@ -6,10 +6,11 @@ use super::{Fault, Object};
 use crate::anomaly::dynamodb::LOCK_HELD_TWICE;
 use crate::anomaly::{
     ABORTED_READ, DOUBLE_APPLY, DOUBLE_DEQUEUE, FALSE_EMPTY, LOST_ENQUEUE, NONLINEARIZABLE,
-    OUT_OF_ORDER_DEQUEUE,
+    OUT_OF_ORDER_DEQUEUE, STALE_FENCING_TOKEN,
 };
+use crate::finding::cause::{Evidence, causes};
 use crate::finding::facts::object::{ObjectFacts, Proof};
-use crate::finding::{Finding, Op};
+use crate::finding::{Facts, Finding, Op};
 use crate::history::{Operation, Outcome};
 use crate::linearizability::counterexample::minimise::Core;
 use crate::provenance::ObjectKind;
@@ -17,6 +18,18 @@ use crate::provenance::ObjectKind;
 impl<O: Clone> Object<'_, O> {
     pub(super) fn indexes(&self, certificate: &Core) -> Vec<u64> {
         certificate.members.iter().map(|&at| self.operation(at).index).collect()
+    }
+
+    /// The finding that a certificate proves in an object that passing lag explains.
+    pub(super) fn lag_finding(&self, certificate: &Core, read: usize) -> Finding {
+        let indexes = self.indexes(certificate);
+        let read = self.operation(read).into();
+        let facts = if certificate.irreducible {
+            ObjectFacts::LaggingRead { read, proof: Proof::new(&indexes, Vec::new()) }
+        } else {
+            ObjectFacts::SearchFailed { response: read, operations: indexes.len() }
+        };
+        Finding::new(causes(Evidence::PASSING_LAG).main.name(), self.key, indexes, facts)
     }
 
     /// The finding that a certificate proves. `fault` is the diagnosis, if known, and `about` the wrong parts of a response.
@@ -84,6 +97,11 @@ impl<O: Clone> Object<'_, O> {
         };
         let mut finding = Finding::new(kind, self.key, indexes, facts);
         finding.also_fits.extend(also_fits.map(str::to_owned));
+        if matches!(finding.facts, Facts::Object(ObjectFacts::TokenNotIncreasing { .. }))
+            && members.iter().all(|op| op.api().is_none())
+        {
+            finding.specialise(STALE_FENCING_TOKEN);
+        }
         finding
     }
 }

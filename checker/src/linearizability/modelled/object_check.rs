@@ -1,7 +1,8 @@
 //! Checks one object of any model completely: after each finding, it checks again without what that finding explains.
 //!
 //! Once an object is found invalid, provenance and the scans of [`mod@crate::provenance::causes`] identify what causes they can.
-//! Each listed cause gets a certificate, and what it explains is excluded.
+//! Each listed cause gets a certificate, and what it explains is excluded. If reads that only [lag](super::lag) explain
+//! the object, or what is left of it, its further findings are stale reads.
 //!
 //! The rest works as for registers ([`crate::linearizability::register_check`]), except that a model does not separate an
 //! operation's observation from its effect. So one member of the certificate is weakened permanently, which suffices because
@@ -15,38 +16,39 @@
 use std::collections::BTreeSet;
 
 use super::super::general::{Answer, Limits};
-use super::super::merge::ObjectReport;
+use super::super::merge::{ObjectReport, Unaffected, are_stale_reads, plain_finding, unproved};
 use super::exclude::{Remainder, indeterminate};
 use super::explain::is_same_lock_fault;
+use super::lag::LagTrial;
 use super::listing::{Listing, Tally};
 use super::{Fault, Modelled, Object, Vocabulary, Weak, certificate, rollbacks};
-use crate::anomaly::PHANTOM_VALUE;
+use crate::anomaly::{NONLINEARIZABLE, PHANTOM_VALUE, STALE_READ};
 use crate::collections::index_sort::IndexSort;
 use crate::finding::wording::named;
-use crate::finding::{Facts, Op};
+use crate::finding::{Facts, Finding};
 use crate::history::Moment;
+use crate::linearizability::budget::{ObjectBudget, StepCost};
 use crate::linearizability::counterexample::minimise::{Core, Minimiser};
 use crate::linearizability::precheck::Unexplained;
-use crate::linearizability::register_check::{CheckProgress, undecided};
 use crate::provenance::causes::{self, Cause, Exclusion};
 use crate::provenance::{self, ObjectKind};
 use crate::specification::register::Symbol;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Dropped, Facet};
-
-/// The budget for each cause's certificate after the first: steps per operation, and a minimum.
-const PROOF_EACH: u64 = 200;
-const PROOF_LEAST: u64 = 100_000;
-
-/// The budget for all findings after an object's first, if steps are slow: steps per operation, and a minimum.
-const SLOW_EACH: u64 = 20;
-const SLOW_LEAST: u64 = 10_000;
 
 /// After this many failed proofs of causes, no more are attempted.
 const FAILED_ATTEMPTS: usize = 100;
 
 struct ObjectCheck<'a, V> {
     check: &'a Modelled<V>,
-    progress: CheckProgress,
+    interim: &'a Interim<'a>,
+    budget: ObjectBudget,
+    /// The steps of the proofs of the scans' causes. These are few, so they do not count toward the budget of the others.
+    scan_steps: u64,
+    same_until: Unaffected,
+    /// Whether what is left of the object has an order if reads lag for a while. None until that is tried.
+    lag: Option<Answer>,
+    has_more_than_lag: bool,
     listing: Listing,
     attempts_left: usize,
     /// The operation indexes of the last proof that the search found.
@@ -54,25 +56,42 @@ struct ObjectCheck<'a, V> {
 }
 
 impl<V: Vocabulary> Modelled<V> {
-    pub(super) fn judge(&self, object: &Object<'_, V::Op>, limits: Limits) -> (ObjectReport, Tally) {
-        let mut progress = CheckProgress::new(limits, object.entries.len());
-        if self.vocabulary.has_slow_steps() {
-            progress.limit_later(SLOW_LEAST.max(SLOW_EACH * object.entries.len() as u64));
-        }
+    pub(super) fn judge(
+        &self,
+        object: &Object<'_, V::Op>,
+        limits: Limits,
+        interim: &Interim<'_>,
+    ) -> (ObjectReport, Tally) {
+        let cost = if self.vocabulary.has_slow_steps() { StepCost::Request } else { StepCost::Computation };
         let mut check = ObjectCheck {
             check: self,
-            progress,
+            interim,
+            budget: ObjectBudget::new(limits, object.entries.len(), cost),
+            scan_steps: 0,
+            same_until: Unaffected::ALL,
+            lag: None,
+            has_more_than_lag: false,
             listing: Listing::default(),
             attempts_left: FAILED_ATTEMPTS,
             last_proof: Vec::new(),
         };
+
         let mut rest = check.solve(object);
-        if matches!(rest, Answer::Not { .. }) {
-            rest = check.explain(object, rest, limits);
+        if let Answer::Not { at } = rest {
+            interim.refuted(|| plain_finding(object, at));
+            rest = check.explain(object, rest);
         }
-        let ObjectCheck { progress, listing: Listing { findings, tally, .. }, .. } = check;
-        let CheckProgress { same_until, steps, certificate_steps, .. } = progress;
-        (ObjectReport { rest, findings, same_until, apart: None, steps, certificate_steps }, tally)
+
+        let report = ObjectReport {
+            rest,
+            findings: check.listing.findings,
+            has_more_than_lag: check.has_more_than_lag,
+            same_until: check.same_until,
+            apart: None,
+            steps: check.budget.steps,
+            certificate_steps: check.budget.certificate_steps + check.scan_steps,
+        };
+        (report, check.listing.tally)
     }
 
     /// Whether these members are refuted with everything else weakened, and what that cost.
@@ -89,11 +108,11 @@ impl<V: Vocabulary> Modelled<V> {
         object: &Object<'_, V::Op>,
         certificate: &Core,
         denied: usize,
-        progress: &mut CheckProgress,
+        budget: &mut ObjectBudget,
     ) -> Option<Symbol> {
         let calls: Vec<&V::Op> = object.entries.iter().map(|entry| &entry.said.op).collect();
         let parts = self.vocabulary.parts(calls[denied], &calls);
-        if parts.is_empty() {
+        if parts.is_empty() || !certificate.irreducible {
             return None;
         }
         let mut trial = object.clone();
@@ -105,49 +124,140 @@ impl<V: Vocabulary> Modelled<V> {
             trial.entries[denied].said.op = self.vocabulary.without(calls[denied], &untold);
             self.prove(&trial, &certificate.members, limits)
         };
-        let mut search = Minimiser::new(progress.to_prove(), prove);
+        let mut search = Minimiser::new(budget.for_next_proof(), prove);
         let core = search.core(&(0..parts.len()).collect::<Vec<_>>());
-        progress.proved(search.steps());
+        budget.shrank(search.steps());
         core.members.last().filter(|_| core.irreducible).map(|&at| parts[at])
     }
 }
 
 impl<V: Vocabulary> ObjectCheck<'_, V> {
     fn solve(&mut self, object: &Object<'_, V::Op>) -> Answer {
-        let (answer, steps) = self.check.solve(object, None, self.progress.to_order());
-        self.progress.ordered(steps);
+        let (answer, steps) = self.check.solve(object, None, self.budget.for_search());
+        self.budget.searched(steps);
+        answer
+    }
+
+    fn list(&mut self, finding: Finding) {
+        self.interim.found(&finding);
+        self.listing.list(finding);
+    }
+
+    /// The causes of the values without an origin, with what they exclude from this check.
+    fn unwritten<'h>(&mut self, object: &Object<'h, V::Op>, origins: &[Cause<'h>]) -> Vec<Cause<'h>> {
+        let Some(kind) = V::OBJECT_KIND else { return Vec::new() };
+        let mut causes: Vec<Cause<'h>> =
+            origins.iter().filter_map(|cause| object.strong_part(cause)).collect();
+        // Once a failure is excluded, its operation could explain an earlier phantom.
+        causes.index_sort_by_key(|cause| (cause.name != PHANTOM_VALUE, cause.name));
+
+        rollbacks::exclude(kind, &object.ops, &mut causes, |operations| {
+            let trial = self.check.object(None, operations);
+            trial.is_ok_and(|trial| self.solve(&trial) == Answer::Linearizable)
+        });
+        causes
+    }
+
+    /// Whether the scan found only stale reads, and the object has an order if just these lag.
+    fn is_explained_by(&mut self, object: &Object<'_, V::Op>, causes: &[Cause<'_>]) -> bool {
+        if causes.iter().any(|cause| cause.name != STALE_READ) {
+            return false;
+        }
+        let reads = causes.iter().flat_map(|cause| &cause.responses).copied().collect();
+        LagTrial::new(self.check, object).is_some_and(|trial| trial.is_explained_by(&reads, &mut self.budget))
+    }
+
+    fn try_lag(&mut self, object: &Object<'_, V::Op>) {
+        self.lag = LagTrial::new(self.check, object).map(|trial| trial.with_passing_lag(&mut self.budget));
+    }
+
+    fn lags(&self) -> bool {
+        self.lag == Some(Answer::Linearizable)
+    }
+
+    /// Proves one violation after another, and returns the result for what then remains.
+    fn search_rest(
+        &mut self,
+        left: &mut Object<'_, V::Op>,
+        mut answer: Answer,
+        origins: &[Cause<'_>],
+    ) -> Answer {
+        while let Answer::Not { at } = answer {
+            let has_budget = self.listing.findings.is_empty() || self.budget.for_search().steps > 0;
+            let has_enough = self.lags() && self.listing.is_full(STALE_READ);
+            answer = if has_budget && !has_enough && self.find(left, at, origins) {
+                self.solve(left)
+            } else {
+                unproved(at)
+            };
+        }
+
+        // Whatever is left can only be more stale reads.
+        if answer != Answer::Linearizable && self.lags() && self.listing.tally.has(STALE_READ) {
+            self.same_until.limit(None);
+            return Answer::Linearizable;
+        }
         answer
     }
 
     /// Finds all anomalies of an invalid object, and returns the result for what remains.
-    fn explain(&mut self, object: &Object<'_, V::Op>, mut answer: Answer, limits: Limits) -> Answer {
-        use ObjectKind::{Bank, Counter, Elements, Lock, Queue, Register, Registers, Text};
+    fn explain(&mut self, object: &Object<'_, V::Op>, mut answer: Answer) -> Answer {
         let origins = V::OBJECT_KIND.map_or_else(Vec::new, |kind| provenance::causes(kind, &object.ops));
-        let mut causes: Vec<Cause<'_>> =
-            origins.iter().filter_map(|cause| object.strong_part(cause)).collect();
-        // Once a failure is excluded, its operation could explain an earlier phantom.
-        causes.index_sort_by_key(|cause| (cause.name != PHANTOM_VALUE, cause.name));
-        match V::OBJECT_KIND {
-            Some(Elements) => rollbacks::exclude_elements(&object.ops, &mut causes),
-            Some(Text) => rollbacks::exclude_strings(&object.ops, &mut causes, |operations| {
-                let trial = self.check.object(None, operations);
-                trial.is_ok_and(|trial| matches!(self.solve(&trial), Answer::Linearizable))
-            }),
-            Some(Register | Queue | Registers | Lock | Counter | Bank) | None => {}
+        let unwritten = self.unwritten(object, &origins);
+
+        // A failed write that was applied can be missed like any other.
+        let applied = indeterminate(&object.ops, &unwritten);
+        let mut operations = object.ops.clone();
+        for (&place, completion) in &applied {
+            operations[place].completion = Some(completion);
         }
-        causes.extend(V::OBJECT_KIND.into_iter().flat_map(|kind| causes::scan(kind, &object.ops)));
+        let mut causes = unwritten;
+        causes.extend(V::OBJECT_KIND.into_iter().flat_map(|kind| causes::scan(kind, &operations)));
+
+        // A scan looks at one write at a time, so the search has the last word on whether reads only lag.
+        let is_scan_complete = self.is_explained_by(object, &causes);
+        if is_scan_complete {
+            self.lag = Some(Answer::Linearizable);
+        } else {
+            self.try_lag(object);
+        }
+        let only_lags = self.lags();
+        if only_lags {
+            causes.retain(|cause| cause.name == STALE_READ);
+        }
+        // With removes, the scan does not find every element that a stale read is wrong about.
+        if only_lags && object.ops.iter().any(|operation| operation.f() == "remove") {
+            for cause in &mut causes {
+                cause.exclusions = cause.responses.iter().copied().map(Exclusion::Whole).collect();
+            }
+        }
+
         let completions = indeterminate(&object.ops, &causes);
         let mut rest = Remainder::new(object.clone(), &completions);
         let unproved: Vec<&Cause<'_>> =
-            causes.iter().filter(|cause| !self.take(cause, object, &mut rest, limits)).collect();
+            causes.iter().filter(|cause| !self.take(cause, object, &mut rest)).collect();
+        let mut exclusions = causes.iter().flat_map(|cause| &cause.exclusions);
+        if is_scan_complete
+            && unproved.is_empty()
+            && exclusions.all(|exclusion| matches!(exclusion, Exclusion::Whole(_)))
+        {
+            return Answer::Linearizable;
+        }
+
         let left = rest.object(self.check);
         if unproved.len() < causes.len() {
             answer = self.solve(left);
+            if !only_lags && matches!(answer, Answer::Not { .. }) {
+                self.try_lag(left);
+            }
         }
-        while let Answer::Not { at } = answer {
-            let has_budget = self.listing.findings.is_empty() || self.progress.to_order().steps > 0;
-            answer =
-                if has_budget && self.find(left, at, &origins) { self.solve(left) } else { undecided(at) };
+        answer = self.search_rest(left, answer, &origins);
+
+        if !only_lags
+            && are_stale_reads(&self.listing.findings)
+            && let Some(trial) = LagTrial::new(self.check, object)
+        {
+            self.has_more_than_lag = matches!(trial.with_any_lag(&mut self.budget), Answer::Not { .. });
         }
         if let Some(cause) = unproved.iter().find(|cause| !self.listing.tally.has(cause.name)) {
             self.listing.tally.unchecked.push(format!(
@@ -166,22 +276,20 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         cause: &'c Cause<'c>,
         object: &Object<'_, V::Op>,
         rest: &mut Remainder<'c, V::Op>,
-        limits: Limits,
     ) -> bool {
         let is_listed = !self.listing.is_full(cause.name) && self.attempts_left > 0;
-        let proof = is_listed.then(|| self.certify(rest.object(self.check), cause, limits)).flatten();
+        let proof = is_listed.then(|| self.certify(rest.object(self.check), cause)).flatten();
         self.attempts_left -= usize::from(is_listed && proof.is_none());
         if proof.is_none() && !self.listing.ends_with(cause.name) {
             return false;
         }
         let dropped = rest.exclude(cause, object);
-        self.progress.same_until(object.same_until(cause));
+        self.same_until.limit(object.same_until(cause));
         match proof {
             Some((indexes, irreducible)) => {
                 let mut finding = cause.finding(&object.ops, indexes);
                 (finding.anomaly.irreducible, finding.anomaly.dropped) = (irreducible, dropped);
-                self.listing.list(finding);
-                self.progress.has_finding = true;
+                self.list(finding);
             }
             None if is_listed => {
                 self.listing.count(cause.name, Vec::new());
@@ -201,24 +309,17 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
     }
 
     /// The indexes of a certificate for a cause, and whether it is irreducible.
-    fn certify(
-        &mut self,
-        object: &Object<'_, V::Op>,
-        cause: &Cause<'_>,
-        mut limits: Limits,
-    ) -> Option<(Vec<u64>, bool)> {
+    fn certify(&mut self, object: &Object<'_, V::Op>, cause: &Cause<'_>) -> Option<(Vec<u64>, bool)> {
         let mut suspects = vec![object.entry_of(cause.responses[0])?];
         let mut known = BTreeSet::from([suspects[0]]);
         suspects.extend(
             cause.proof.iter().filter_map(|&place| object.entry_of(place)).filter(|&at| known.insert(at)),
         );
-        if !self.listing.findings.is_empty() {
-            limits.steps = limits.steps.min(PROOF_LEAST.max(PROOF_EACH * object.entries.len() as u64));
-        }
+
         let prove = |members: &[usize], limits: Limits| self.check.prove(object, members, limits);
-        let mut search = Minimiser::new(limits, prove);
+        let mut search = Minimiser::new(self.budget.for_one_proof(), prove);
         let certificate = certificate::among(&suspects, object.entries.len(), &mut search);
-        self.progress.certificate_steps += search.steps();
+        self.scan_steps += search.steps();
         certificate.map(|certificate| (object.indexes(&certificate), certificate.irreducible))
     }
 
@@ -239,14 +340,30 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         let spans: Vec<(Moment, Moment)> =
             object.entries.iter().map(|entry| (entry.call, entry.ret)).collect();
         let prove = |members: &[usize], limits: Limits| check.prove(object, members, limits);
-        let (certificate, steps) = certificate::find(&spans, at, &suspects, self.progress.to_prove(), prove);
-        self.progress.proved(steps);
+        let (certificate, steps) =
+            certificate::find(&spans, at, &suspects, self.budget.for_next_proof(), prove);
+        self.budget.shrank(steps);
         if !certificate.irreducible && !self.listing.findings.is_empty() {
             return false;
         }
+
+        // If nothing could be removed, the certificate says nothing about where the violation is.
+        let is_plain = !certificate.irreducible && certificate.members.len() == object.entries.len();
         let fault = fault.filter(|fault| certificate.members.contains(&fault.denied));
-        let denied = fault.map_or_else(|| object.denied(&certificate), |fault| fault.denied);
-        let part = check.wrong_part(object, &certificate, denied, &mut self.progress);
+        let denied = match fault {
+            Some(fault) => fault.denied,
+            None if is_plain => object.nearest_response(at),
+            None => object.denied(&certificate),
+        };
+        if self.lags() && object.entries[denied].said.weak == Weak::Nothing {
+            let mut finding = object.lag_finding(&certificate, denied);
+            finding.anomaly.irreducible = certificate.irreducible;
+            finding.anomaly.dropped = vec![self.deny(object, denied, None)];
+            self.list(finding);
+            return true;
+        }
+
+        let part = check.wrong_part(object, &certificate, denied, &mut self.budget);
         let about = part.and_then(|part| object.parts.get(part as usize)).map(|&name| name.clone());
         let response =
             unexplained.filter(|found| found.fault.is_none() && certificate.members.contains(&found.job));
@@ -263,8 +380,12 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
                 return true;
             }
             Some((_, cause)) => cause.finding(&object.ops, object.indexes(&certificate)),
+            None if is_plain && fault.is_none() => plain_finding(object, at),
             None => object.finding(V::OBJECT_KIND, &certificate, fault, about.into_iter().collect()),
         };
+        let is_cut_short = is_plain || matches!(self.lag, Some(Answer::Unknown { .. }));
+        finding.undiagnosed = is_cut_short && V::OBJECT_KIND.is_some() && finding.name() == NONLINEARIZABLE;
+
         let proof: Vec<usize> = certificate.members.iter().map(|&at| object.entries[at].op).collect();
         let dropped = self.deny(object, denied, part);
         if self.listing.extends(finding.name(), &dropped) {
@@ -281,7 +402,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
             self.listing.count(finding.name(), vec![dropped]);
         } else {
             (finding.anomaly.irreducible, finding.anomaly.dropped) = (certificate.irreducible, vec![dropped]);
-            self.listing.list(finding);
+            self.list(finding);
         }
         true
     }
@@ -314,65 +435,17 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         };
         let (said, operation) = (&object.entries[denied].said, *object.operation(denied));
         let mut dropped = Dropped::whole(Some(operation.index), said.facet());
-        self.progress.denies(dropped.facet);
         object.entries[denied].said.op = self.check.vocabulary.without(&said.op, &[part]);
         dropped.about.extend(object.parts.get(part as usize).map(|&name| name.clone()));
-        self.progress.same_until(operation.ret);
+        self.same_until.limit(operation.ret);
         dropped
     }
 
     /// Records that a whole entry is about to be weakened.
     fn record_denial(&mut self, object: &Object<'_, V::Op>, denied: usize) -> Dropped {
         let (said, operation) = (&object.entries[denied].said, object.operation(denied));
-        self.progress.denies(said.facet());
         // An operation weakened to any moment may take effect before its invocation.
-        self.progress.same_until(operation.ret.filter(|_| !matches!(said.weak, Weak::Anytime(_))));
+        self.same_until.limit(operation.ret.filter(|_| !matches!(said.weak, Weak::Anytime(_))));
         Dropped::whole(Some(operation.index), said.facet())
-    }
-}
-
-impl<O: Clone + Eq> Object<'_, O> {
-    /// The member of a certificate to deny.
-    fn denied(&self, certificate: &Core) -> usize {
-        let rank = |&at: &usize| {
-            let entry = &self.entries[at];
-            (matches!(entry.said.weak, Weak::Nothing), entry.said.facet() == Facet::Reads, entry.ret)
-        };
-        let musts = certificate.members.iter().copied().filter(|&at| self.entries[at].must);
-        musts.max_by_key(rank).expect("where nothing must have happened, nothing is refuted")
-    }
-
-    /// A cause that provenance found, if it says what to exclude, without the responses that this check ignores.
-    fn strong_part<'h>(&self, cause: &Cause<'h>) -> Option<Cause<'h>> {
-        let mut cause = (!cause.exclusions.is_empty()).then(|| cause.clone())?;
-        cause
-            .responses
-            .retain(|&place| self.examines(place) && !matches!(self.ops[place].f(), "add" | "remove"));
-        cause.exclusions.retain(|exclusion| match *exclusion {
-            Exclusion::Whole(place) | Exclusion::Part(place, _) => self.examines(place),
-            _ => true,
-        });
-        let first = Op::from(&self.ops[*cause.responses.first()?]);
-        if let Facts::Provenance(facts) = &mut cause.facts {
-            facts.replace_read(first);
-        }
-        Some(cause)
-    }
-
-    /// The position before which excluding a cause changes nothing.
-    fn same_until(&self, cause: &Cause<'_>) -> Option<usize> {
-        let until = |exclusion: &Exclusion<'_>| match *exclusion {
-            Exclusion::Part(place, _) | Exclusion::Repetitions(place, _) => self.ops[place].ret,
-            Exclusion::Once(place) | Exclusion::Failure(place) => {
-                self.ops[place].ret.or(Some(self.ops[place].call))
-            }
-            Exclusion::Whole(place) => {
-                let is_free = self
-                    .entry_of(place)
-                    .is_some_and(|at| matches!(self.entries[at].said.weak, Weak::Anytime(_)));
-                self.ops[place].ret.filter(|_| !is_free)
-            }
-        };
-        cause.exclusions.iter().map(until).min().flatten()
     }
 }

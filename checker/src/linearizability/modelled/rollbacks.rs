@@ -5,12 +5,121 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use crate::anomaly::ABORTED_READ;
 use crate::history::{Event, EventType, Moment, Operation, Outcome};
-use crate::provenance::causes::{Cause, Exclusion, invoked_at};
+use crate::provenance::ObjectKind;
+use crate::provenance::causes::{Cause, Exclusion, call, end, invoked_at, overwrites};
+
+/// Changes the exclusions of the causes whose failed write was rolled back.
+pub(super) fn exclude<'h>(
+    kind: ObjectKind,
+    operations: &[Operation<'h>],
+    causes: &mut [Cause<'h>],
+    linearizable: impl FnOnce(Vec<Operation<'_>>) -> bool,
+) {
+    match kind {
+        ObjectKind::Elements => exclude_elements(operations, causes),
+        ObjectKind::Text if operations.iter().any(|operation| operation.f() == "append") => {
+            exclude_strings(operations, causes, linearizable);
+        }
+        ObjectKind::Text | ObjectKind::Registers => exclude_values(operations, causes),
+        ObjectKind::Register
+        | ObjectKind::Queue
+        | ObjectKind::Lock
+        | ObjectKind::Counter
+        | ObjectKind::Bank => {}
+    }
+}
+
+/// A value that is read or written whole, with its register if the object has several.
+type Access<'h> = (Option<&'h Value>, &'h Value);
+
+fn reads<'h>(operation: &Operation<'h>) -> Vec<Access<'h>> {
+    let result =
+        operation.result().filter(|_| operation.outcome() == Outcome::Ok && !operation.is_eventual());
+    match (operation.f(), result) {
+        ("get", Some(value)) => vec![(None, value)],
+        (_, Some(steps)) => accesses(steps, "r"),
+        (_, None) => Vec::new(),
+    }
+}
+
+fn writes<'h>(operation: &Operation<'h>) -> Vec<Access<'h>> {
+    match operation.f() {
+        "put" => vec![(None, operation.argument())],
+        _ => accesses(operation.argument(), "w"),
+    }
+}
+
+fn accesses<'h>(transaction: &'h Value, kind: &str) -> Vec<Access<'h>> {
+    let steps = overwrites::steps(transaction, kind).into_iter();
+    steps.map(|(register, value)| (Some(register), value)).collect()
+}
+
+/// Excludes each value that was rolled back from the reads that showed it.
+fn exclude_values<'h>(operations: &[Operation<'h>], causes: &mut [Cause<'h>]) {
+    if causes.iter().all(|cause| cause.name != ABORTED_READ) {
+        return;
+    }
+
+    // When each value was first acknowledged or read.
+    let mut known: FxHashMap<Access<'h>, Moment> = FxHashMap::default();
+    for operation in operations {
+        let moment = if operation.outcome() == Outcome::Ok { end(operation) } else { Moment::END };
+        for access in writes(operation).into_iter().chain(reads(operation)) {
+            let first = known.entry(access).or_insert(moment);
+            *first = moment.min(*first);
+        }
+    }
+
+    for cause in causes.iter_mut().filter(|cause| cause.name == ABORTED_READ) {
+        let written = writes(&operations[cause.culprit]);
+        let mut dirty = Vec::new();
+        for &read in &cause.responses {
+            let shown = reads(&operations[read]).into_iter().filter(|access| written.contains(access));
+            dirty.extend(shown.map(|access| (read, access)));
+        }
+        if dirty.iter().any(|&(read, access)| is_reverted(operations, &known, read, access)) {
+            let exclusions = dirty.into_iter().map(|(read, (register, _))| {
+                register.map_or(Exclusion::Whole(read), |register| Exclusion::Part(read, register))
+            });
+            cause.exclusions = exclusions.collect();
+        }
+    }
+}
+
+/// Whether an older value is read after a dirty one, before the next acknowledged write.
+fn is_reverted(
+    operations: &[Operation<'_>],
+    known: &FxHashMap<Access<'_>, Moment>,
+    read: usize,
+    dirty: Access<'_>,
+) -> bool {
+    let read = &operations[read];
+    let mut overwritten = Moment::END;
+    for later in &operations[invoked_at(operations, end(read))..] {
+        if call(later) > overwritten {
+            break;
+        }
+        for access @ (register, value) in reads(later) {
+            // The next dirty read is examined in its turn.
+            if access == dirty {
+                return false;
+            }
+            let is_initial = value.is_null() || value == "";
+            if register == dirty.0 && (is_initial || known[&access] < call(read)) {
+                return true;
+            }
+        }
+        if later.outcome() == Outcome::Ok && writes(later).iter().any(|&(register, _)| register == dirty.0) {
+            overwritten = overwritten.min(end(later));
+        }
+    }
+    false
+}
 
 /// Whether a strong read lacks the cause's failed write after another had shown it. Only the first and the last read that
 /// are not its responses are searched, since each may be long.
@@ -38,7 +147,7 @@ fn is_rolled_back(operations: &[Operation<'_>], cause: &Cause<'_>) -> bool {
 }
 
 /// Excludes each element of a set that was rolled back from the reads that showed it.
-pub(super) fn exclude_elements<'h>(operations: &[Operation<'h>], causes: &mut [Cause<'h>]) {
+fn exclude_elements<'h>(operations: &[Operation<'h>], causes: &mut [Cause<'h>]) {
     // Old images may show the element too, and a remove explains its absence.
     if operations.iter().any(|operation| operation.observed().is_some()) {
         return;
@@ -55,7 +164,7 @@ pub(super) fn exclude_elements<'h>(operations: &[Operation<'h>], causes: &mut [C
 
 /// Excludes the reads of a string that showed writes which were rolled back. A string is excluded as a whole, which could
 /// hide another fault. So this is done only if the operations are `linearizable` with those writes cut out of the reads.
-pub(super) fn exclude_strings(
+fn exclude_strings(
     operations: &[Operation<'_>],
     causes: &mut [Cause<'_>],
     linearizable: impl FnOnce(Vec<Operation<'_>>) -> bool,

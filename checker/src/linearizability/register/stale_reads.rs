@@ -8,6 +8,7 @@
 use super::object::{Action, Entry, Object};
 use super::problem::{Problem, as_recorded};
 use crate::collections::index_sort::IndexSort;
+use crate::finding::cause::Persistence;
 use crate::history::Moment;
 use crate::linearizability::general::Job;
 use crate::specification::register::{ABSENT, RegisterOp};
@@ -15,18 +16,28 @@ use crate::verdict::Facet;
 
 /// Stale reads explain the history if one of these problems has an order.
 pub(crate) fn problems<'o>(object: &'o Object<'_>) -> impl Iterator<Item = Problem> + 'o {
-    let is_telling =
-        |entry: &&Entry| entry.ret.is_some() && (entry.saw().is_some() || entry.action.wrote().is_some());
-    let last = object.entries.iter().rev().filter(is_telling).take(2);
-    let current = match last.take_while(|entry| entry.says(Facet::Reads)).collect::<Vec<_>>()[..] {
-        [one, other] => vec![Some(one), Some(other)],
-        _ => vec![None],
+    let current = match closing_reads(object.entries.iter()) {
+        Some(reads) => reads.map(Some).into(),
+        None => vec![None],
     };
     current.into_iter().map(|current| relaxed(object, current))
 }
 
+/// The reads with which the history ends, the last one first, if they are enough to show a permanent state.
+pub(crate) fn closing_reads<'o>(
+    entries: impl DoubleEndedIterator<Item = &'o Entry>,
+) -> Option<[&'o Entry; Persistence::RESPONSES]> {
+    let last = entries.rev().filter(|entry| shows_state(entry)).take(Persistence::RESPONSES);
+    let reads: Vec<&Entry> = last.filter(|entry| entry.says(Facet::Reads)).collect();
+    reads.try_into().ok()
+}
+
+fn shows_state(entry: &Entry) -> bool {
+    entry.ret.is_some() && (entry.saw().is_some() || entry.action.wrote().is_some())
+}
+
 /// The problem in which every read but the `current` one may be stale.
-fn relaxed(object: &Object<'_>, current: Option<&Entry>) -> Problem {
+pub(crate) fn relaxed(object: &Object<'_>, current: Option<&Entry>) -> Problem {
     let mut jobs: Vec<Job<RegisterOp>> = current.map(as_recorded).into_iter().collect();
     // Of the reads of one value, only the first to end matters.
     let mut first: Vec<Option<&Entry>> = vec![None; object.values.len()];

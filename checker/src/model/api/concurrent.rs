@@ -13,6 +13,7 @@ use crate::linearizability::modelled::{
     Modelled, Names, Said, Translated, Vocabulary, VocabularyError, Weak,
 };
 use crate::specification::Model;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
 const MODEL: &str = "api-concurrent";
@@ -33,9 +34,9 @@ impl Check for Concurrent {
         "linearizable"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let creations = history.operations().iter().filter(|operation| operation.f() == "CreateTable");
         let schema = |operation| match &request(operation, MODEL).ok()?.request.call {
             Call::CreateTable(schema) => Some((schema.name.clone(), Arc::new(schema.clone()))),
@@ -43,12 +44,11 @@ impl Check for Concurrent {
         };
         let schemas: BTreeMap<_, _> = creations.filter_map(schema).collect();
         let budget = &Budget { steps: budget.steps / STEP_COST, ..*budget };
-        let examine =
-            |is_lenient| Modelled::new(Items { schemas: &schemas, is_lenient }).examine(history, budget);
-        let mut report = examine(false);
+        let check = |is_lenient| Modelled::new(Items { schemas: &schemas, is_lenient });
+        let mut report = check(false).examine(history, budget);
         // Accepting an invalid request is no race, and only a warning in `api`.
         if report.valid == Validity::Invalid {
-            let lenient = examine(true);
+            let lenient = check(true).examine_with(history, budget, interim);
             report = match lenient.valid {
                 Validity::Invalid => lenient,
                 Validity::Valid | Validity::Unknown => {

@@ -15,6 +15,7 @@ use crate::provenance::causes::counter::naming::{Namer, Rule, WrongSum};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::specification::counter::{Counter, CounterOp};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
 /// The search's budget in steps per operation. A search that needs more rarely finishes.
@@ -31,11 +32,11 @@ impl Check for LinearizableCounter {
         Modelled::new(Counter).name()
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let steps = budget.steps.min(LEAST_STEPS.max(STEPS_EACH * history.operations().len() as u64));
-        let mut result = Modelled::new(Counter).examine(history, &Budget { steps, ..*budget });
+        let mut result = Modelled::new(Counter).examine_with(history, &Budget { steps, ..*budget }, interim);
         if result.valid == Validity::Unknown && Bounded.examine(history, budget).valid == Validity::Valid {
             for reason in &mut result.unknown {
                 reason.push_str(

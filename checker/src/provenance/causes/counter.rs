@@ -13,13 +13,14 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use bounds::{Floor, Shortfall, Span, Sweep, by_end, observations};
-use culprits::{Culprits, Gap, Increments};
+use culprits::{Culprits, Gap, Increments, fitting_faults};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::{Cause, Causes, Exclusion, call, cite, end, strong_result};
 use crate::collections::index_sort::IndexSort;
 use crate::finding::Facts;
+use crate::finding::cause::Persistence;
 use crate::finding::facts::object::{CounterFault, ObjectFacts, number};
 use crate::history::{Moment, Operation, Outcome};
 use crate::specification::Job;
@@ -195,6 +196,7 @@ impl<'h> Scan<'_, 'h> {
         let (mut transient, mut jumps) = (Causes::default(), Vec::<LastingViolation>::new());
         let mut sweeps = [Sweep::new(&self.floors[0]), Sweep::new(&self.floors[1])];
         let (mut ended, mut wrong) = (by_end(&self.observations), FxHashSet::default());
+        let mut has_lagged = false;
         // The first wrong response with each sum.
         let mut firsts: FxHashMap<i128, usize> = FxHashMap::default();
         for (at, &seen) in self.observations.iter().enumerate() {
@@ -213,7 +215,8 @@ impl<'h> Scan<'_, 'h> {
             };
             let violation = Violation { seen, side, shortfall };
             let before = [sweeps[0].excess(), sweeps[1].excess()];
-            if let Some(faults) = self.transient(at, violation, before, &jumps) {
+            if let Some(faults) = self.transient(at, violation, before, &jumps, has_lagged) {
+                has_lagged |= faults[0] == CounterFault::StaleRead;
                 wrong.insert(seen.job);
                 let culprits = Culprits { faults, increments: Vec::new() };
                 let first = *firsts.entry(seen.value).or_insert(seen.job);
@@ -249,54 +252,106 @@ impl<'h> Scan<'_, 'h> {
         jump.size.1 = jump.size.1.min(other.filter(|_| is_after).map_or(i128::MAX, |other| -other));
     }
 
-    /// The faults that fit a violation, if it can be blamed on that one response. The mildest comes first.
+    /// The first observation that was invoked after the one at this place had ended.
+    fn after(&self, at: usize) -> usize {
+        at + self.observations[at..].partition_point(|later| later.call < self.observations[at].ret)
+    }
+
+    /// Whether later responses are as wrong as the one at this place. `bound` is the excess that earlier ones proved.
+    fn persistence(
+        &self,
+        at: usize,
+        Violation { seen, side, .. }: Violation,
+        bound: Option<i128>,
+    ) -> Persistence {
+        let future = &self.futures[side].0;
+        let (least, most) = future[self.after(at)].highest;
+        let improves = least > self.floors[side].most_excess(&seen) && Some(most) >= bound;
+        if improves || bound.is_some_and(|bound| least >= bound) {
+            return Persistence::Temporary;
+        }
+
+        let has_second = Some(future[at + 1].lowest) < bound;
+        Persistence::without_recovery(1 + usize::from(has_second), false)
+    }
+
+    /// Whether one of the next responses is further on from the one at this place than the increments between them allow.
+    fn is_overtaken(&self, at: usize, side: usize) -> bool {
+        let opposite = &self.floors[1 - side];
+        let excess = opposite.least_excess(&self.observations[at]);
+        self.observations[at + 1..].iter().take(LOOKAHEAD).any(|later| opposite.most_excess(later) < excess)
+    }
+
+    /// Whether a plain read returned a sum that the counter can have had. `is_selection`: some increments have that sum.
+    fn is_old_state(&self, violation: Violation, is_selection: bool, jumps: &[LastingViolation]) -> bool {
+        let Violation { seen, side, shortfall } = violation;
+        let is_too_low = side == 0;
+        // After a jump the earlier sums are not known. Only a rise can give one that the increments cannot.
+        let once_existed = if is_selection {
+            !jumps.is_empty() || self.past.had(&seen)
+        } else {
+            is_too_low && jumps.iter().any(|jump| jump.first.side == 1)
+        };
+        let has_moved_on = self.floors[side].was_raised(&seen) || (is_too_low && shortfall.earlier.is_some());
+        seen.delta == 0 && once_existed && has_moved_on
+    }
+
+    /// Whether responses follow the one at this place, and none of the next agrees with those `before` it.
+    fn stays_wrong(&self, at: usize, before: [Option<i128>; 2]) -> bool {
+        let later = &self.observations[self.after(at)..];
+        let mut next = later.iter().take(LOOKAHEAD);
+        !later.is_empty()
+            && next.all(|later| (0..2).any(|side| Some(self.floors[side].most_excess(later)) < before[side]))
+    }
+
+    /// The faults that fit a violation, if it can be blamed on that one response. The one that names it comes first.
     fn transient(
         &self,
         at: usize,
         violation: Violation,
         before: [Option<i128>; 2],
         jumps: &[LastingViolation],
+        has_lagged: bool,
     ) -> Option<Vec<CounterFault>> {
         let Violation { seen, side, shortfall } = violation;
-        let after = at + self.observations[at..].partition_point(|later| later.call < seen.ret);
-        let (floor, future) = (&self.floors[side], &self.futures[side].0);
-        let (bound, (least, most)) = (before[side], future[after].highest);
-        let recovers = least > floor.most_excess(&seen) && Some(most) >= bound;
-        let is_single = Some(future[at + 1].lowest) >= bound;
-        if !recovers && !is_single {
+        // A read may lag behind a counter that has also jumped. The jump then shows at a later response.
+        let persistence = if has_lagged && self.is_overtaken(at, side) {
+            Persistence::Temporary
+        } else {
+            self.persistence(at, violation, before[side])
+        };
+        if persistence == Persistence::Permanent {
             return None;
         }
-        let may_last = self.futures[1 - side].0[after].lowest >= self.floors[1 - side].least_excess(&seen);
+
         let gap = self.gap(violation, (shortfall.amount, shortfall.amount.max(self.widest(violation))));
-        let permanent = may_last.then(|| self.increments.permanent(&gap)).flatten();
         let origin = self.increments.origin(&gap).map(|culprits| culprits.faults[0]);
-        // A response that is wrong in the other direction is no recovery.
-        let later = &self.observations[after..];
-        let agrees =
-            |later: &Span| (0..2).all(|side| Some(self.floors[side].most_excess(later)) >= before[side]);
-        let lasts = || !later.is_empty() && !later.iter().take(LOOKAHEAD).any(agrees);
-        // After a jump the earlier sums are not known. Only a rise can give one that the increments cannot.
-        let once_existed = match origin {
-            None => !jumps.is_empty() || self.past.had(&seen),
-            Some(_) => jumps.iter().any(|jump| jump.first.side == 1),
-        };
-        let mildest = match origin {
-            _ if seen.delta == 0
-                && once_existed
-                && floor.was_raised(&seen)
-                && (side == 0 || origin.is_none()) =>
+        let may_last =
+            self.futures[1 - side].0[self.after(at)].lowest >= self.floors[1 - side].least_excess(&seen);
+        let matched = may_last.then(|| self.increments.permanent(&gap)).flatten();
+        let matched = matched.map_or_else(Vec::new, |culprits| culprits.faults);
+        let mut faults =
+            fitting_faults(&matched, self.is_old_state(violation, origin.is_none(), jumps), persistence);
+
+        // A sum without an origin is wrong by itself, and has the name that provenance gives it.
+        let own = match (faults[0], origin) {
+            (CounterFault::StaleRead, _) | (CounterFault::Unknown, None) => return Some(faults),
+            (_, Some(CounterFault::FutureRead)) => CounterFault::FutureRead,
+            // A response that is wrong in the other direction is no recovery.
+            (CounterFault::Unknown, _)
+                if self.stays_wrong(at, before) && self.increments.permanent(&gap).is_some() =>
             {
-                CounterFault::StaleRead
+                return None;
             }
-            Some(CounterFault::FutureRead) => CounterFault::FutureRead,
-            _ if permanent.is_some() && !recovers => return None,
-            Some(_) if lasts() && self.increments.permanent(&gap).is_some() => return None,
-            Some(CounterFault::Unknown) if self.increments.is_from_future(seen) => CounterFault::FutureRead,
-            origin => origin.unwrap_or(CounterFault::Unknown),
+            (CounterFault::Unknown, Some(CounterFault::Unknown)) if self.increments.is_from_future(seen) => {
+                CounterFault::FutureRead
+            }
+            (CounterFault::Unknown, Some(origin)) => origin,
+            _ => return None,
         };
-        let others =
-            permanent.into_iter().flat_map(|culprits| culprits.faults).filter(|&fault| fault != mildest);
-        Some(std::iter::once(mildest).chain(others).collect())
+        faults.retain(|&fault| fault != CounterFault::Unknown);
+        faults.insert(0, own);
+        Some(faults)
     }
 
     /// The most by which a response can be off, given the one that it contradicts.

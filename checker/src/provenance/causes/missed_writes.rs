@@ -1,16 +1,15 @@
-//! Names reads that miss a write: stale, lost or resurrected.
+//! The evidence about reads that miss a write of a set, a string or a register of a transaction.
 //!
-//! A stale read fits only if the value that was read once existed, and the missed write was seen later, was overwritten, or
-//! was missed by a single read. A write that is seen again is not lost, so reads of a value that never existed keep the
-//! general name until then.
+//! The reads of one write fall into two parts. Those before the write was last seen were wrong only for a while. The
+//! others are its *last misses*, and share one cause.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
 use super::{Cause, Causes, Exclusion, call, cite, end};
-use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, NONLINEARIZABLE, RESURRECTED, STALE_READ};
 use crate::collections::index_sort::IndexSort;
+use crate::finding::cause::{self, Evidence, MissedWrite, Persistence, Repetition};
 use crate::finding::facts::object::{Miss, ObjectFacts};
 use crate::history::Operation;
 
@@ -25,6 +24,8 @@ pub(super) struct Read {
     pub(super) witness: Option<usize>,
     /// The write whose effect it shows instead.
     pub(super) older: Option<usize>,
+    /// Whether that write was observed before the missed one.
+    pub(super) older_was_seen: bool,
     /// Further operations that the proof may need.
     pub(super) proof: Vec<usize>,
     /// False if it shows a write that began after the missed one had taken effect.
@@ -44,6 +45,8 @@ pub(super) struct Missed<'h> {
     pub(super) last_seen: Option<usize>,
     /// A write that may have replaced it after these reads.
     pub(super) overwritten_by: Option<usize>,
+    /// Whether the history ends with reads that miss it, some of which are listed under a later write.
+    pub(super) is_gone: bool,
     /// A failed write that would have undone it.
     pub(super) failed: Option<usize>,
     /// If the write is lost and these operations are weakened, the reads are right.
@@ -51,134 +54,194 @@ pub(super) struct Missed<'h> {
 }
 
 impl<'h> Missed<'h> {
-    /// The reads before the write was last seen, and those after.
+    /// The reads before the write was last seen, and its last misses.
     fn split(&self, operations: &[Operation<'_>]) -> (&[Read], &[Read]) {
-        let seen = self.last_seen.map(|read| end(&operations[read]));
-        let mut at = self.reads.partition_point(|read| Some(call(&operations[read.place])) < seen);
+        let Some(seen) = self.last_seen.map(|read| &operations[read]) else { return (&[], &self.reads) };
+        let mut at = self.reads.partition_point(|read| call(&operations[read.place]) < end(seen));
+
         // A failed write that permanently undid it also explains the reads that overlap the last one to show it.
-        if let (Some(failed), Some(seen)) = (self.failed, self.last_seen)
-            && at < self.reads.len()
-            && !self.may_be_stale(&self.reads[at..])
+        if let Some(failed) = self.failed
+            && self.is_undone(operations, &self.reads[at..])
         {
-            let since = call(&operations[failed]).max(call(&operations[seen]));
+            let since = call(&operations[failed]).max(call(seen));
             at -=
                 self.reads[..at].iter().rev().take_while(|read| end(&operations[read.place]) > since).count();
         }
         self.reads.split_at(at)
     }
 
-    fn may_be_stale(&self, last: &[Read]) -> bool {
-        last.iter().all(|read| read.once_existed) && (last.len() == 1 || self.overwritten_by.is_some())
-    }
-
-    /// The permanent causes that explain the last reads, from this one on. The name comes first.
-    fn permanent(&self, operations: &[Operation<'_>], first: &Read) -> Vec<&'static str> {
+    /// The causes that fit some of the reads.
+    fn causes(
+        &self,
+        operations: &[Operation<'_>],
+        reads: &[Read],
+        persistence: Persistence,
+    ) -> cause::Causes {
         let is_removal = operations[self.write].f() == "remove";
-        let names = [
-            (self.failed.is_some(), ABORTED_READ),
-            (is_removal, RESURRECTED),
-            (true, LOST_WRITE),
-            (first.older.is_some(), DOUBLE_APPLY),
-        ];
-        names.into_iter().filter_map(|(fits, name)| fits.then_some(name)).collect()
+        cause::causes(Evidence {
+            is_old_state: reads.iter().all(|read| read.is_old_state(operations)),
+            persistence,
+            missed: Some(if is_removal { MissedWrite::Delete } else { MissedWrite::Update }),
+            failed_write_fits: self.failed.is_some(),
+            repetition: reads[0].repetition(operations),
+        })
     }
 
-    fn facts(&self, operations: &[Operation<'_>], read: &Read) -> Miss {
-        Miss {
-            write: cite(operations, self.write),
-            value: self.value.clone(),
-            register: self.part.filter(|_| operations[self.write].f() == "txn").cloned(),
-            earlier_read: read.witness.map(|witness| cite(operations, witness)),
-            read: cite(operations, read.place),
-        }
+    /// Whether these last misses have a cause other than lag.
+    fn is_undone(&self, operations: &[Operation<'_>], last: &[Read]) -> bool {
+        let persistence = if self.is_gone {
+            Persistence::Permanent
+        } else {
+            Persistence::without_recovery(last.len(), self.overwritten_by.is_some())
+        };
+        !last.is_empty() && self.causes(operations, last, persistence).main != cause::Cause::Lag
     }
 
     fn exclusion(&self, read: &Read) -> Exclusion<'h> {
         self.part.map_or(Exclusion::Whole(read.place), |part| Exclusion::Part(read.place, part))
     }
 
-    fn cause(&self, name: &'static str, facts: ObjectFacts, culprit: usize, read: &Read) -> Cause<'h> {
-        let proof = [read.witness.unwrap_or(self.write)].into_iter().chain(read.older);
-        Cause {
-            proof: proof.chain(read.proof.iter().copied()).collect(),
-            ..Cause::new(name, facts, culprit, read.place)
-        }
-    }
-
-    /// The cause of a read after which the write may still exist.
-    fn transient(&self, operations: &[Operation<'_>], read: &Read, is_last: bool) -> Cause<'h> {
-        let miss = self.facts(operations, read);
-        let later_read = self.last_seen.filter(|_| !is_last).map(|read| cite(operations, read));
-        if !read.once_existed || operations[read.place].f() == "txn" && writes(&operations[read.place]) {
-            return self.cause(NONLINEARIZABLE, ObjectFacts::MissedWrite { miss }, self.write, read);
-        }
-        let overwritten_by = self.overwritten_by.filter(|_| is_last).map(|write| cite(operations, write));
-        let facts = ObjectFacts::StaleRead { miss, later_read, overwritten_by };
-        let also_fits = if is_last { self.permanent(operations, read) } else { Vec::new() };
-        Cause { also_fits, ..self.cause(STALE_READ, facts, self.write, read) }
-    }
-
-    /// The cause of the last reads, of which `first` proves it.
-    fn lost(&self, operations: &[Operation<'_>], last: &[Read], first: &Read) -> Cause<'h> {
-        let (mut also_fits, miss) = (self.permanent(operations, first), self.facts(operations, first));
-        let (name, reads) = (also_fits.remove(0), last.len());
-        let facts = match self.failed.map(|failed| cite(operations, failed)) {
-            Some(failed) => ObjectFacts::UndoneByFailedWrite { miss, failed },
-            None if name == RESURRECTED => ObjectFacts::Resurrected { miss, reads },
-            None => ObjectFacts::LostWrite { miss, reads },
+    /// The cause of one read. `reads` is the number of all that share it.
+    fn cause(
+        &self,
+        operations: &[Operation<'_>],
+        read: &Read,
+        reads: usize,
+        persistence: Persistence,
+    ) -> Cause<'h> {
+        let causes = self.causes(operations, std::slice::from_ref(read), persistence);
+        let miss = Miss {
+            write: cite(operations, self.write),
+            value: self.value.clone(),
+            register: self.part.filter(|_| operations[self.write].f() == "txn").cloned(),
+            earlier_read: read.witness.map(|witness| cite(operations, witness)),
+            read: cite(operations, read.place),
         };
-        let mut cause = self.cause(name, facts, self.failed.unwrap_or(self.write), first);
+
+        let culprit = match causes.main {
+            cause::Cause::FailedWrite => self.failed,
+            cause::Cause::RepeatedWrite => read.older,
+            _ => None,
+        };
+        let culprit = culprit.unwrap_or(self.write);
+
+        let facts = match causes.main {
+            cause::Cause::Lag if persistence == Persistence::Temporary => {
+                let later_read = self.last_seen.map(|read| cite(operations, read));
+                ObjectFacts::StaleRead { miss, later_read, overwritten_by: None }
+            }
+            cause::Cause::Lag => {
+                let overwritten_by = self.overwritten_by.map(|write| cite(operations, write));
+                ObjectFacts::StaleRead { miss, later_read: None, overwritten_by }
+            }
+            cause::Cause::FailedWrite => {
+                ObjectFacts::UndoneByFailedWrite { miss, failed: cite(operations, culprit) }
+            }
+            cause::Cause::UndoneDelete => ObjectFacts::Resurrected { miss, reads },
+            cause::Cause::RepeatedWrite => {
+                ObjectFacts::RepeatedWrite { miss, older: cite(operations, culprit), reads }
+            }
+            cause::Cause::LostWrite => ObjectFacts::LostWrite { miss, reads },
+            cause::Cause::Unexplained => ObjectFacts::MissedWrite { miss },
+        };
+
+        let mut proof = vec![read.witness.unwrap_or(self.write)];
+        proof.extend(read.older);
+        proof.extend(&read.proof);
+        Cause {
+            proof,
+            also_fits: causes.other_names(),
+            ..Cause::new(causes.main.name(), facts, culprit, read.place)
+        }
+    }
+
+    /// The cause of the last misses of a write that was undone. `first` proves it.
+    fn undone(&self, operations: &[Operation<'_>], last: &[Read], first: &Read) -> Cause<'h> {
+        let mut cause = self.cause(operations, first, last.len(), Persistence::Permanent);
         cause.responses.extend(last.iter().map(|read| read.place));
-        cause.exclusions = match &self.loss {
+
+        let is_repeated = first.older == Some(cause.culprit);
+        cause.exclusions = match self.loss.as_ref().filter(|_| !is_repeated) {
             Some(weakened) => weakened.iter().copied().map(Exclusion::Whole).collect(),
             None => last.iter().map(|read| self.exclusion(read)).collect(),
         };
-        Cause { also_fits, ..cause }
+        cause
     }
 }
 
-fn writes(transaction: &Operation<'_>) -> bool {
-    transaction.argument().as_array().into_iter().flatten().any(|step| step[0] == "w")
+impl Read {
+    fn is_old_state(&self, operations: &[Operation<'_>]) -> bool {
+        let mut steps = operations[self.place].argument().as_array().into_iter().flatten();
+        self.once_existed && !steps.any(|step| step[0] == "w")
+    }
+
+    fn repetition(&self, operations: &[Operation<'_>]) -> Option<Repetition> {
+        let is_likely = operations[self.older?].may_have_been_resent() && self.older_was_seen;
+        Some(if is_likely { Repetition::Likely } else { Repetition::Possible })
+    }
 }
 
-/// The causes of all misses in one object. A read that misses several writes for a while is counted under the first.
+/// One read's miss of a write that may still exist.
+struct PassingMiss<'m, 'h> {
+    missed: &'m Missed<'h>,
+    read: &'m Read,
+    persistence: Persistence,
+}
+
+/// The cause of a read that misses these writes for a while. It is counted under the first, unless another shows that its
+/// value never existed.
+fn passing_cause<'h>(operations: &[Operation<'_>], misses: &[PassingMiss<'_, 'h>]) -> Cause<'h> {
+    let telling = misses.iter().find(|miss| !miss.read.once_existed).unwrap_or(&misses[0]);
+    let cause = telling.missed.cause(operations, telling.read, 1, telling.persistence);
+    let exclusions = misses.iter().map(|miss| miss.missed.exclusion(miss.read)).collect();
+    Cause { exclusions, ..cause }
+}
+
+/// The causes of all misses in one object.
 pub(super) fn causes<'h>(operations: &[Operation<'h>], mut all: Vec<Missed<'h>>) -> Vec<Cause<'h>> {
     all.index_sort_by_key(|missed| missed.write);
-    // Writes that vanish at the same read as a lost one are lost with it.
-    let first_loss = |missed: &Missed<'_>| {
+
+    // Writes that vanish at the same read as an undone one are undone with it.
+    let mut rollbacks = BTreeSet::new();
+    for missed in &all {
         let (_, last) = missed.split(operations);
-        last.first().filter(|_| !missed.may_be_stale(last)).map(|read| read.place)
-    };
-    let losses: BTreeSet<usize> = all.iter().filter_map(first_loss).collect();
-    let (mut transient, mut lost) = (BTreeMap::<usize, Cause<'h>>::new(), Vec::new());
+        if missed.is_undone(operations, last) {
+            rollbacks.insert(last[0].place);
+        }
+    }
+
+    let mut passing: BTreeMap<usize, Vec<PassingMiss<'_, 'h>>> = BTreeMap::new();
+    let mut undone = Vec::new();
     for missed in &all {
         let (early, mut last) = missed.split(operations);
-        if last.first().is_some_and(|read| losses.contains(&read.place)) {
-            lost.push((missed, std::mem::take(&mut last)));
+        if last.first().is_some_and(|read| rollbacks.contains(&read.place)) {
+            undone.push((missed, std::mem::take(&mut last)));
         }
-        for (read, is_last) in
-            early.iter().map(|read| (read, false)).chain(last.iter().map(|read| (read, true)))
-        {
-            let cause =
-                transient.entry(read.place).or_insert_with(|| missed.transient(operations, read, is_last));
-            // Any write that it misses can show that its value never existed.
-            if cause.name == STALE_READ && !read.once_existed {
-                let exclusions = std::mem::take(&mut cause.exclusions);
-                *cause = Cause { exclusions, ..missed.transient(operations, read, is_last) };
-            }
-            if missed.part.is_some() || cause.exclusions.is_empty() {
-                cause.exclusions.push(missed.exclusion(read));
+        for (reads, persistence) in [(early, Persistence::Temporary), (last, Persistence::Unknown)] {
+            for read in reads {
+                passing.entry(read.place).or_default().push(PassingMiss { missed, read, persistence });
             }
         }
     }
-    let mut permanent = Causes::default();
-    for (missed, last) in lost {
-        let is_believed = |read: &&Read| missed.part.is_some() || !transient.contains_key(&read.place);
-        permanent.add(missed.lost(operations, last, last.iter().find(is_believed).unwrap_or(&last[0])));
+
+    let mut first_stage = Causes::default();
+    for misses in passing.values() {
+        first_stage.add(passing_cause(operations, misses));
     }
-    let mut grouped = Causes::default();
-    transient.into_values().for_each(|cause| grouped.add(cause));
-    let mut stages = [grouped.into_vec(), permanent.into_vec()];
-    stages.iter_mut().for_each(|causes| causes.index_sort_by_key(|cause| cause.name));
+
+    // The proofs of the second stage need a read that the first has not excluded.
+    let mut second_stage = Causes::default();
+    for (missed, last) in undone {
+        let believed = last.iter().find(|read| {
+            let mut excluded = passing.get(&read.place).into_iter().flatten();
+            excluded.all(|miss| miss.missed.part != missed.part)
+        });
+        second_stage.add(missed.undone(operations, last, believed.unwrap_or(&last[0])));
+    }
+
+    let mut stages = [first_stage.into_vec(), second_stage.into_vec()];
+    for causes in &mut stages {
+        causes.index_sort_by_key(|cause| cause.name);
+    }
     stages.into_iter().flatten().collect()
 }

@@ -12,6 +12,7 @@ use super::missed_writes::{self, Missed, Read};
 use super::strings::{By, Texts};
 use super::{Cause, Causes, Exclusion, call, cite, end, invoked_at, strong_result};
 use crate::anomaly::DOUBLE_APPLY;
+use crate::finding::cause::Persistence;
 use crate::finding::facts::object::ObjectFacts;
 use crate::history::{Moment, Operation, Outcome};
 
@@ -32,8 +33,39 @@ struct Cell<'h> {
     writes: Vec<Write<'h>>,
     /// The acknowledged write that ends last among those that replace the value.
     last_put: Option<usize>,
-    /// Each read, the writes that it shows, and the latest invocation among those that its whole response shows.
-    reads: Vec<(usize, Vec<usize>, Moment)>,
+    /// In order of invocation.
+    reads: Vec<Response>,
+}
+
+/// What a read shows of one string or register.
+struct Response {
+    place: usize,
+    /// The write that last replaced the value, unless that is the initial one.
+    base: Option<usize>,
+    /// That write and the appends since, sorted.
+    shown: Vec<usize>,
+    /// The latest invocation among the writes that its whole response shows.
+    newest: Moment,
+}
+
+impl Write<'_> {
+    /// The moment by which it had taken effect.
+    fn known(&self, operations: &[Operation<'_>]) -> Moment {
+        end(&operations[self.proof])
+    }
+
+    fn replaces(&self, operations: &[Operation<'_>]) -> bool {
+        operations[self.place].f() != "append"
+    }
+
+    /// The read that shows it and ends last.
+    fn last_read(&self, operations: &[Operation<'_>]) -> Option<usize> {
+        last_to_end(operations, self.seen_by.iter().copied())
+    }
+}
+
+fn last_to_end(operations: &[Operation<'_>], reads: impl Iterator<Item = usize>) -> Option<usize> {
+    reads.max_by_key(|&read| operations[read].ret)
 }
 
 impl<'h> Cell<'h> {
@@ -50,7 +82,7 @@ impl<'h> Cell<'h> {
     }
 
     fn read(&mut self, operations: &[Operation<'_>], place: usize, shown: &[usize], newest: Moment) {
-        let shown: Vec<usize> = shown.iter().filter_map(|&write| self.number(write)).collect();
+        let mut shown: Vec<usize> = shown.iter().filter_map(|&write| self.number(write)).collect();
         for &write in &shown {
             let write = &mut self.writes[write];
             write.seen_by.push(place);
@@ -58,70 +90,138 @@ impl<'h> Cell<'h> {
                 write.proof = place;
             }
         }
-        self.reads.push((place, shown, newest));
+        let base = shown.first().copied().filter(|&first| self.writes[first].replaces(operations));
+        shown.sort_unstable();
+        self.reads.push(Response { place, base, shown, newest });
     }
 
-    /// The writes that took effect after a read's value began and before the read, and that it does not show.
+    /// The writes that took effect after a read's value began and before the read, and that it does not show. The latest
+    /// comes first.
+    fn missed_by(&self, operations: &[Operation<'_>], read: &Response) -> impl Iterator<Item = usize> {
+        let invoked = call(&operations[read.place]);
+        let since = read.base.map_or(Moment::START, |base| self.writes[base].known(operations));
+        let first = self.writes.partition_point(|write| call(&operations[write.place]) < since);
+        let last = self.writes.partition_point(|write| call(&operations[write.place]) < invoked);
+        (first..last).rev().filter(move |at| {
+            self.writes[*at].known(operations) < invoked && read.shown.binary_search(at).is_err()
+        })
+    }
+
+    /// The writes that all of the last reads miss, if these are enough to show a permanent state.
+    fn gone(&self, operations: &[Operation<'_>]) -> FxHashSet<usize> {
+        let closing = &self.reads[self.reads.len().saturating_sub(Persistence::RESPONSES)..];
+        let is_overwritten =
+            closing.first().is_some_and(|read| self.put_after(operations, read.place).is_some());
+        if Persistence::without_recovery(closing.len(), is_overwritten) != Persistence::Permanent {
+            return FxHashSet::default();
+        }
+        let missed =
+            closing.iter().map(|read| self.missed_by(operations, read).collect::<FxHashSet<usize>>());
+        missed.reduce(|all, own| &all & &own).unwrap_or_default()
+    }
+
+    /// For each write, the last read that shows it, or shows a write that replaced it.
+    fn last_kept(&self, operations: &[Operation<'_>]) -> Vec<Option<usize>> {
+        let mut kept = vec![None; self.writes.len()];
+        // The last read of any replacing write from each place on.
+        let mut of_puts = vec![None; self.writes.len() + 1];
+        for (at, write) in self.writes.iter().enumerate().rev() {
+            let own = write.last_read(operations);
+            let successors =
+                self.writes.partition_point(|later| call(&operations[later.place]) < write.known(operations));
+            kept[at] = last_to_end(operations, own.into_iter().chain(of_puts[successors]));
+            of_puts[at] = last_to_end(
+                operations,
+                own.filter(|_| write.replaces(operations)).into_iter().chain(of_puts[at + 1]),
+            );
+        }
+        kept
+    }
+
+    /// An acknowledged write that may have replaced the value after this read.
+    fn put_after(&self, operations: &[Operation<'_>], read: usize) -> Option<usize> {
+        self.last_put.filter(|&put| end(&operations[put]) > call(&operations[read]))
+    }
+
+    /// A write that may have replaced the missed one, and that the last reads show or cannot have missed.
+    fn overwriter(&self, operations: &[Operation<'_>], missed: &Write<'_>) -> Option<usize> {
+        let closing = || self.reads.iter().rev().take(Persistence::RESPONSES);
+        let unread = closing().filter_map(|read| self.put_after(operations, read.place));
+        let bases = closing().filter_map(|read| Some(&self.writes[read.base?]));
+        let shown = bases.filter(|base| base.known(operations) > call(&operations[missed.place]));
+        unread.chain(shown.map(|base| base.place)).find(|&put| put != missed.place)
+    }
+
+    fn miss(&self, operations: &[Operation<'_>], read: &Response, write: &Write<'_>) -> Read {
+        let base = read.base.map(|base| &self.writes[base]);
+        let is_acknowledged = end(&operations[write.place]) < call(&operations[read.place]);
+        let first_read = base.and_then(|base| base.seen_by.first());
+        Read {
+            place: read.place,
+            witness: Some(write.proof).filter(|_| !is_acknowledged),
+            older: base.map(|base| base.place),
+            older_was_seen: first_read
+                .is_some_and(|&first| end(&operations[first]) < write.known(operations)),
+            proof: base.map(|base| base.proof).into_iter().chain([write.place]).collect(),
+            once_existed: read.newest < write.known(operations),
+        }
+    }
+
+    /// The writes that reads miss. None if there are too many misses to keep.
     fn missed(&self, operations: &[Operation<'h>]) -> Vec<Missed<'h>> {
-        let known = |write: &Write<'_>| end(&operations[write.proof]);
-        let is_put = |write: &Write<'_>| operations[write.place].f() != "append";
-        let mut found: BTreeMap<usize, (Vec<Read>, bool)> = BTreeMap::new();
+        let gone = self.gone(operations);
+        let last_kept = self.last_kept(operations);
+        let mut misses: BTreeMap<usize, Vec<Read>> = BTreeMap::new();
+        let mut stands_for_earlier = FxHashSet::default();
         let mut total = 0;
-        for (place, shown, newest) in &self.reads {
-            let (invoked, base) = (call(&operations[*place]), shown.first().map(|&at| &self.writes[at]));
-            let base = base.filter(|&base| is_put(base));
-            let from = base.map_or(Moment::START, known);
-            let shown: FxHashSet<usize> = shown.iter().copied().collect();
-            let [first, last] = [from, invoked]
-                .map(|moment| self.writes.partition_point(|write| call(&operations[write.place]) < moment));
-            let mut missed =
-                (first..last).rev().filter(|at| known(&self.writes[*at]) < invoked && !shown.contains(at));
+        for read in &self.reads {
+            let mut missed = self.missed_by(operations, read).peekable();
+            let mut misses_gone_put = false;
             while let Some(at) = missed.next() {
-                let write = &self.writes[at];
-                let is_acknowledged = end(&operations[write.place]) < invoked;
                 total += 1;
                 if total > missed_writes::MOST_MISSES {
                     return Vec::new();
                 }
-                let (reads, hides_earlier) = found.entry(at).or_default();
-                reads.push(Read {
-                    place: *place,
-                    witness: Some(write.proof).filter(|_| !is_acknowledged),
-                    older: base.map(|base| base.place),
-                    proof: base.map(|base| base.proof).into_iter().chain([write.place]).collect(),
-                    once_existed: *newest < known(write),
-                });
-                // A write that replaces the value stands for all before it.
-                if is_put(write) {
-                    *hides_earlier |= missed.next().is_some();
-                    break;
+                let is_for_good = gone.contains(&at)
+                    && last_kept[at]
+                        .is_none_or(|kept| end(&operations[kept]) < call(&operations[read.place]));
+                if misses_gone_put && is_for_good {
+                    continue;
+                }
+                let write = &self.writes[at];
+                misses.entry(at).or_default().push(self.miss(operations, read, write));
+
+                // A write that replaces the value stands for those before it that have the same fate.
+                if write.replaces(operations) {
+                    stands_for_earlier.extend(missed.peek().map(|_| at));
+                    if !is_for_good {
+                        break;
+                    }
+                    misses_gone_put = true;
                 }
             }
         }
-        // An indeterminate put counts only if a read shows it.
-        let shown_puts = self.writes.iter().filter(|write| is_put(write) && write.proof != write.place);
-        let last_shown = shown_puts.max_by_key(|write| operations[write.proof].call);
-        let missed = |(at, (reads, hides_earlier)): (usize, (Vec<Read>, bool))| {
-            let Write { place, value, ref seen_by, .. } = self.writes[at];
-            let last = reads.last().map(|read| call(&operations[read.place]));
-            let is_exact = self.register.is_none() && !hides_earlier;
-            Missed {
-                write: place,
-                value,
+
+        // Excluding a read of several appends would also exclude what it shows of the others.
+        let has_appends = self.writes.iter().any(|write| !write.replaces(operations));
+        let mut all = Vec::new();
+        for (at, reads) in misses {
+            let write = &self.writes[at];
+            let is_gone = gone.contains(&at);
+            let can_be_weakened = has_appends && !stands_for_earlier.contains(&at);
+            all.push(Missed {
+                write: write.place,
+                value: write.value,
                 part: self.register,
-                last_seen: seen_by.iter().copied().max_by_key(|&read| operations[read].ret),
-                overwritten_by: self
-                    .last_put
-                    .filter(|&put| put != place && Some(end(&operations[put])) > last)
-                    .or(last_shown
-                        .filter(|put| put.place != place && Some(call(&operations[put.proof])) > last)
-                        .map(|put| put.place)),
-                failed: None,
-                loss: is_exact.then(|| seen_by.iter().copied().chain([place]).collect()),
                 reads,
-            }
-        };
-        found.into_iter().map(missed).collect()
+                last_seen: if is_gone { last_kept[at] } else { write.last_read(operations) },
+                overwritten_by: self.overwriter(operations, write),
+                is_gone,
+                failed: None,
+                loss: can_be_weakened.then(|| write.seen_by.iter().copied().chain([write.place]).collect()),
+            });
+        }
+        all
     }
 }
 
@@ -199,7 +299,7 @@ fn repeated_append<'h>(
 
 /// The steps of one kind in a transaction, each as a register and a value. Reads of its own writes are left out, and so
 /// are writes that it overwrites.
-fn steps<'h>(transaction: &'h Value, kind: &str) -> Vec<(&'h Value, &'h Value)> {
+pub(crate) fn steps<'h>(transaction: &'h Value, kind: &str) -> Vec<(&'h Value, &'h Value)> {
     let steps = transaction.as_array().map_or(&[][..], Vec::as_slice);
     let is_external = |at: usize, step: &Value| {
         let others = if kind == "r" { &steps[..at] } else { &steps[at + 1..] };

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::missed_writes::{self, Missed, Read};
 use super::{Cause, Exclusion, call, cite, end, strong_result};
-use crate::anomaly::{DOUBLE_APPLY, NONLINEARIZABLE};
 use crate::collections::index_sort::IndexSort;
+use crate::finding::cause::{self, Evidence, Persistence, Repetition};
 use crate::finding::facts::object::ObjectFacts;
 use crate::history::{Event, Moment, Operation, Outcome, ValueKey};
 use crate::specification::register::{Symbol, symbol};
@@ -166,7 +166,14 @@ impl<'o, 'h> Scan<'o, 'h> {
             let Some(write) = write else { continue };
             let once_existed = read.newest < end(&operations[witness.unwrap_or(write)]);
             wrong.insert(read.place);
-            let read = Read { place: read.place, witness, older, proof: Vec::new(), once_existed };
+            let read = Read {
+                place: read.place,
+                witness,
+                older,
+                older_was_seen: false,
+                proof: Vec::new(),
+                once_existed,
+            };
             found.entry(write).or_default().push(read);
         }
         found.into_iter().map(|(write, reads)| self.aftermath(symbol, element, write, reads)).collect()
@@ -203,6 +210,7 @@ impl<'o, 'h> Scan<'o, 'h> {
             reads,
             last_seen,
             overwritten_by,
+            is_gone: false,
             failed: failed.filter(|&at| call(&operations[at]) < end(gone)),
             loss: is_unseen.then(|| vec![write]),
         }
@@ -222,13 +230,22 @@ impl<'o, 'h> Scan<'o, 'h> {
                 [add] if call(&self.operations[add]) < end(&self.operations[first]) => Some(add),
                 _ => None,
             };
-            let add = add.filter(|_| !self.reads.iter().any(is_single));
+            let recovers = self.reads.iter().any(is_single);
+            let evidence = Evidence {
+                is_old_state: false,
+                persistence: if recovers { Persistence::Temporary } else { Persistence::Permanent },
+                missed: None,
+                failed_write_fits: false,
+                repetition: add.map(|_| Repetition::Possible),
+            };
+            let cause = cause::causes(evidence).main;
+
+            let add = add.filter(|_| cause == cause::Cause::RepeatedWrite);
             let facts = ObjectFacts::RepeatedElement {
                 read: cite(self.operations, first),
                 element: element.value.clone(),
                 add: add.map(|add| cite(self.operations, add)),
             };
-            let name = if add.is_some() { DOUBLE_APPLY } else { NONLINEARIZABLE };
             causes.push(Cause {
                 responses: element.repeated_in.clone(),
                 exclusions: element
@@ -236,7 +253,7 @@ impl<'o, 'h> Scan<'o, 'h> {
                     .iter()
                     .map(|&read| Exclusion::Part(read, element.value))
                     .collect(),
-                ..Cause::new(name, facts, add.unwrap_or(first), first)
+                ..Cause::new(cause.name(), facts, add.unwrap_or(first), first)
             });
         }
         causes.index_sort_by_key(|cause| cause.name);

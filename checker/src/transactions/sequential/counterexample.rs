@@ -15,6 +15,24 @@ use crate::verdict::Budget;
 /// The most writes that a finding shows beside its proof.
 const CONTEXT: usize = 8;
 
+/// The finding of a contradiction between the steps at these places, with its general name.
+pub(super) fn plain(objects: &[Object<'_>], steps: &Steps, places: &[u32]) -> Finding {
+    let members: Vec<&Step> = places.iter().map(|&place| &steps.all[place as usize]).collect();
+    let ops: Vec<u64> = members.iter().map(|step| objects[step.key].operation(step.entry).index).collect();
+    let facts = OrderFacts::NoSequentialOrder { operations: ops.iter().copied().map(Op::Index).collect() };
+
+    let key = common_key(steps, places).and_then(|key| objects[key].key);
+    let mut finding = Finding::new(NONSEQUENTIAL, key, ops, facts);
+    finding.anomaly.irreducible = false;
+    finding
+}
+
+fn common_key(steps: &Steps, places: &[u32]) -> Option<usize> {
+    let mut keys = places.iter().map(|&place| steps.all[place as usize].key);
+    let first = keys.next()?;
+    keys.all(|key| key == first).then_some(first)
+}
+
 /// Makes a finding of a contradiction, and removes the precondition of its last step that has one.
 pub(super) fn exclude(
     objects: &[Object<'_>],
@@ -27,20 +45,15 @@ pub(super) fn exclude(
     let relaxed = writers.relaxed(&steps.all, &places);
     let (members, sources) = relaxed.split_at(places.len());
     let index = |step: &Step| objects[step.key].operation(step.entry).index;
-    let key =
-        members.first().map(|first| first.key).filter(|&key| members.iter().all(|step| step.key == key));
-    let facts =
-        OrderFacts::NoSequentialOrder { operations: members.iter().map(index).map(Op::Index).collect() };
-    let ops = members.iter().map(index).collect();
-    let mut finding = Finding::new(NONSEQUENTIAL, key.and_then(|key| objects[key].key), ops, facts)
-        .with_context(sources.iter().take(CONTEXT).map(index));
+    let mut finding = plain(objects, steps, &places).with_context(sources.iter().take(CONTEXT).map(index));
     finding.anomaly.irreducible = is_minimal;
+    finding.undiagnosed = !is_minimal;
     let mut is_ordered_without_sequence_of = |reads: &[usize]| {
         let mut freed = relaxed.clone();
         reads.iter().for_each(|&at| freed[at].process = None);
         matches!(solve(&freed, &steps.initial, budget), Answer::Ordered)
     };
-    let object = key.filter(|_| is_minimal).map(|key| &objects[key]);
+    let object = common_key(steps, &places).filter(|_| is_minimal).map(|key| &objects[key]);
     if let Some(name) = object.and_then(|object| name(object, members, &mut is_ordered_without_sequence_of)) {
         finding.specialise(name);
     }

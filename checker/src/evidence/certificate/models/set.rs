@@ -126,6 +126,14 @@ struct Element {
     untold: Vec<usize>,
 }
 
+/// Whether an element can be added before every read, and no read lacks it. It then fits any order.
+fn can_stay(element: &Element, strong: &[&Job<SetOp>]) -> bool {
+    let adds = element.weak.iter().filter(|(is_in, ..)| *is_in);
+    let Some(earliest) = adds.map(|&(_, call, _)| call).min() else { return false };
+    let reads = || strong.iter().filter(|job| matches!(job.op, SetOp::Read { .. }));
+    reads().count() == element.shown.len() + element.untold.len() && reads().all(|read| earliest < read.call)
+}
+
 /// The elements that are needed to decide whether there is an order.
 fn telling(strong: &[&Job<SetOp>], weak: &[&Job<SetOp>]) -> BTreeSet<Symbol> {
     let mut telling = BTreeSet::new();
@@ -148,6 +156,7 @@ fn telling(strong: &[&Job<SetOp>], weak: &[&Job<SetOp>]) -> BTreeSet<Symbol> {
         }
     }
     others.retain(|element, known| !known.shown.is_empty() && !telling.contains(element));
+    others.retain(|_, known| !can_stay(known, strong));
     let mut alike: HashMap<Element, Symbol> = HashMap::new();
     for (element, known) in others {
         alike.entry(known).or_insert(element);

@@ -1,8 +1,9 @@
 //! Finds the operation at fault in a finding, the responses that it explains, and the other causes that fit.
 
-use super::missed_write::losses;
+use super::missed_write::undone;
 use super::{Case, CompetingWrites, Denied, Origin, Reappearance, Reversion, Shape, Unwritten};
 use crate::anomaly::CONDITION_ACCEPTED;
+use crate::finding::cause::{Cause, causes};
 use crate::linearizability::register::object::{Action, Entry};
 use crate::specification::register::ABSENT;
 use crate::verdict::Facet;
@@ -33,11 +34,12 @@ impl Case<'_, '_> {
         let is_blind = |at: usize| matches!(self.entry(at).action, Action::Cas { replaced: None, .. });
         let (mut causes, is_blind) = match shape {
             Shape::Stale(stale) => (stale.also.clone(), false),
-            Shape::Reversion(undone) => (undone.causes(), false),
+            Shape::Reversion(reversion) => (reversion.causes.all().map(Cause::name).collect(), false),
             Shape::HeldOnOld { back, also } => (also.clone(), is_blind(back.seer)),
             Shape::CompetingWrites(rivals) => {
                 let wrote = self.abandoned(rivals, denied).and_then(|entry| entry.action.wrote());
-                let causes = losses(wrote.unwrap_or(ABSENT), self.was_unanswered(rivals.value));
+                let evidence = undone(wrote.unwrap_or(ABSENT), self.was_unanswered(rivals.value));
+                let causes = causes(evidence).all().map(Cause::name).collect();
                 (causes, rivals.heirs.iter().any(|&at| is_blind(at)))
             }
             _ => (Vec::new(), false),

@@ -83,7 +83,7 @@ impl Case<'_, '_> {
             },
             Shape::Reversion(ref undone) => RegisterFacts::RolledBack {
                 missed: self.missed(undone.back),
-                again: self.op(undone.again),
+                again: self.op_at(undone.again),
                 seen_before: undone.before.filter(|_| undone.back.new != ABSENT).map(|at| self.op(at)),
                 writes: undone.writes.len() as u64,
                 failed: undone.failed.map(|place| self.op_at(place)),

@@ -1,23 +1,18 @@
-//! Whether a response that missed a write was stale, or the write was undone. The operations that follow decide.
+//! The evidence about a register's response that missed a write: who else missed it, and what came after.
 //!
-//! A response was certainly stale if something newer was observed after it. Otherwise an undone write fits: `lost-write`,
-//! `resurrected` for a delete, or `double-apply` if the old value's write may have been sent again. A stale read fits as well,
-//! and is the name, if only reads missed the write, and it was observed meanwhile, was overwritten, or was missed only once.
-//! A failed write of the old value that fits makes an undone write an `aborted-read`.
-//!
-//! For example, after write 1, write 2, the reads 1, 2 are a `stale-read`, and the reads 1, 1 a `lost-write`. Each query
-//! takes a few passes over the key's entries.
+//! The old value was temporary if something newer was observed after it. It is permanent if a write acted on it, or if the
+//! history ends with reads that miss the write. Each query takes a few passes over the key's entries.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{Case, Reappearance, Shape, Supersession};
-use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, RESURRECTED};
 use crate::collections::index_sort::IndexSort;
+use crate::finding::cause::{Cause, Causes, Evidence, MissedWrite, Persistence, Repetition, causes};
 use crate::history::Moment;
 use crate::linearizability::general::END;
 use crate::linearizability::register::object::{Action, Entry};
+use crate::linearizability::register::stale_reads::closing_reads;
 use crate::specification::register::{ABSENT, Symbol};
-use crate::verdict::Facet;
 
 /// How many responses are examined individually after the first that a repeated write of their value may explain.
 pub(super) const DOUBTFUL: usize = 8;
@@ -40,7 +35,7 @@ pub(crate) struct Stale {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Reversion {
     pub(super) back: Reappearance,
-    /// Another entry that missed the write.
+    /// Another operation (not entry) that missed the write.
     pub(super) again: usize,
     /// An entry that saw the old value before, if its write was indeterminate or retried.
     pub(super) before: Option<usize>,
@@ -52,23 +47,32 @@ pub(crate) struct Reversion {
     pub(super) reads: Vec<usize>,
     /// A failed operation (not entry) that would have brought the old value back.
     pub(super) failed: Option<usize>,
+    pub(super) causes: Causes,
 }
 
-impl Reversion {
-    /// The causes that fit. The name comes first.
-    pub(super) fn causes(&self) -> Vec<&'static str> {
-        self.failed
-            .map(|_| ABORTED_READ)
-            .into_iter()
-            .chain(losses(self.back.new, self.before.is_some()))
-            .collect()
+/// The evidence that the write of `new` was undone. `is_resent`: the old value's write may have been sent again.
+pub(super) fn undone(new: Symbol, is_resent: bool) -> Evidence {
+    Evidence {
+        is_old_state: false,
+        persistence: Persistence::Permanent,
+        missed: Some(if new == ABSENT { MissedWrite::Delete } else { MissedWrite::Update }),
+        failed_write_fits: false,
+        repetition: is_resent.then_some(Repetition::Likely),
     }
 }
 
-/// The causes that would undo the write of `new`, the most specific first.
-pub(super) fn losses(new: Symbol, may_be_repeated: bool) -> Vec<&'static str> {
-    let causes = [(RESURRECTED, new == ABSENT), (DOUBLE_APPLY, may_be_repeated), (LOST_WRITE, new != ABSENT)];
-    causes.into_iter().filter_map(|(name, fits)| fits.then_some(name)).collect()
+/// The responses that followed the reappearance of an old value.
+struct Aftermath<'c> {
+    /// The responses that saw something newer, in order of invocation.
+    newer: Vec<&'c Entry>,
+    /// The entries that saw the old value before the last of those began.
+    temporary: Vec<usize>,
+    /// The other entries that saw it.
+    lasting: Vec<usize>,
+    /// An operation (not entry) that confirms the loss of the newer value.
+    confirmation: Option<usize>,
+    /// An entry that shows that the newer value was overwritten.
+    overwritten: Option<usize>,
 }
 
 impl<'c> Case<'c, '_> {
@@ -92,134 +96,143 @@ impl<'c> Case<'c, '_> {
                 also: vec![],
             });
         }
+
+        let aftermath = self.aftermath(&back);
+        let before = self.seen_before(&back);
+        let first_lasting = aftermath.lasting.iter().copied().min_by_key(|&at| self.entry(at).ret);
+        let failed = first_lasting.and_then(|first| self.failed_rewrite(&back, first));
+
+        // A CAS that leaves the value unchanged counts as a read.
+        let is_applied = matches!(self.entry(back.seer).action, Action::Cas { new, .. } if new != back.old);
+        let causes = causes(Evidence {
+            is_old_state: !is_applied,
+            persistence: self.persistence(&back, &aftermath),
+            failed_write_fits: failed.is_some(),
+            ..undone(back.new, before.is_some())
+        });
+
+        if is_applied {
+            let also = causes.all().filter(|&cause| cause != Cause::Unexplained).map(Cause::name).collect();
+            return Shape::HeldOnOld { back, also };
+        }
+        let Some(again) = aftermath.confirmation.filter(|_| causes.main != Cause::Lag) else {
+            return Shape::Stale(self.stale(back, aftermath, &causes));
+        };
+        let missed = aftermath.lasting;
+        let (writes, reads) = self.undone(&back, *missed.last().unwrap_or(&back.seer));
+        Shape::Reversion(Reversion { back, again, before, missed, writes, reads, failed, causes })
+    }
+
+    fn persistence(&self, back: &Reappearance, aftermath: &Aftermath<'_>) -> Persistence {
+        if aftermath.temporary.contains(&back.seer) {
+            return Persistence::Temporary;
+        }
+        if aftermath.confirmation.is_some() {
+            return Persistence::Permanent;
+        }
+
+        // The reads become one finding, and a loss does not explain one that was certainly stale.
+        let has_stale_read =
+            self.is_read(back.seer) && aftermath.temporary.iter().any(|&at| self.is_read(at));
+        if has_stale_read { Persistence::Temporary } else { Persistence::Unknown }
+    }
+
+    fn stale(&self, back: Reappearance, aftermath: Aftermath<'_>, causes: &Causes) -> Stale {
+        let Aftermath { newer, temporary: mut reads, lasting, confirmation, overwritten } = aftermath;
+        if confirmation.is_none() {
+            reads.extend(lasting);
+        }
+        reads.retain(|&at| self.is_read(back.seer) && self.is_read(at));
+        reads.sort_unstable();
+
         let seer = self.entry(back.seer);
-        let missed = self.missed_by(&back);
-        let last = *missed.last().unwrap_or(&back.seer);
+        let afterwards = newer.iter().find(|entry| seer.precedes(entry));
+        let meanwhile = newer.iter().find(|entry| !entry.precedes(seer));
+        let later = afterwards.or(meanwhile).map(|entry| entry.op);
+        Stale {
+            back,
+            later,
+            overwritten: overwritten.filter(|_| later.is_none()),
+            reads,
+            also: causes.other_names(),
+        }
+    }
+
+    fn aftermath(&self, back: &Reappearance) -> Aftermath<'c> {
+        let missed = self.missed_by(back);
         // A write that acts on the old value is no stale read, so what is newer is not judged by what follows it.
         let reads = missed.iter().filter(|&&at| at >= back.seer).take_while(|&&at| self.is_read(at));
-        let newer = self.newer_responses(&back, *reads.last().unwrap_or(&back.seer));
-        let (begun, ended) =
-            (newer.last().map(|entry| entry.call), newer.iter().filter_map(|entry| entry.ret).max());
-        let is_refuted = |at: usize| self.entry(at).ret < begun;
-        let before = self.seen_before(&back);
-        let first = missed.iter().copied().filter(|&at| !is_refuted(at)).min_by_key(|&at| self.entry(at).ret);
-        let failed = first.and_then(|first| self.failed_rewrite(&back, first));
-        let causes = losses(back.new, before.is_some()).into_iter().chain(failed.map(|_| ABORTED_READ));
-        let also = |fits: bool| if fits { causes.clone().collect() } else { Vec::new() };
-        // A CAS that leaves the value unchanged counts as a read.
-        if matches!(seer.action, Action::Cas { new, .. } if new != back.old) {
-            return Shape::HeldOnOld { back, also: also(!is_refuted(back.seer)) };
-        }
+        let newer = self.newer_responses(back, *reads.last().unwrap_or(&back.seer));
+        let newer_began = newer.last().map(|entry| entry.call);
+        let newer_ended = newer.iter().filter_map(|entry| entry.ret).max();
+
+        let (temporary, lasting): (Vec<usize>, Vec<usize>) =
+            missed.iter().partition(|&&at| self.entry(at).ret < newer_began);
         let tail: Vec<usize> =
-            missed.iter().copied().filter(|&at| Some(self.entry(at).call) > ended).collect();
+            missed.into_iter().filter(|&at| Some(self.entry(at).call) > newer_ended).collect();
         let mut others = tail.iter().copied().filter(|&at| at != back.seer);
-        let (again, overwritten) = if self.is_read(back.seer) {
-            let written =
-                others.clone().find(|&at| !self.is_read(at)).or_else(|| self.acted_on_old(&back, ended));
-            let twice = tail.len().checked_sub(2).map(|at| tail[at]);
-            let twice = twice.filter(|&at| self.entry(back.newer).precedes(self.entry(at)));
-            let overwritten = twice.and_then(|twice| self.overwritten(&back, twice));
-            (written.or(others.next().filter(|_| twice.is_some() && overwritten.is_none())), overwritten)
-        } else {
-            (others.next().filter(|_| tail.contains(&back.seer)), None)
-        };
-        if let Some(again) = again.filter(|_| !is_refuted(back.seer)) {
-            let (writes, reads) = self.undone(&back, last);
-            let missed = missed.into_iter().filter(|&at| !is_refuted(at)).collect();
-            return Shape::Reversion(Reversion { back, again, before, missed, writes, reads, failed });
+        let mut aftermath = Aftermath { newer, temporary, lasting, confirmation: None, overwritten: None };
+
+        // An old image or a condition is confirmed by any other response.
+        if !self.is_read(back.seer) {
+            aftermath.confirmation =
+                others.next().filter(|_| tail.contains(&back.seer)).map(|at| self.entry(at).op);
+            return aftermath;
         }
-        let is_stale =
-            |&at: &usize| self.is_read(back.seer) && self.is_read(at) && (again.is_none() || is_refuted(at));
-        let reads: Vec<usize> = missed.into_iter().filter(is_stale).collect();
-        let later = newer.iter().find(|entry| seer.precedes(entry));
-        let later = later.or_else(|| newer.iter().find(|entry| !entry.precedes(seer))).map(|entry| entry.op);
-        let also = also(!is_refuted(back.seer) && !reads.iter().any(|&at| is_refuted(at)));
-        Shape::Stale(Stale { back, later, overwritten: overwritten.filter(|_| later.is_none()), reads, also })
+
+        let write_on_old =
+            others.clone().find(|&at| !self.is_read(at)).or_else(|| self.acted_on_old(back, newer_ended));
+        let last_misses =
+            &tail[tail.partition_point(|&at| !self.entry(back.newer).precedes(self.entry(at)))..];
+        let deciding = last_misses.iter().nth_back(Persistence::RESPONSES - 1);
+        aftermath.overwritten = deciding.and_then(|&deciding| self.overwritten(back, deciding));
+        let persistence = Persistence::without_recovery(last_misses.len(), aftermath.overwritten.is_some());
+        let same_read = others.next().filter(|_| persistence == Persistence::Permanent);
+
+        let confirmation = write_on_old.or(same_read).map(|at| self.entry(at).op);
+        aftermath.confirmation = confirmation.or_else(|| self.closing_miss(back, newer_ended));
+        aftermath
     }
 
-    /// An alternative explanation when only reads saw the newer value: they were stale, and the old value never went away.
-    /// The newer value must also have been possible before the old one, as absence always is.
-    pub(super) fn missed_write(&self, back: &Reappearance, also: Vec<&'static str>) -> Option<Stale> {
-        let chain = self.unbroken(back);
-        let is_of_chain = |value: Option<Symbol>| value.is_some_and(|value| chain.contains(&value));
-        let shows = |&at: &usize| {
-            is_of_chain(self.in_force_after(at)) && self.entry(at).precedes(self.entry(back.newer))
-        };
-        let (earliest, shown) = match self.only_writer(back.old) {
-            Some(writer) => {
-                let earliest = self.places().filter(shows).min_by_key(|&at| self.entry(at).ret)?;
-                (earliest, Some(writer).filter(shows).unwrap_or(earliest))
-            }
-            None => self.writers(back.old).filter(shows).last().map(|at| (at, at))?,
-        };
-        let (first, last) = (self.entry(earliest), self.entry(*self.missed_by(back).last()?));
-        let may_precede =
-            |at: usize| !first.precedes(self.entry(at)) && !is_of_chain(self.entry(at).action.saw());
-        let existed = back.new == ABSENT || self.writers(back.new).any(may_precede);
-        let between =
-            self.places().filter(|&at| first.precedes(self.entry(at)) && self.entry(at).precedes(last));
-        let (mut reads, others): (Vec<usize>, Vec<usize>) = between.partition(|&at| self.is_read(at));
-        let is_unbroken =
-            others.into_iter().filter_map(|at| self.in_force_after(at)).all(|value| chain.contains(&value));
-        reads.retain(|&at| self.entry(at).saw() == Some(back.new));
-        let new = self.in_force_after(shown)?;
-        let missed =
-            Reappearance { seer: back.newer, newer: shown, old: back.new, new, past: Supersession::NoWay };
-        let later = Some(self.entry(back.seer).op);
-        (existed && is_unbroken).then_some(Stale { back: missed, later, overwritten: None, reads, also })
+    /// One of the reads (operation, not entry) that end the history, if all of them miss the newer value and began after
+    /// `since`. They may return different old values, and an earlier finding may have excluded them.
+    fn closing_miss(&self, back: &Reappearance, since: Option<Moment>) -> Option<usize> {
+        let closing = closing_reads(
+            self.recorded
+                .entries
+                .iter()
+                .filter(|entry| entry.saw().is_none_or(|value| self.was_stored(value))),
+        )?;
+        let newer = self.entry(back.newer);
+        let overwrites =
+            self.overwrites(back).filter(|&at| closing.iter().all(|read| self.entry(at).precedes(read)));
+        let own = self.only_writer(back.new).unwrap_or(back.newer);
+        let is_indeterminate = self.entry(own).ret.is_none();
+        let write = self.entry(overwrites.filter(|_| is_indeterminate).fold(own, usize::max));
+
+        let all_miss = closing.iter().all(|read| {
+            let is_later = newer.precedes(read) && Some(read.call) > since;
+            is_later
+                && read.saw().is_some_and(|value| value != back.new && self.was_replaced_by(value, write))
+        });
+        closing.iter().map(|read| read.op).find(|&read| all_miss && read != self.entry(back.seer).op)
     }
 
-    /// An alternative explanation when an indeterminate write seemed applied already: the reads that showed it were stale,
-    /// and it was applied later. One of them must be among the `cures`.
-    pub(super) fn stale_before_applied(
-        &self,
-        back: &Reappearance,
-        cures: &[(usize, Facet)],
-    ) -> Option<Stale> {
-        let spent = self.spent(back.old, back.newer).pop()?;
-        let (shown, newer) = (self.entry(spent.shown), self.entry(back.newer));
-        let next_write =
-            self.writers(back.old).map(|at| self.entry(at).call).find(|&call| Some(call) > shown.ret);
-        let is_stale = |&at: &usize| {
-            let entry = self.entry(at);
-            entry.action == Action::Read(back.old)
-                && self.entry(spent.after).precedes(entry)
-                && !newer.precedes(entry)
-                && entry.ret < Some(next_write.unwrap_or(END))
-        };
-        let new = self.in_force_after(spent.after)?;
-        cures.contains(&(spent.shown, Facet::Reads)).then(|| Stale {
-            back: Reappearance {
-                seer: spent.shown,
-                newer: spent.after,
-                old: back.old,
-                new,
-                past: Supersession::NoWay,
-            },
-            later: None,
-            overwritten: Some(back.newer),
-            reads: self.places().filter(is_stale).collect(),
-            also: Vec::new(),
-        })
+    fn was_stored(&self, value: Symbol) -> bool {
+        value == ABSENT || self.writers(value).next().is_some()
     }
 
-    /// The old value, and those from which conditions and old images lead to it without passing the newer value.
-    fn unbroken(&self, back: &Reappearance) -> FxHashSet<Symbol> {
-        let mut chain: FxHashSet<Symbol> = [back.old].into_iter().collect();
-        let mut at = back.old;
-        while let Some(below) = self.only_writer(at).and_then(|writer| self.entry(writer).action.saw())
-            && below != back.new
-            && self.only_writer(below).is_some()
-            && chain.insert(below)
-        {
-            at = below;
-        }
-        chain
+    /// Whether a value was stored only before this write began.
+    fn was_replaced_by(&self, value: Symbol, write: &Entry) -> bool {
+        let was_seen =
+            self.object.entries.iter().any(|entry| entry.saw() == Some(value) && entry.precedes(write));
+        let are_writes_over = self.writers(value).all(|writer| self.entry(writer).precedes(write));
+        are_writes_over || (was_seen && self.only_writer(value).is_some())
     }
 
     /// `back.seer`, and the other entries that saw the old value after a newer one although it was not written again, until
     /// a write replaced it.
-    fn missed_by(&self, back: &Reappearance) -> Vec<usize> {
+    pub(super) fn missed_by(&self, back: &Reappearance) -> Vec<usize> {
         let seer = self.entry(back.seer);
         // A delete that wrongly found nothing may itself explain the absence that follows.
         let rewrites = seer.action.wrote() == Some(back.old);

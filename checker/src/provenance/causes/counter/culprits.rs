@@ -7,7 +7,7 @@ use super::super::sums::Sums;
 use super::super::{Cause, call, cite, end};
 use super::bounds::Span;
 use super::sum;
-use crate::collections::index_sort::IndexSort;
+use crate::finding::cause::{self, Evidence, MissedWrite, Persistence, Repetition};
 use crate::finding::facts::object::{CounterCause, CounterFault, ObjectFacts, number};
 use crate::history::{Moment, Operation, Outcome};
 
@@ -70,6 +70,29 @@ impl Culprits {
         let also_fits = self.faults[1..].iter().map(|fault| fault.name()).collect();
         Cause { also_fits, ..Cause::new(self.faults[0].name(), facts, culprit, response) }
     }
+}
+
+/// The faults that fit a wrong sum, the one that names it first. Increments of the right size exist for the `matched` ones.
+pub(super) fn fitting_faults(
+    matched: &[CounterFault],
+    is_old_state: bool,
+    persistence: Persistence,
+) -> Vec<CounterFault> {
+    let causes = cause::causes(Evidence {
+        is_old_state,
+        persistence,
+        missed: matched.contains(&CounterFault::LostIncrement).then_some(MissedWrite::Update),
+        failed_write_fits: matched.contains(&CounterFault::FailedIncrement),
+        repetition: matched.contains(&CounterFault::RepeatedIncrement).then_some(Repetition::Possible),
+    });
+    let faults = causes.all().map(|cause| match cause {
+        cause::Cause::Lag => CounterFault::StaleRead,
+        cause::Cause::FailedWrite => CounterFault::FailedIncrement,
+        cause::Cause::RepeatedWrite => CounterFault::RepeatedIncrement,
+        cause::Cause::LostWrite | cause::Cause::UndoneDelete => CounterFault::LostIncrement,
+        cause::Cause::Unexplained => CounterFault::Unknown,
+    });
+    faults.collect()
 }
 
 /// An increment's place and size.
@@ -217,16 +240,32 @@ impl<'o, 'h> Increments<'o, 'h> {
         // An indeterminate increment can be lost only if an earlier response showed it.
         let lost =
             || select(0, -sign, true).or_else(|| select(1, -sign, true).filter(|_| since > Moment::START));
-        let found = [
-            (CounterFault::FailedIncrement, select(2, sign, false)),
-            (CounterFault::LostIncrement, gap.may_be_loss.then(lost).flatten()),
-            (CounterFault::RepeatedIncrement, select(0, sign, false).or_else(|| select(1, sign, false))),
+        let failed = select(2, sign, false);
+        let lost = gap.may_be_loss.then(lost).flatten();
+        let repeated = select(0, sign, false).or_else(|| select(1, sign, false));
+        let selections = [
+            (CounterFault::FailedIncrement, failed),
+            (CounterFault::LostIncrement, lost),
+            (CounterFault::RepeatedIncrement, repeated),
         ];
-        let mut found: Vec<_> = found.into_iter().filter_map(|(fault, adds)| Some((fault, adds?))).collect();
-        let is_recent = |adds: &[usize]| adds.iter().all(|&add| end(&self.operations[add]) > since);
-        found.index_sort_by_key(|(_, adds)| (!is_recent(adds), adds.len() > 1));
-        let faults = found.iter().map(|&(fault, _)| fault).collect();
-        found.into_iter().next().map(|(_, increments)| Culprits { faults, increments })
+        let mut found: BTreeMap<CounterFault, Vec<usize>> =
+            selections.into_iter().filter_map(|(fault, adds)| Some((fault, adds?))).collect();
+
+        // Some old increments add up to almost any gap, so only the closest matches count as evidence.
+        let closest = found.values().map(|adds| self.distance(adds, since)).min()?;
+        let (close, far): (Vec<CounterFault>, Vec<_>) =
+            found.keys().partition(|fault| self.distance(&found[fault], since) == closest);
+        let mut faults = fitting_faults(&close, false, Persistence::Permanent);
+        faults.extend(far);
+
+        let increments = found.remove(&faults[0])?;
+        Some(Culprits { faults, increments })
+    }
+
+    /// Orders matches: those since the counter was last right come first, and then those of a single increment.
+    fn distance(&self, adds: &[usize], since: Moment) -> impl Ord + use<> {
+        let has_older = adds.iter().any(|&add| end(&self.operations[add]) <= since);
+        (has_older, adds.len() > 1)
     }
 }
 

@@ -1,0 +1,94 @@
+//! Divides the steps of one object's check between searches for an order and the shrinking of proofs.
+//!
+//! Searches decide the verdict and the names, so they share the object's whole budget. Shrinking only makes a proof easier
+//! to read, so its budget is proportional to the first search.
+
+use super::general::Limits;
+
+/// Shrinking one proof may take this many times the steps of the first search, and this many passes over the object.
+const SHRINKING_FACTOR: u64 = 2;
+const SHRINKING_PASSES: u64 = 200;
+/// All proofs after the first may take this many times the budget of one.
+const LATER_PROOFS: u64 = 5;
+/// A search under a weaker assumption may use the remaining budget divided by this.
+const TRIAL_SHARE: u64 = 8;
+/// The most steps of such a search, unless this multiple of the first search is more.
+const TRIAL_STEPS: u64 = 2_000_000;
+const TRIAL_FACTOR: u64 = 8;
+/// If steps are requests, the whole budget takes hours. Later searches then get this many steps for each operation, and
+/// an object counts as having at least `FEW_OPERATIONS`.
+const REQUESTS_EACH: u64 = 20;
+const FEW_OPERATIONS: usize = 500;
+
+/// What one step of a model costs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum StepCost {
+    Computation,
+    /// It may be a request to another process.
+    Request,
+}
+
+/// The steps for shrinking one proof, after a search that took `searched` steps for this many operations.
+pub(crate) fn shrinking_steps(searched: u64, operations: usize, cost: StepCost) -> u64 {
+    let floor = match cost {
+        StepCost::Computation => 1_000_000 + SHRINKING_PASSES * operations as u64,
+        StepCost::Request => 100_000,
+    };
+    floor + SHRINKING_FACTOR * searched
+}
+
+pub(crate) struct ObjectBudget {
+    limits: Limits,
+    operations: usize,
+    cost: StepCost,
+    first_search: Option<u64>,
+    /// The steps of all searches for an order.
+    pub(crate) steps: u64,
+    /// The steps of all shrinking.
+    pub(crate) certificate_steps: u64,
+}
+
+impl ObjectBudget {
+    pub(crate) fn new(limits: Limits, operations: usize, cost: StepCost) -> Self {
+        Self { limits, operations, cost, first_search: None, steps: 0, certificate_steps: 0 }
+    }
+
+    /// The limits of the next search for an order.
+    pub(crate) fn for_search(&self) -> Limits {
+        let total = match (self.cost, self.first_search) {
+            (StepCost::Request, Some(first)) => {
+                self.limits.steps.min(first + REQUESTS_EACH * self.operations.max(FEW_OPERATIONS) as u64)
+            }
+            _ => self.limits.steps,
+        };
+        Limits { steps: total.saturating_sub(self.steps), ..self.limits }
+    }
+
+    /// The limits of a search under a weaker assumption. It must leave enough to check the rest.
+    pub(crate) fn for_trial(&self) -> Limits {
+        let most = TRIAL_STEPS.max(TRIAL_FACTOR * self.first_search.unwrap_or(0));
+        Limits { steps: most.min(self.for_search().steps / TRIAL_SHARE), ..self.limits }
+    }
+
+    /// The limits for shrinking one proof, whatever the others took.
+    pub(crate) fn for_one_proof(&self) -> Limits {
+        let steps = shrinking_steps(self.first_search.unwrap_or(0), self.operations, self.cost);
+        Limits { steps: steps.min(self.limits.steps), ..self.limits }
+    }
+
+    /// The limits for shrinking the next proof of a series that may be endless.
+    pub(crate) fn for_next_proof(&self) -> Limits {
+        let one = self.for_one_proof().steps;
+        let left = (one * (1 + LATER_PROOFS)).saturating_sub(self.certificate_steps);
+        Limits { steps: one.min(left), ..self.limits }
+    }
+
+    pub(crate) fn searched(&mut self, steps: u64) {
+        self.first_search.get_or_insert(steps);
+        self.steps += steps;
+    }
+
+    pub(crate) fn shrank(&mut self, steps: u64) {
+        self.certificate_steps += steps;
+    }
+}

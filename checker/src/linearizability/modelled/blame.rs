@@ -1,0 +1,63 @@
+//! Chooses the responses of an object that a certificate or a cause blames.
+
+use super::{Object, Weak};
+use crate::finding::{Facts, Op};
+use crate::history::Moment;
+use crate::linearizability::counterexample::minimise::Core;
+use crate::provenance::causes::{Cause, Exclusion};
+use crate::verdict::Facet;
+
+impl<O: Clone + Eq> Object<'_, O> {
+    /// The member of a certificate to deny.
+    pub(super) fn denied(&self, certificate: &Core) -> usize {
+        let rank = |&at: &usize| {
+            let entry = &self.entries[at];
+            (matches!(entry.said.weak, Weak::Nothing), entry.said.facet() == Facet::Reads, entry.ret)
+        };
+        let musts = certificate.members.iter().copied().filter(|&at| self.entries[at].must);
+        musts.max_by_key(rank).expect("where nothing must have happened, nothing is refuted")
+    }
+
+    /// The entry with a response that ended nearest to a moment.
+    pub(super) fn nearest_response(&self, at: Moment) -> usize {
+        let responses = self.entries.iter().enumerate().filter(|(_, entry)| entry.must);
+        let nearest = responses.min_by_key(|(_, entry)| {
+            (entry.said.facet() != Facet::Reads, entry.ret.since(at).max(at.since(entry.ret)))
+        });
+        nearest.expect("where nothing must have happened, nothing is refuted").0
+    }
+
+    /// A cause that provenance found, if it says what to exclude, without the responses that this check ignores.
+    pub(super) fn strong_part<'h>(&self, cause: &Cause<'h>) -> Option<Cause<'h>> {
+        let mut cause = (!cause.exclusions.is_empty()).then(|| cause.clone())?;
+        cause
+            .responses
+            .retain(|&place| self.examines(place) && !matches!(self.ops[place].f(), "add" | "remove"));
+        cause.exclusions.retain(|exclusion| match *exclusion {
+            Exclusion::Whole(place) | Exclusion::Part(place, _) => self.examines(place),
+            _ => true,
+        });
+        let first = Op::from(&self.ops[*cause.responses.first()?]);
+        if let Facts::Provenance(facts) = &mut cause.facts {
+            facts.replace_read(first);
+        }
+        Some(cause)
+    }
+
+    /// The position before which excluding a cause changes nothing.
+    pub(super) fn same_until(&self, cause: &Cause<'_>) -> Option<usize> {
+        let until = |exclusion: &Exclusion<'_>| match *exclusion {
+            Exclusion::Part(place, _) | Exclusion::Repetitions(place, _) => self.ops[place].ret,
+            Exclusion::Once(place) | Exclusion::Failure(place) => {
+                self.ops[place].ret.or(Some(self.ops[place].call))
+            }
+            Exclusion::Whole(place) => {
+                let is_free = self
+                    .entry_of(place)
+                    .is_some_and(|at| matches!(self.entries[at].said.weak, Weak::Anytime(_)));
+                self.ops[place].ret.filter(|_| !is_free)
+            }
+        };
+        cause.exclusions.iter().map(until).min().flatten()
+    }
+}

@@ -1,0 +1,125 @@
+//! Checks an object again under the assumption that reads may lag: they may take effect before their invocation.
+//!
+//! A read that may begin at any time stays open for the whole search, which is slow. So the reads are moved back in
+//! growing steps. An order at any step is an explanation, and only the last step can refute it.
+
+use std::collections::BTreeSet;
+
+use rustc_hash::FxHashMap;
+
+use super::{Modelled, Object, Vocabulary, Weak};
+use crate::finding::cause::Persistence;
+use crate::history::Moment;
+use crate::linearizability::budget::ObjectBudget;
+use crate::linearizability::general::Answer;
+use crate::provenance::ObjectKind;
+use crate::specification::register::Symbol;
+
+/// Reads first lag by up to this many writes, and each further step multiplies that by it.
+const GROWTH: usize = 16;
+/// Up to this many reads can be open from the start without slowing the search.
+const FEW_READS: usize = 16;
+
+pub(super) struct LagTrial<'a, 'h, V: Vocabulary> {
+    check: &'a Modelled<V>,
+    object: &'a Object<'h, V::Op>,
+    /// The entries that only read, in order of invocation.
+    reads: Vec<usize>,
+    /// The invocations of the other entries, sorted.
+    writes: Vec<Moment>,
+}
+
+impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
+    /// None if the model has no reads that can be stale.
+    pub(super) fn new(check: &'a Modelled<V>, object: &'a Object<'h, V::Op>) -> Option<Self> {
+        match V::OBJECT_KIND? {
+            ObjectKind::Counter | ObjectKind::Elements | ObjectKind::Text | ObjectKind::Registers => {}
+            ObjectKind::Register | ObjectKind::Queue | ObjectKind::Lock | ObjectKind::Bank => return None,
+        }
+
+        let mut reads = Vec::new();
+        let mut writes = Vec::new();
+        for (at, entry) in object.entries.iter().enumerate() {
+            match entry.said.weak {
+                Weak::Nothing => reads.push(at),
+                Weak::Anytime(_) | Weak::InTime(_) => writes.push(entry.call),
+            }
+        }
+        writes.sort_unstable();
+        Some(Self { check, object, reads, writes })
+    }
+
+    /// Whether there is an order if only the reads at these places lag. False if they are many.
+    pub(super) fn is_explained_by(&self, places: &BTreeSet<usize>, budget: &mut ObjectBudget) -> bool {
+        let is_lagging = |&read: &usize| places.contains(&self.object.entries[read].op);
+        let lagging: Vec<usize> = self.reads.iter().copied().filter(is_lagging).collect();
+        (1..=FEW_READS).contains(&lagging.len())
+            && self.solve(&lagging, usize::MAX, budget) == Answer::Linearizable
+    }
+
+    /// Whether there is an order if every read may lag. A write that is lost at the end passes this too.
+    pub(super) fn with_any_lag(&self, budget: &mut ObjectBudget) -> Answer {
+        self.solve_in_steps(&self.reads, budget)
+    }
+
+    /// Whether there is an order in which the lag is not permanent: one of the last reads must be current.
+    pub(super) fn with_passing_lag(&self, budget: &mut ObjectBudget) -> Answer {
+        let mut result = Answer::Not { at: Moment::END };
+        for from_end in 0..Persistence::RESPONSES {
+            let current = self.last_reads(from_end);
+            let lagging: Vec<usize> =
+                self.reads.iter().copied().filter(|read| !current.contains(read)).collect();
+            match self.solve_in_steps(&lagging, budget) {
+                Answer::Linearizable => return Answer::Linearizable,
+                Answer::Not { .. } => {}
+                unknown @ Answer::Unknown { .. } => result = unknown,
+            }
+        }
+        result
+    }
+
+    /// The read that this many others follow. If reads cover different registers, that of each register.
+    fn last_reads(&self, from_end: usize) -> BTreeSet<usize> {
+        if V::OBJECT_KIND != Some(ObjectKind::Registers) {
+            return self.reads.iter().copied().nth_back(from_end).into_iter().collect();
+        }
+
+        let mut later_reads: FxHashMap<Symbol, usize> = FxHashMap::default();
+        let mut last = BTreeSet::new();
+        for &read in self.reads.iter().rev() {
+            for register in self.check.vocabulary.parts(&self.object.entries[read].said.op, &[]) {
+                let later = later_reads.entry(register).or_default();
+                if *later == from_end {
+                    last.insert(read);
+                }
+                *later += 1;
+            }
+        }
+        last
+    }
+
+    fn solve_in_steps(&self, lagging: &[usize], budget: &mut ObjectBudget) -> Answer {
+        let mut lag = GROWTH;
+        loop {
+            let answer = self.solve(lagging, lag, budget);
+            if !matches!(answer, Answer::Not { .. }) || lag > self.writes.len() {
+                return answer;
+            }
+            lag *= GROWTH;
+        }
+    }
+
+    /// Searches for an order in which these reads may precede the last `lag` writes that were invoked before them.
+    fn solve(&self, lagging: &[usize], lag: usize, budget: &mut ObjectBudget) -> Answer {
+        let mut jobs = self.object.jobs();
+        for &read in lagging {
+            let earlier_writes = self.writes.partition_point(|&call| call < jobs[read].call);
+            let first_missed = earlier_writes.checked_sub(lag);
+            jobs[read].call = first_missed.map_or(Moment::START, |write| self.writes[write]);
+        }
+
+        let (answer, steps) = self.check.solve_jobs(jobs, budget.for_trial());
+        budget.searched(steps);
+        answer
+    }
+}

@@ -1,0 +1,48 @@
+//! What a check has found while it is still running, so that no time limit can take a violation away.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use crate::finding::Finding;
+
+/// Receives the findings of a running check, from any thread. The check's own result does not depend on it.
+///
+/// It keeps one finding of each name, which is all that a verdict needs. The default keeps nothing.
+#[derive(Default)]
+pub struct Interim<'a> {
+    findings: Mutex<Vec<Finding>>,
+    publish: Option<Publish<'a>>,
+}
+
+type Publish<'a> = &'a (dyn Fn(&[Finding]) + Sync);
+
+impl<'a> Interim<'a> {
+    /// `publish` gets the findings whenever they change.
+    pub(crate) fn new(publish: Publish<'a>) -> Self {
+        Self { findings: Mutex::default(), publish: Some(publish) }
+    }
+
+    /// Records a refutation before its proof is shrunk and its cause named.
+    pub(crate) fn refuted(&self, plain: impl FnOnce() -> Finding) {
+        let Some(publish) = self.publish else { return };
+        let mut findings = self.lock();
+        if findings.is_empty() {
+            findings.push(Finding { undiagnosed: true, ..plain() });
+            publish(&findings);
+        }
+    }
+
+    /// Records a finished finding, which replaces the plain one.
+    pub(crate) fn found(&self, finding: &Finding) {
+        let Some(publish) = self.publish else { return };
+        let mut findings = self.lock();
+        findings.retain(|earlier| !earlier.undiagnosed);
+        if findings.iter().all(|earlier| earlier.name() != finding.name()) {
+            findings.push(finding.clone());
+            publish(&findings);
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<Finding>> {
+        self.findings.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
