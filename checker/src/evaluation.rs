@@ -3,6 +3,7 @@
 //! Each check goes through the same steps: it examines the history, accounts for every operation, has its findings verified
 //! and diagnosed, and only then has them put into words. A panic in any step is a bug in growler; the other checks still run.
 
+pub(crate) mod details;
 mod naming;
 mod obstacles;
 mod plan;
@@ -220,6 +221,16 @@ impl Plan {
         }
     }
 
+    fn setting<'a, 'h>(&'a self, history: &'a History<'h>) -> details::Setting<'a, 'h> {
+        let initial = self.initial.as_ref().map(|(value, _)| value);
+        details::Setting {
+            operations: history.operations(),
+            model: &self.model,
+            promise: &self.promise,
+            initial,
+        }
+    }
+
     fn run_check(
         &self,
         check: &dyn Check,
@@ -255,6 +266,7 @@ impl Plan {
         }
         guarded(&mut defects, &format!("naming the findings of the check {name}"), || {
             histories.conclude(&mut report);
+            details::complete_all(&mut report.findings, self.setting(histories.given));
         });
         Finished { report, remarks, defects }
     }

@@ -5,6 +5,7 @@
 //! that sentence. [`Anomaly`] is the view of a finding that earlier releases had.
 
 pub(crate) mod cause;
+pub(crate) mod details;
 #[doc(hidden)]
 pub mod facts;
 mod narrator;
@@ -24,6 +25,7 @@ use crate::anomaly::Anomaly;
 #[doc(inline)]
 pub use crate::anomaly::descriptor::Severity;
 use crate::history::Key;
+use details::Details;
 use op::Cites;
 
 /// One cause of a violation.
@@ -42,6 +44,10 @@ pub struct Finding {
     /// What the API calls show about its cause: the reason for its name, or for one in `also_fits`.
     #[serde(default, deserialize_with = "facts::or_unstated", skip_serializing_if = "Facts::is_unstated")]
     pub diagnosis: Facts,
+    /// What reports draw: the wrong response, the writes that could explain it, and what was expected instead.
+    #[serde(default, deserialize_with = "Details::or_empty", skip_serializing_if = "Details::is_empty")]
+    #[cfg_attr(feature = "schema", schemars(with = "serde_json::Map<String, serde_json::Value>"))]
+    pub(crate) details: Box<Details>,
     /// The number of wrong responses that this cause explains.
     pub count: u64,
     /// Other causes that would explain the same responses. `--allow` and `--expect` do not match them.
@@ -99,6 +105,7 @@ impl Finding {
             anomaly,
             facts: facts.into(),
             diagnosis: Facts::Unstated,
+            details: Box::default(),
             count: 1,
             also_fits: Vec::new(),
             general_names: Vec::new(),
@@ -169,6 +176,7 @@ impl Finding {
     pub(crate) fn each_cited(&mut self, visit: &mut dyn FnMut(&mut Op)) {
         self.facts.each::<Op>(&mut *visit);
         self.diagnosis.each::<Op>(&mut *visit);
+        self.details.suspects.iter_mut().for_each(|suspect| visit(&mut suspect.op));
         self.cause.each::<Op>(visit);
     }
 

@@ -61,6 +61,11 @@ pub mod internal {
     }
     pub use crate::accounting::final_coverage::FinalCoverage;
     pub use crate::accounting::impossible_values::without_impossible_values;
+    /// What reports draw of a finding.
+    pub mod details {
+        pub use crate::evaluation::details::*;
+        pub use crate::finding::details::*;
+    }
     pub use crate::collections::index_sort::IndexSort;
     pub use crate::convergence::faults::{Fault, faults};
     pub use crate::dynamodb::diagnosis::diagnose_findings;

@@ -85,10 +85,11 @@ fn a_total_that_is_wrong_for_good_is_money_made_or_lost() {
     let lost = end(json!({"a": 7, "b": 10}));
     let result = check(&lost);
     assert_eq!(kinds(&result), ["money-lost"]);
-    assert_eq!(result.anomalies[0].ops, [4, 6]);
+    assert_eq!(result.anomalies[0].ops, [1, 4, 6]);
     assert_eq!(
         result.anomalies[0].explanation,
-        "After the last transfer, process 1 read a total of 17 (0.004 s to 0.005 s) instead of 20, and every snapshot \
+        "The total was wrong from process 1's read (0.001 s to 0.002 s) on. \
+         After the last transfer, process 1 read a total of 17 (0.004 s to 0.005 s) instead of 20, and every snapshot \
          agreed until process 1 read a total of 17 (0.006 s to 2.007 s). Transfers never change the total, so 3 was lost."
     );
     assert_eq!(kinds(&check(&end(json!({"a": 10, "b": 15})))), ["money-created"]);

@@ -1,6 +1,7 @@
 //! The run directory: where each file is, and how it is written and read back.
 
 pub(crate) mod contents;
+mod details;
 pub mod exchanges;
 pub(crate) mod leaders;
 pub(crate) mod node_log;

@@ -369,3 +369,31 @@ fn a_queue_names_the_element() {
     assert_eq!(marked(&picture), ["#op-4"]);
     assert_says(&picture, &["returned 4, which client 1 also dequeued"]);
 }
+
+#[test]
+fn the_wrong_response_is_marked_in_other_models_too() {
+    let transfer = json!({"from": "a", "to": "b", "amount": 1});
+    let bank = HistoryBuilder::new()
+        .read(1, json!({"a": 5, "b": 5}))
+        .invoke(0, "transfer", transfer.clone())
+        .ok(0, transfer);
+    let ids = HistoryBuilder::new().invoke(0, "generate", ()).ok(0, 7).invoke(1, "generate", ()).ok(1, 7);
+    let stale = serial(&json!([[["append", "a", 1]], [["r", "a", []]]]));
+    let cases = [
+        (bank.read(0, json!({"a": 2, "b": 8})), ["bank", "serializable"], "nonserializable", "#op-4"),
+        (ids, ["unique-ids", "linearizable"], "duplicate-id", "#op-2"),
+        (stale, ["list-append", "strict-serializable"], "G-single-key-realtime", "#op-2"),
+    ];
+
+    for (history, terms, kind, wrong) in cases {
+        let picture = figure(&page(history.events(), terms, kind, |_| ()), "picture").unwrap();
+        assert_eq!(marked(&picture), [wrong], "{kind}");
+    }
+}
+
+#[test]
+fn a_lost_enqueue_marks_the_dequeue_that_missed_it() {
+    let history = HistoryBuilder::new().invoke(0, "enqueue", 4).ok(0, 4).invoke(1, "dequeue", ()).ok(1, ());
+    let picture = picture(history.invoke(1, "dequeue", ()).ok(1, ()), "queue", "lost-enqueue");
+    assert_says(&picture, &["found nothing, but 4 had been enqueued"]);
+}

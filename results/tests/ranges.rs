@@ -7,6 +7,7 @@ use growler_checker::history::{Event, History, HistoryBuilder, Outcome};
 use growler_checker::invariants::{bank::Bank, transfers::Transfers};
 use growler_checker::promise::checks_for;
 use growler_checker::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
+use growler_checker::{Options, evaluate};
 use growler_results::report;
 use growler_results::verdict::{Judgement, Results};
 use rand::rngs::StdRng;
@@ -84,12 +85,13 @@ fn two_responses_of_a_counter_contradict_each_other() {
 }
 
 #[test]
-fn an_unrecorded_initial_value_is_not_taken_for_zero() {
+fn a_given_initial_value_is_not_taken_for_zero() {
     let events = added([2]).read(1, 8).events();
     let mut results = Results::new(&judged(&events, &checks("counter", "bounded")), &|_, _| false);
     assert!(!diagrams_of(&events, &results).is_empty());
     results.initial = Some(json!(4));
-    assert_eq!(diagrams_of(&events, &results), [""; 0]);
+    let shown = diagrams_of(&events, &results).concat();
+    assert!(shown.contains("Initial value 4") && shown.contains("Possible 6"), "{shown}");
 }
 
 fn bank() -> (HistoryBuilder, Vec<Box<dyn Check>>) {
@@ -310,4 +312,33 @@ fn a_correct_response_is_never_drawn_as_wrong_and_a_corrupted_one_is() {
         }
         assert!(drawn >= 8, "{model}: {drawn}");
     }
+}
+
+#[test]
+fn a_bank_shows_the_transfers_that_could_explain_its_first_wrong_read() {
+    let history = write(bank().0, "transfer", transfer(4)).invoke(0, "transfer", transfer(4)).fail(0);
+    let words = [
+        "Returned read by process 1",
+        "4 from a to b if it was applied, although it failed",
+        "4 from a to b if it was applied twice",
+    ];
+    assert_shows(history.read(1, balances(2, 18)).read(2, balances(2, 18)), &bank().1, &words);
+}
+
+#[test]
+fn a_diagram_draws_the_stored_bounds() {
+    let events = added([2, 3]).read(1, 8).events();
+    let mut options = Options::default();
+    options.promise = Some("bounded".to_owned());
+    let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
+
+    let mut stored = serde_json::to_value(evaluation.findings().next().unwrap()).unwrap();
+    let range = &mut stored["details"]["expected"]["bounds"]["range"];
+    assert_eq!(*range, json!({"least": 5, "most": 5}));
+    range["most"] = 6.into();
+
+    let mut results =
+        Results::new(&Judgement { checks: evaluation.checks(), ..Judgement::default() }, &|_, _| false);
+    results.findings = vec![serde_json::from_value(stored).unwrap()];
+    assert!(diagrams_of(&events, &results).concat().contains("Possible 5 to 6"));
 }

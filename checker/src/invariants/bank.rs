@@ -119,7 +119,7 @@ pub(crate) struct Transfer<'h> {
 }
 
 impl<'h> Transfer<'h> {
-    pub(super) fn of(operation: &Operation<'h>) -> Option<Self> {
+    pub(crate) fn of(operation: &Operation<'h>) -> Option<Self> {
         Self::attempted(operation).filter(|_| operation.outcome() != Outcome::Fail)
     }
 
@@ -214,6 +214,9 @@ impl Check for Bank {
         }
         findings.stat("transfers", ledger.transfers.len());
         let mut report = findings.report();
+        for finding in &mut report.findings {
+            finding.details.initial_balances.clone_from(&self.initial);
+        }
         report.findings.index_sort_by_key(|found| {
             ![anomaly::MONEY_CREATED, anomaly::MONEY_LOST].contains(&found.name())
         });
@@ -300,6 +303,7 @@ impl<'h> Ledger<'h> {
         let (ending, last_right, same_total, first_wrong, wrong_totals) = Default::default();
         Audit {
             ledger: self,
+            wrong_since: None,
             ending,
             last_right,
             same_total,
@@ -328,6 +332,8 @@ struct Audit<'l, 'h> {
     ending: Ending,
     /// The index and invocation of the last snapshot that added up.
     last_right: Option<(u64, usize)>,
+    /// The first snapshot after that one.
+    wrong_since: Option<u64>,
     /// The latest wrong total, and the first snapshot since the last right one that had it.
     same_total: Option<(i128, u64)>,
     /// For each account that is currently wrong, the first read that showed it.
@@ -386,8 +392,11 @@ impl Audit<'_, '_> {
         let Operation { index, call, ret, .. } = *operation;
         if total == expected {
             (self.last_right, self.same_total) = (Some((index, call)), None);
+            self.wrong_since = None;
             return self.wrong_totals.add_right();
         }
+        let wrong_since = *self.wrong_since.get_or_insert(index);
+
         let Ledger { open, transfers, source, .. } = self.ledger;
         let is_right_later = self.ending.right_until > ret;
         let left = self
@@ -399,7 +408,8 @@ impl Audit<'_, '_> {
         let (blame, ops, facts) = if let Some((_, ends)) = left {
             let name = if observed > expected { anomaly::MONEY_CREATED } else { anomaly::MONEY_LOST };
             let [first, last] = ends.map(Op::Index);
-            ((name, ends[0]), ends.to_vec(), BankFacts::FinalTotal { first, last, observed, expected })
+            let ops = vec![wrong_since.min(ends[0]), ends[0], ends[1]];
+            ((name, ends[0]), ops, BankFacts::FinalTotal { first, last, observed, expected })
         } else if let Some(torn) = torn.map(|place| transfers[place].operation.index) {
             let facts = BankFacts::TornTransfer { read, transfer: Op::Index(torn), observed, expected };
             ((anomaly::TORN_READ, torn), vec![index, torn], facts)

@@ -5,21 +5,16 @@
 //!
 //! `bounds` checks each balance by itself. `search` decides exactly: the snapshots and the transfers need one order that
 //! follows real time wherever two of them share an account, and each account by itself must be linearizable. If there is no
-//! order, `sweep` finds the cause and checks the rest given that cause:
-//!
-//! | name | cause |
-//! |---|---|
-//! | `stale-read` | the balances once existed, and a later read is correct or only this one missed the transfer |
-//! | `lost-write` | a transfer is permanently missing |
-//! | `double-apply` | a transfer was applied twice |
-//! | `aborted-read` | a failed transfer was applied |
-//! | `nonlinearizable` | none of these |
+//! order, `sweep` finds an assumption that explains each wrong read, and checks the rest under it. `recheck` looks for a
+//! simpler explanation. Both only collect evidence, from which `finding::cause` names the findings.
 //!
 //! Eventual reads and reads of a global index guarantee none of this.
 
 mod bounds;
 mod causes;
+mod lag;
 mod problem;
+mod recheck;
 mod search;
 pub(crate) mod serial;
 mod serial_search;
@@ -27,26 +22,33 @@ mod state;
 mod subsets;
 mod suspects;
 mod sweep;
+mod symptom;
 mod totals;
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use bounds::Bounds;
-use causes::Causes;
+use causes::{Causes, is_same_read, plain, quoted, reading};
 use problem::Problem;
-use sweep::{Cause, End, sweep};
+use recheck::recheck;
+use sweep::{End, Swept, sweep};
+use symptom::Symptom;
 
 use super::bank::{Balances, Bank, Blame, Transfer, WrongTotals, is_snapshot, reads};
 use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY};
 use crate::finding::Finding;
 use crate::history::{History, Operation};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// Search steps for a history of any size, and for each of its operations.
 const STEPS: (u64, u64) = (20_000_000, 1_000);
 
+/// Checking again under weaker assumptions gets these steps, and this many times those of the sweep.
+const RECHECK_STEPS: (u64, u64) = (10_000_000, 8);
 /// The per-account searches share the step budget divided by this.
 const ACCOUNTS_PART: u64 = 4;
 
@@ -61,10 +63,14 @@ impl Check for Transfers {
         "transfers"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
-        self.examine_operations(history.operations(), budget)
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+        let mut report = self.examine_operations(history.operations(), budget, interim).0.report();
+        for finding in &mut report.findings {
+            finding.details.initial_balances = self.given().cloned();
+        }
+        report
     }
 }
 
@@ -75,7 +81,17 @@ impl Transfers {
         Self { initial }
     }
 
-    fn examine_operations(&self, operations: &[Operation<'_>], budget: &Budget) -> Report {
+    fn given(&self) -> Option<&Balances> {
+        Some(&self.initial).filter(|initial| !initial.is_empty())
+    }
+
+    /// Also returns the transfers and snapshots given the causes, if there are findings and they explain every snapshot.
+    fn examine_operations<'h>(
+        &self,
+        operations: &[Operation<'h>],
+        budget: &Budget,
+        interim: &Interim<'_>,
+    ) -> (Findings, Option<Problem<'h>>) {
         let possible: Vec<_> = operations.iter().filter_map(Transfer::of).collect();
         let mut transfers = Cow::Borrowed(&possible[..]);
         let mut strong: Vec<_> = reads(operations).filter(|read| is_strong(read)).collect();
@@ -91,7 +107,7 @@ impl Transfers {
         let totals = if wrong.is_empty() && whole.conserves_money() {
             WrongTotals::default()
         } else {
-            Bank::wrong_totals(Some(&self.initial).filter(|initial| !initial.is_empty()), operations)
+            Bank::wrong_totals(self.given(), operations)
         };
         let has_torn = !totals.is_empty();
         if has_torn {
@@ -107,26 +123,38 @@ impl Transfers {
             wrong = Bounds::check(&self.initial, &transfers, &strong, |_, _| true).wrong;
             whole = self.whole(&accounts, &transfers, &strong);
         }
+        if let Some(first) = wrong.chunk_by(is_same_read).next() {
+            interim.refuted(|| plain(reading(first)));
+        }
+
         let steps = budget.steps.min(STEPS.0 + STEPS.1 * (transfers.len() + strong.len()) as u64);
         let mut causes = Causes::new(&self.initial, &transfers, &strong);
         let mut left = Budget { steps, ..*budget };
-        let (mut faults, end) = sweep(&whole, &attempts, !wrong.is_empty(), &mut left);
         // Where snapshots are torn, some have the right total by chance. Their accounts are checked one by one.
-        faults.retain(|fault| !has_torn || !matches!(fault.cause, Cause::Unknown | Cause::Passing(_)));
+        let searches = Searches {
+            attempts: &attempts,
+            is_invalid: !wrong.is_empty(),
+            recheck_steps: Cell::new(steps),
+            interim: Some(interim).filter(|_| !has_torn),
+        };
+        let mut swept = searches.explain(&whole, &mut left);
+        let torn = if has_torn { take_torn(&whole, &mut swept) } else { BTreeSet::new() };
         findings.stat("steps", steps - left.steps);
+
+        let end = swept.end;
         match end {
-            End::Stopped(read) if wrong.is_empty() && faults.is_empty() => findings.undecided(format!(
+            End::Stopped(read) if wrong.is_empty() && swept.faults.is_empty() && swept.refuted.is_none() => findings.undecided(format!(
                 "every balance is within its bounds, but the search found no order of the transfers that explains the read \
                  at event {} within its budget; `growler check --promise conservation` checks only the totals",
                 whole.reads[read].operation.index
             )),
-            _ => causes.add(&whole, None, faults, end),
+            _ => causes.add(&whole, None, swept),
         }
         if let End::Explained { late, unseen } = end {
             note_indeterminate(late, unseen, &mut findings);
             if has_torn || whole.reads.len() < strong.len() {
                 let budget = Budget { steps: steps / ACCOUNTS_PART, ..*budget };
-                sweep_each(&accounts, &attempts, !wrong.is_empty(), budget, &mut causes, &mut findings);
+                sweep_each(&accounts, &searches, budget, &mut causes, &mut findings);
             }
         }
         if !wrong.is_empty() || !causes.is_empty() {
@@ -138,7 +166,13 @@ impl Transfers {
             findings
                 .blind_spot(&format!("acknowledged transfers that no read follows could be lost: {unread}"));
         }
-        findings.report()
+
+        let remainder = (findings.count() > 0 && matches!(end, End::Explained { .. })).then(|| {
+            let (transfers, mut reads) = causes.remainder();
+            reads.retain(|read| !torn.contains(&read.index));
+            self.whole(&accounts, &transfers, &reads)
+        });
+        (findings, remainder)
     }
 
     /// The accounts that are searched together, sorted: those that transfers name, and those that all snapshots show.
@@ -190,7 +224,9 @@ impl<'h> KnownCauses<'h> {
             Some((name, Transfer::attempted(&operations[at])?))
         };
         let transfers = check
-            .examine_operations(operations, &Budget::default())
+            .examine_operations(operations, &Budget::default(), &Interim::default())
+            .0
+            .report()
             .findings
             .iter()
             .filter_map(transfer)
@@ -210,7 +246,7 @@ impl<'h> KnownCauses<'h> {
 }
 
 /// Whether a read shows every write of an item that was acknowledged before.
-fn is_strong(read: &Operation<'_>) -> bool {
+pub(crate) fn is_strong(read: &Operation<'_>) -> bool {
     !read.is_eventual() && read.via() != Some("gsi")
 }
 
@@ -225,19 +261,60 @@ fn note_indeterminate(late: usize, unseen: usize, findings: &mut Findings) {
     }
 }
 
+/// What the searches of one history share.
+struct Searches<'a, 'h> {
+    /// All transfers, failed ones too.
+    attempts: &'a [Transfer<'h>],
+    /// Whether the bounds have refuted the history.
+    is_invalid: bool,
+    /// What is left for all rechecks. They must not take the steps that check the rest.
+    recheck_steps: Cell<u64>,
+    interim: Option<&'a Interim<'a>>,
+}
+
+impl<'h> Searches<'_, 'h> {
+    /// Searches for an order, and for the simplest explanation if there is none.
+    fn explain(&self, problem: &Problem<'h>, budget: &mut Budget) -> Swept<'h> {
+        let on_refuted = |read: usize| {
+            if let Some(interim) = self.interim {
+                interim.refuted(|| plain(quoted(&problem.reads[read].operation, &[])));
+            }
+        };
+        let before = budget.steps;
+        let swept = sweep(problem, self.attempts, self.is_invalid, &on_refuted, budget);
+        if !self.is_invalid && swept.refuted.is_none() {
+            return swept;
+        }
+
+        let steps = self.recheck_steps.get().min(RECHECK_STEPS.0 + RECHECK_STEPS.1 * (before - budget.steps));
+        let mut left = Budget { steps, ..*budget };
+        let simpler = recheck(problem, self.attempts, &swept, &mut left);
+        self.recheck_steps.set(self.recheck_steps.get() - (steps - left.steps));
+        simpler.unwrap_or(swept)
+    }
+}
+
+/// Removes the faults that a torn snapshot may have caused, and returns the indexes of their reads.
+fn take_torn(problem: &Problem<'_>, swept: &mut Swept<'_>) -> BTreeSet<u64> {
+    swept.refuted = None;
+    let torn =
+        swept.faults.extract_if(.., |fault| matches!(fault.symptom, Symptom::Unknown | Symptom::Passing(_)));
+    torn.map(|fault| problem.reads[fault.read].operation.index).collect()
+}
+
 /// Searches each account separately, because a read that is not a snapshot may observe each at a different time.
 fn sweep_each<'a, 'h>(
     accounts: &[&'a str],
-    attempts: &[Transfer<'h>],
-    is_invalid: bool,
+    searches: &Searches<'_, 'h>,
     mut budget: Budget,
     causes: &mut Causes<'a, 'h>,
     findings: &mut Findings,
 ) {
     for (done, &account) in accounts.iter().enumerate() {
         let problem = causes.problem_of(account);
-        let (faults, end) = sweep(&problem, attempts, is_invalid, &mut budget);
-        if faults.is_empty() && matches!(end, End::Stopped(_)) {
+        let swept = searches.explain(&problem, &mut budget);
+        let end = swept.end;
+        if swept.faults.is_empty() && swept.refuted.is_none() && matches!(end, End::Stopped(_)) {
             return findings.blind_spot(&format!(
                 "in {} of {} accounts, reads that are not snapshots were checked only against bounds, because the search \
                  ran out of its budget",
@@ -245,7 +322,7 @@ fn sweep_each<'a, 'h>(
                 accounts.len()
             ));
         }
-        causes.add(&problem, Some(account), faults, end);
+        causes.add(&problem, Some(account), swept);
         if !matches!(end, End::Explained { .. }) {
             return;
         }

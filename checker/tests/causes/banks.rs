@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use growler_checker::finding::Finding;
-use growler_checker::history::{Event, History, HistoryBuilder};
+use growler_checker::history::{Event, History, HistoryBuilder, Process};
 use growler_checker::invariants::bank::{Balances, Bank};
 use growler_checker::invariants::transfers::Transfers;
 use growler_checker::provenance::Provenance;
@@ -226,7 +226,7 @@ fn the_mildest_cause_that_explains_the_later_reads_is_the_name() {
         ("50,50 a3b! 47,53 47,53", "aborted-read 2 [] true"),
         ("50,50 a3b! 47,53 50,50 50,50", "aborted-read 1 [] true"),
         ("50,50 a3b! 47,53 47,53 a1b 49,51 49,51", "aborted-read 2 [] true"),
-        ("50,50,50 a3b b3a! 50,50,50 b1c 50,49,51", r#"lost-write 2 ["aborted-read"] true"#),
+        ("50,50,50 a3b b3a! 50,50,50 b1c 50,49,51", r#"aborted-read 2 ["lost-write"] true"#),
         ("50,50 a3b a4b 50,50 50,50", "lost-write 2 [] true"),
         ("50,50,50 a3b a5c b1c 50,49,51 50,49,51", "lost-write 2 [] false"),
         ("50,50 a3b 41,59 47,53", "nonlinearizable 1 [] true"),
@@ -328,4 +328,84 @@ fn a_snapshot_and_a_query_together_show_a_loss() {
     let mut events = written("50,50 a3b 50,50 50,50");
     events[6..].iter_mut().for_each(|event| event.via = Some("query".into()));
     assert_eq!(causes(&run(&events)), ["lost-write"]);
+}
+
+fn under(level: &str, events: &[Event]) -> Evaluation {
+    let mut options = Options::default();
+    options.initial = Some(json!(10));
+    options.promise = Some(level.to_owned());
+    evaluated_with(&options, events)
+}
+
+#[test]
+fn a_session_s_stale_snapshot_hides_no_failed_transfer_that_was_applied() {
+    for (rest, passes) in [("9,11,5,15", true), ("9,11,7,13", false)] {
+        let mut events = written(&format!("a1b 10,10,10,10 c5d d2c! {rest}"));
+        events[..4].iter_mut().for_each(|event| event.process = Process::Client(0));
+
+        let evaluation = under("strong-session-serializable", &events);
+        assert_eq!(evaluation.passes(&["nonsequential"]), passes, "{evaluation:#?}");
+        assert!(evaluation.passes(&["nonsequential", "nonserializable"]), "{evaluation:#?}");
+    }
+}
+
+#[test]
+fn a_stale_read_hides_no_snapshot_that_only_the_strict_level_forbids() {
+    let mut events = written("a1b 10,10,10,10 9,11,10,10 a2b c3d 9,11,7,13 7,13,7,13");
+    // The third snapshot overlaps both transfers before it, and shows only the later one.
+    events[6..11].rotate_right(1);
+    for (event, index) in events.iter_mut().zip(0..) {
+        event.index = index;
+        event.time = index;
+    }
+
+    assert!(under("dynamodb-region", &events).passes(&["stale-read"]));
+    assert_eq!(causes(&under("strict-serializable", &events)), ["nonlinearizable", "stale-read"]);
+}
+
+#[test]
+fn a_wrong_total_hides_no_later_snapshot_without_an_order() {
+    for (last, passes) in [("9,10,5,15", true), ("9,10,7,13", false)] {
+        let events = written(&format!("10,10,10,10 a1b 9,10,10,10 c5d d2c! {last} {last}"));
+        for level in ["serializable", "strong-session-serializable", "strict-serializable"] {
+            assert_eq!(under(level, &events).passes(&["wrong-total"]), passes, "{level}, {last}");
+        }
+    }
+}
+
+#[test]
+fn more_steps_never_lose_a_refutation() {
+    for text in
+        ["50,50 a3b? 49,51 49,51", "b9a? a3b 50,50 50,50 47,53 47,53", "50,50 b9a? a3b 50,50 50,50 50,50"]
+    {
+        let events = written(text);
+        let is_refuted = |steps| {
+            !Transfers::default().check(&events, &Budget { steps, ..Budget::default() }).anomalies.is_empty()
+        };
+        let answers: Vec<bool> = (0..1_000).map(is_refuted).collect();
+        assert!(answers.is_sorted() && answers[999], "{text}: {answers:?}");
+    }
+}
+
+#[test]
+fn a_finding_starts_at_the_first_wrong_read_and_lists_its_suspects() {
+    // Only the search shows that the second read is wrong. The third is outside its bounds.
+    let evaluation = run(&written("50,50 b5a? a3b a3b 47,53 52,48 52,48"));
+    let finding = serde_json::to_value(evaluation.findings().next().unwrap()).unwrap();
+
+    assert_eq!(finding["ops"], json!([8, 10]), "{finding:#}");
+    assert_eq!(finding["details"]["wrong"], 8);
+    assert_eq!(
+        finding["details"]["suspects"],
+        json!([{"op": 6, "anomaly": "lost-write"}, {"op": 4, "anomaly": "lost-write"}])
+    );
+}
+
+#[test]
+fn a_repeated_transfer_is_not_taken_for_lag_of_all_earlier_reads() {
+    let rounds = |moved: std::ops::Range<i64>| {
+        moved.map(|n| format!("a1b {},{}", 100 - n, 100 + n)).collect::<Vec<_>>().join(" ")
+    };
+    let text = format!("{} 99,101 {} {}", rounds(1..5), rounds(5..40), rounds(41..60));
+    assert_eq!(causes(&run(&written(&text))), ["double-apply", "stale-read"]);
 }

@@ -5,6 +5,7 @@ use growler_checker::anomaly::Anomaly;
 use growler_checker::dynamodb::unmerged_findings;
 use growler_checker::finding::{Facts, Finding, Note, NoteKind};
 use growler_checker::history::{Event, History};
+use growler_checker::internal::details::forget_expectation;
 use growler_checker::internal::facts::isolation::IsolationFacts;
 use growler_checker::internal::{Plan, diagnose_findings};
 use growler_checker::verdict::{NOT_TESTED, Validity};
@@ -28,6 +29,8 @@ pub(crate) fn recheck(events: &[Event], test: Option<&TestFile>, results: &Resul
     let mut evaluation = plan.begin();
     plan.run(&history, &mut evaluation);
     let mut found: Vec<_> = evaluation.findings().cloned().chain(unmerged_findings(&history)).collect();
+    // This check knew less than the run did, such as its initial state.
+    found.iter_mut().for_each(forget_expectation);
     let stored = results.checks.keys().flat_map(|check| results.findings_of(check));
     let mut merged: Vec<_> =
         stored.filter(|one| matching(&found, &one.check, &one.anomaly).is_none()).collect();

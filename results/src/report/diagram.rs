@@ -12,6 +12,7 @@ mod stream;
 mod table;
 
 use growler_checker::finding::Facts;
+use growler_checker::internal::details::{Details, Expected, Shape};
 use growler_checker::verdict::Anomaly;
 use minijinja::Value;
 use minijinja::value::Serde;
@@ -45,6 +46,7 @@ pub(super) struct Subject<'a> {
     pub(super) check: &'a str,
     pub(super) anomaly: &'a Anomaly,
     pub(super) facts: &'a Facts,
+    pub(super) details: &'a Details,
     pub(super) contents: &'a Contents<'a>,
 }
 
@@ -61,9 +63,29 @@ impl Diagram {
     }
 }
 
-/// The first diagram that can show the finding.
+/// The diagram of a finding. None if the picture of its operations says it all, or if the history does not bear it out.
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let kinds =
-        [api::draw, stream::draw, index::draw, pagination::draw, cycle::draw, range::draw, elements::draw];
-    kinds.into_iter().find_map(|draw| draw(subject))
+    // In any data model, the pages of a read show best how it skipped or repeated an item.
+    if let Some(pages) = pagination::of_diagnosis(subject) {
+        return Some(pages);
+    }
+
+    match Shape::of(subject.facts, subject.anomaly, subject.details) {
+        Shape::Requests => api::draw(subject),
+        Shape::Call(facts) => pagination::of_call(subject, facts),
+        Shape::Index(facts) => index::draw(subject, facts),
+        Shape::Stream(facts) => stream::draw(subject, facts),
+        Shape::Transactions(facts) => cycle::draw(subject, facts),
+        Shape::Value(Expected::Counter { bounds, collision }) => {
+            range::counter::draw(subject, bounds.as_deref(), *collision)
+        }
+        Shape::Value(Expected::Balances { bounds, accounts }) => {
+            range::bank::draw_balances(subject, bounds.as_ref(), accounts.as_ref())
+        }
+        Shape::Value(Expected::Total { totals, accounts }) => {
+            range::bank::draw_totals(subject, totals, accounts.as_ref())
+        }
+        Shape::Value(Expected::Elements(compared)) => elements::draw(subject, compared),
+        Shape::Operations => None,
+    }
 }

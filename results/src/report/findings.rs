@@ -162,11 +162,15 @@ pub(super) fn findings(
     let all = listed.iter().zip(1..).map(|(&(check, anomaly), number)| {
         let mut finding = brief(contents, check, anomaly, number, axis);
         finding.command = exchanges::command(contents, folder, number);
-        let subject = || Subject { check, anomaly, facts: contents.facts(check, anomaly), contents };
-        if number <= DETAILED_MAX {
-            finding = detailed(finding, subject(), axis, &mut seen);
-        } else if number <= PICTURED_MAX {
-            finding.picture = picture(subject(), axis);
+        if number <= PICTURED_MAX {
+            let details = &contents.details(check, anomaly, number <= DETAILED_MAX);
+            let subject =
+                Subject { check, anomaly, facts: contents.facts(check, anomaly), details, contents };
+            if number <= DETAILED_MAX {
+                finding = detailed(finding, subject, axis, &mut seen);
+            } else {
+                finding.picture = picture(subject, axis);
+            }
         }
         (anomaly.kind.as_str(), finding)
     });
@@ -216,7 +220,7 @@ fn brief(contents: &Contents<'_>, check: &str, anomaly: &Anomaly, number: usize,
 
 /// Adds the diagrams, operations, logs and exchanges. `seen` holds the operations that already have a row on the page.
 fn detailed(brief: Finding, subject: Subject<'_>, axis: Axis, seen: &mut BTreeSet<u64>) -> Finding {
-    let Subject { check, anomaly, facts, contents } = subject;
+    let Subject { check, anomaly, facts, contents, .. } = subject;
     let stored = contents.finding(check, anomaly);
     let story = tell(anomaly, contents.operations, contents.plan.as_ref(), axis.run_ns);
     let replicas = replicas(subject, axis.run_ns);
@@ -249,10 +253,17 @@ fn detailed(brief: Finding, subject: Subject<'_>, axis: Axis, seen: &mut BTreeSe
 
 /// None for too many operations, and for one client's requests, which need no lanes.
 fn picture(subject: Subject<'_>, axis: Axis) -> Option<Picture> {
-    let Subject { anomaly, facts, contents, .. } = subject;
-    let story = tell(anomaly, contents.operations, contents.plan.as_ref(), axis.run_ns)?;
+    let Subject { anomaly, facts, details, contents, .. } = subject;
+    // The context is cut from its end, and the wrong response must stay.
+    let others = anomaly.context.iter().copied().filter(|&index| Some(index) != details.wrong);
+    let shown = Anomaly {
+        context: details.wrong.into_iter().chain(others).collect(),
+        ..Anomaly::claim(&anomaly.kind, &anomaly.ops)
+    };
+
+    let story = tell(&shown, contents.operations, contents.plan.as_ref(), axis.run_ns)?;
     (ApiStory::of(facts).is_none() && story.steps.len() <= STEPS_MAX)
-        .then(|| draw(&story, anomaly, facts, axis.run_ns))
+        .then(|| draw(&story, anomaly, facts, details, axis.run_ns))
 }
 
 fn step_row(story: &Story<'_>, step: &Step<'_>, seen: &mut BTreeSet<u64>) -> StepRow {

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 use growler_checker::finding::Facts;
 use growler_checker::internal::IndexSort;
+use growler_checker::internal::details::Details;
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
@@ -128,8 +129,14 @@ enum Mark {
 }
 
 /// Draws a counterexample, and marks its anomaly's contradiction.
-pub(super) fn draw(story: &Story<'_>, anomaly: &Anomaly, facts: &Facts, run_end_ns: u64) -> Picture {
-    let contradiction = contradiction::find(anomaly, facts, story);
+pub(super) fn draw(
+    story: &Story<'_>,
+    anomaly: &Anomaly,
+    facts: &Facts,
+    details: &Details,
+    run_end_ns: u64,
+) -> Picture {
+    let contradiction = contradiction::describe(anomaly, facts, details, story);
     let is_needed = |step: &Step<'_>| {
         let index = step.op.index;
         step.proof || contradiction.iter().any(|found| found.culprit == index || found.cited.contains(&index))
@@ -383,8 +390,13 @@ mod tests {
         let steps = operations.iter().map(|op| Step { op: *op, proof: true }).collect();
         let story =
             Story { steps, untold: 0, faults: plan.faults.iter().collect(), span: (5, 9_000_000_001) };
-        let picture =
-            draw(&story, &Anomaly::claim("nonlinearizable", &[0, 1, 3]), &Facts::Unstated, 10_000_000_000);
+        let picture = draw(
+            &story,
+            &Anomaly::claim("nonlinearizable", &[0, 1, 3]),
+            &Facts::Unstated,
+            &Details::default(),
+            10_000_000_000,
+        );
         let bar = |i: usize| (picture.bars[i].x, picture.bars[i].x + picture.bars[i].width);
         assert!(bar(0).0 < bar(1).0 && bar(1).0 < bar(0).1, "they overlap");
         assert!(bar(0).1 < bar(2).0, "one after the other");

@@ -167,7 +167,7 @@ fn a_diverged_key_is_shown_replica_by_replica() {
     let told = finding(&page, "<b>diverged</b> on k1");
     for words in [
         // The replicas, and how they differ.
-        "<th scope=\"row\">n3 <small>proof</small></th><td class=\" differs\"><span class=\"line\">≠ &quot;v1&quot;",
+        "<th scope=\"row\">n3 <b class=\"replica-wrong-label\">✗</b> <small>proof</small></th><td class=\" differs\"><span class=\"line\">≠ &quot;v1&quot;",
         "<span class=\"line behind\">n1/1: 1 of 2</span>",
         "<td class=\"code differs\"><span class=\"line\">≠ n1/1:1</span>",
         "n4 reported holding no replica of this key.",
@@ -181,7 +181,7 @@ fn a_diverged_key_is_shown_replica_by_replica() {
     ] {
         assert!(told.contains(words), "{words}\n{told}");
     }
-    assert_eq!(told.matches("<circle class=\"replica-read\"").count(), 3);
+    assert_eq!(told.matches("<circle class=\"replica-read").count(), 3);
     assert_eq!(told.matches("<td class=\"lacks\">").count(), 1, "the first write reached all of them");
     assert!(!told.contains("class=\"steps\""), "its operations are in the table of replicas");
 }

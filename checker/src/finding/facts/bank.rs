@@ -141,6 +141,12 @@ const LOST: &str =
 const NOT_RESTORED: &str = "The balances lack that transfer, and no later read restores it.";
 const CONSERVED: &str = "Transfers never change the total.";
 
+/// The sentence about the first wrong snapshot, if it comes before the `first` of the final ones.
+fn onset(text: &Narrator<'_, '_>, anomaly: &Anomaly, first: Op) -> String {
+    let earlier = anomaly.ops.first().map(|&index| Op::Index(index)).filter(|&op| op < first);
+    earlier.map(|read| format!("The total was wrong from {} on. ", text.noun(read))).unwrap_or_default()
+}
+
 impl BankFacts {
     pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         let read_in = |read: &Op, value: &dyn fmt::Display, account: &str| {
@@ -176,8 +182,9 @@ impl BankFacts {
                 if observed < expected { "debited but not credited" } else { "credited but not debited" }
             ),
             Self::FinalTotal { first, last, observed, expected } => format!(
-                "After the last transfer, {} instead of {expected}, and every snapshot agreed until {}. Transfers never \
+                "{}After the last transfer, {} instead of {expected}, and every snapshot agreed until {}. Transfers never \
                  change the total, so {} was {}.",
+                onset(text, anomaly, *first),
                 read_total(first, observed),
                 read_total(last, observed),
                 observed.0.abs_diff(expected.0),

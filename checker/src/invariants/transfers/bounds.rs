@@ -44,23 +44,24 @@ pub(super) struct Bounds<'h> {
 }
 
 impl<'h> Bounds<'h> {
-    /// Checks the balances that `counts` selects by read and account. The transfers are sorted by invocation.
+    /// Checks the balances. Only those that it `trusts`, by read and account, narrow the bounds of later ones. The transfers
+    /// are sorted by invocation.
     pub(super) fn check(
         initial: &Balances,
         transfers: &[Transfer<'_>],
         reads: &[&Operation<'h>],
-        counts: impl Fn(&Operation<'_>, &str) -> bool,
+        trusts: impl Fn(&Operation<'_>, &str) -> bool,
     ) -> Self {
         let (mut accounts, mut result) = (accounts(initial, transfers), Self::default());
         let mut in_order = reads.to_vec();
         in_order.index_sort_by_key(|read| read.ret);
         for read in in_order {
             for (name, balance) in read.result().and_then(Value::as_object).into_iter().flatten() {
-                let Some(balance) = balance.as_i64().filter(|_| counts(read, name)) else { continue };
+                let Some(balance) = balance.as_i64() else { continue };
                 let account = accounts.entry(name).or_insert_with(|| Account::new(initial.get(name)));
                 result.balances += 1;
                 result.compared += u64::from(account.first != UNKNOWN);
-                result.wrong.extend(account.check(read, name, balance));
+                result.wrong.extend(account.check(read, name, balance, trusts(read, name)));
             }
         }
         for wrong in &mut result.wrong {
@@ -150,6 +151,7 @@ impl Account {
         read: &Operation<'h>,
         account: &'h str,
         observed: i64,
+        is_trusted: bool,
     ) -> Option<OutOfBounds<'h>> {
         let balance = i128::from(observed);
         let (came, went) = self.over.before(read.call);
@@ -164,6 +166,9 @@ impl Account {
         let (low, high) = self.first;
         let first = (low.max(balance - most), high.min(balance - least));
         if first.0 <= first.1 {
+            if !is_trusted {
+                return None;
+            }
             self.first = first;
             // What the acknowledged transfers leave unexplained must come from indeterminate ones.
             let (surplus, deficit) = (balance - first.1 - acknowledged.1, balance - first.0 - acknowledged.0);

@@ -6,10 +6,11 @@ use serde_json::Value;
 
 use super::bounds::{Bounds, OutOfBounds};
 use super::problem::Problem;
-use super::suspects::Suspect;
-use super::sweep::{Cause, End, Fault};
-use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, NONLINEARIZABLE, STALE_READ};
+use super::sweep::{End, Fault, Swept};
+use super::symptom::Symptom;
 use crate::collections::index_sort::IndexSort;
+use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, causes};
+use crate::finding::details::Suspect;
 use crate::finding::facts::bank::{Balance, BankFacts, Reading};
 use crate::finding::{Finding, Op};
 use crate::history::Operation;
@@ -18,13 +19,15 @@ use crate::verdict::collector::Findings;
 
 /// The most balances that a finding quotes.
 const QUOTED: usize = 2;
+/// The most transfers that it suspects.
+const SUSPECTS: usize = 6;
 
 /// A fault, in terms of the history.
 struct Found<'a, 'h> {
     read: Operation<'h>,
     /// The account, if it was found by the search of that one alone.
     account: Option<&'a str>,
-    cause: Cause<'h>,
+    symptom: Symptom<'h>,
     is_proven: bool,
     /// The index of the operation at fault.
     culprit: u64,
@@ -49,6 +52,8 @@ pub(super) struct Causes<'a, 'h> {
     /// The reads that a cause explains: all of their balances, or that of one account.
     left_out: BTreeSet<(u64, Option<&'a str>)>,
     rest: Option<EarlyEnd<'a, 'h>>,
+    /// The first read that a search refuted, with the account if it searched that one alone.
+    refuted: Option<(Operation<'h>, Option<&'a str>)>,
 }
 
 impl<'a, 'h> Causes<'a, 'h> {
@@ -57,38 +62,42 @@ impl<'a, 'h> Causes<'a, 'h> {
         transfers: &'a [Transfer<'h>],
         reads: &'a [&'a Operation<'h>],
     ) -> Self {
-        Self { initial, transfers, reads, found: Vec::new(), left_out: BTreeSet::new(), rest: None }
+        Self {
+            initial,
+            transfers,
+            reads,
+            found: Vec::new(),
+            left_out: BTreeSet::new(),
+            rest: None,
+            refuted: None,
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.found.is_empty() && self.rest.is_none()
+        self.found.is_empty() && self.rest.is_none() && self.refuted.is_none()
     }
 
     /// Records the result of a sweep over all accounts, or over one.
-    pub(super) fn add(
-        &mut self,
-        problem: &Problem<'h>,
-        account: Option<&'a str>,
-        faults: Vec<Fault<'h>>,
-        end: End,
-    ) {
+    pub(super) fn add(&mut self, problem: &Problem<'h>, account: Option<&'a str>, swept: Swept<'h>) {
+        let Swept { faults, end, refuted } = swept;
         let operation = |read: usize| problem.reads[read].operation;
-        for Fault { read, cause, is_proven, .. } in faults {
-            let (read, mut count) = (operation(read), 1);
-            let culprit = match &cause {
-                Cause::Stale { first, .. } | Cause::Losses { first, .. } => operation(*first).index,
-                Cause::Passing(suspects) | Cause::PersistentError { suspects, .. } => {
-                    suspects[0].effect.operation.index
-                }
-                Cause::Unknown => read.index,
+        self.refuted = self.refuted.or(refuted.map(|read| (operation(read), account)));
+
+        for Fault { read, symptom, is_proven, .. } in faults {
+            let read = operation(read);
+            let culprit = match symptom {
+                Symptom::OldState { first, .. } => operation(first).index,
+                _ => symptom.transfer().unwrap_or(read.index),
             };
-            if let Cause::PersistentError { until, .. } = cause {
+
+            let mut count = 1;
+            if let Symptom::Lasting { until, .. } = symptom {
                 let during = read.ret..until.map_or(Some(usize::MAX), |until| operation(until).ret);
                 count = problem.reads.iter().filter(|other| during.contains(&Some(other.ret))).count();
             } else {
                 self.left_out.insert((read.index, account));
             }
-            self.found.push(Found { read, account, cause, is_proven, culprit, count });
+            self.found.push(Found { read, account, symptom, is_proven, culprit, count });
         }
         if let End::Unexplained { read, .. } | End::Stopped(read) = end {
             self.rest = Some(EarlyEnd { read: operation(read), account, end });
@@ -101,6 +110,13 @@ impl<'a, 'h> Causes<'a, 'h> {
         Problem::new(&[account], self.initial, &self.with_faults(None, |name| name == account), &reads)
     }
 
+    /// The transfers and the reads that are left to order, given the causes.
+    pub(super) fn remainder(&self) -> (Vec<Transfer<'h>>, Vec<&'a Operation<'h>>) {
+        let excluded: BTreeSet<u64> = self.left_out.iter().map(|&(read, _)| read).collect();
+        let reads = self.reads.iter().copied().filter(|read| !excluded.contains(&read.index));
+        (self.with_faults(None, |_| true), reads.collect())
+    }
+
     fn counts(&self, read: &Operation<'_>, account: &str) -> bool {
         [None, Some(account)].iter().all(|&account| !self.left_out.contains(&(read.index, account)))
     }
@@ -110,7 +126,7 @@ impl<'a, 'h> Causes<'a, 'h> {
         let is_wanted = |transfer: &&Transfer<'h>| wanted(&transfer.from) || wanted(&transfer.to);
         let mut transfers: Vec<_> = self.transfers.iter().filter(is_wanted).cloned().collect();
         for (_, found) in self.found.iter().enumerate().filter(|&(at, _)| Some(at) != except) {
-            if let Cause::PersistentError { suspects, until } = &found.cause {
+            if let Symptom::Lasting { suspects, until } = &found.symptom {
                 transfers.push(suspects[0].effect.clone());
                 transfers.extend(until.map(|_| suspects[0].effect.reversed()));
             }
@@ -122,21 +138,19 @@ impl<'a, 'h> Causes<'a, 'h> {
     /// Reports the causes that are proven, by the search or by the bounds. `wrong` has the balances outside their bounds.
     pub(super) fn report(&self, wrong: &[OutOfBounds<'h>], findings: &mut Findings) {
         let transfers = self.with_faults(None, |_| true);
-        let all = Bounds::check(self.initial, &transfers, self.reads, |_, _| true).wrong;
-        let remaining = if self.left_out.is_empty() {
-            all.clone()
-        } else {
+        let all =
             Bounds::check(self.initial, &transfers, self.reads, |read, account| self.counts(read, account))
-                .wrong
-        };
+                .wrong;
+        let remaining: Vec<_> =
+            all.iter().copied().filter(|wrong| self.counts(&wrong.read, wrong.account)).collect();
         let mut by_read: BTreeMap<u64, Vec<OutOfBounds<'h>>> = BTreeMap::new();
         all.into_iter().for_each(|one| by_read.entry(one.read.index).or_default().push(one));
         let (before, mut unproven, mut counted) = (findings.count(), BTreeMap::new(), BTreeSet::new());
         let losses = self.losses(&by_read);
         for (at, found) in self.found.iter().enumerate() {
             let found = losses.get(&at).unwrap_or(found);
-            let proof = match &found.cause {
-                Cause::PersistentError { suspects, .. } => self.proof_of(at, &suspects[0].effect, &remaining),
+            let proof = match &found.symptom {
+                Symptom::Lasting { suspects, .. } => self.proof_of(at, &suspects[0].effect, &remaining),
                 _ => by_read.get(&found.read.index).cloned().unwrap_or_default(),
             };
             let finding = self.finding(found, &proof);
@@ -148,11 +162,11 @@ impl<'a, 'h> Causes<'a, 'h> {
             }
         }
         // Until a lasting fault is known, the bounds say more about the rest than `unknown` does.
-        let is_lasting = |found: &Found<'_, '_>| matches!(found.cause, Cause::PersistentError { .. });
+        let is_lasting = |found: &Found<'_, '_>| matches!(found.symptom, Symptom::Lasting { .. });
         let is_reported = findings.count() > before;
         if !is_reported || self.rest.is_none() || !self.found.iter().any(is_lasting) {
             let wrong = if is_reported || !remaining.is_empty() { &remaining } else { wrong };
-            self.report_rest(wrong, findings);
+            self.report_rest(wrong, is_reported, findings);
         }
         let rest = self.rest.map(|rest| rest.read.index).or(remaining.first().map(|wrong| wrong.read.index));
         let unproven = unproven.into_iter().filter(|(name, _)| !findings.has(name)).map(|(_, read)| read);
@@ -168,19 +182,21 @@ impl<'a, 'h> Causes<'a, 'h> {
     /// so each search may see a single miss at its end.
     fn losses(&self, by_read: &BTreeMap<u64, Vec<OutOfBounds<'h>>>) -> BTreeMap<usize, Found<'a, 'h>> {
         let as_loss = |(at, found): (usize, &Found<'a, 'h>)| {
-            let Cause::Stale { missed: Some(missed), first, is_last: true, .. } = found.cause else {
+            let Symptom::OldState { missed: Some(missed), first, persistence: Persistence::Unknown, .. } =
+                found.symptom
+            else {
                 return None;
             };
-            let cause = Cause::Losses { missed: Some(missed), first };
+            let symptom = Symptom::old_state(Some(missed), first, Persistence::Permanent);
             let lasts = by_read.get(&found.read.index)?.iter().any(|wrong| wrong.lasts);
-            lasts.then_some((at, Found { cause, culprit: missed.index, ..*found }))
+            lasts.then_some((at, Found { symptom, culprit: missed.index, ..*found }))
         };
         let mut losses: BTreeMap<_, _> = self.found.iter().enumerate().filter_map(as_loss).collect();
         let mut reads: BTreeMap<u64, BTreeSet<u64>> = BTreeMap::new();
         for loss in losses.values() {
             reads.entry(loss.culprit).or_default().insert(loss.read.index);
         }
-        losses.retain(|_, loss| reads[&loss.culprit].len() > 1);
+        losses.retain(|_, loss| reads[&loss.culprit].len() >= Persistence::RESPONSES);
         losses
     }
 
@@ -197,87 +213,147 @@ impl<'a, 'h> Causes<'a, 'h> {
         let mut wrong =
             Bounds::check(self.initial, &self.with_faults(Some(at), is_affected), self.reads, counts).wrong;
         wrong.retain(|wrong| {
-            wrong.read.ret >= self.found[at].read.ret && !anyway.contains(&(wrong.read.index, wrong.account))
+            counts(&wrong.read, wrong.account)
+                && wrong.read.ret >= self.found[at].read.ret
+                && !anyway.contains(&(wrong.read.index, wrong.account))
         });
         wrong.chunk_by(is_same_read).next().unwrap_or_default().to_vec()
     }
 
+    /// A finding starts at the first wrong read. `proof` has the first balances outside their bounds, which may come later.
     fn finding(&self, found: &Found<'_, 'h>, proof: &[OutOfBounds<'h>]) -> Finding {
-        let read = proof.first().map_or(found.read, |wrong| wrong.read);
-        let accounts = match &found.cause {
-            Cause::Passing(suspects) | Cause::PersistentError { suspects, .. } if found.account.is_none() => {
-                vec![&*suspects[0].effect.from, &*suspects[0].effect.to]
-            }
-            _ => Vec::from_iter(found.account),
+        let Found { read, symptom, .. } = found;
+        let accounts = match (found.account, symptom.suspects().first()) {
+            (None, Some(suspect)) => vec![&*suspect.effect.from, &*suspect.effect.to],
+            (account, _) => Vec::from_iter(account),
         };
-        let reading = if proof.is_empty() { quoted(&read, &accounts) } else { reading(proof) };
-        let names =
-            |suspects: &[Suspect<'_>]| suspects.iter().map(|suspect| suspect.name).collect::<Vec<_>>();
-        let (names, cited, facts) = match &found.cause {
-            Cause::Stale { missed, also_fits, .. } => {
-                let missed = missed.map(|missed| missed.index);
-                let facts = BankFacts::StaleBalances { missed: missed.map(Op::Index), reading };
-                ([&[STALE_READ], &also_fits[..]].concat(), missed, facts)
-            }
-            Cause::Losses { missed, .. } => {
-                let missed = missed.map(|missed| missed.index);
-                let facts = BankFacts::LostTransfer { transfer: missed.map(Op::Index), reading };
-                (vec![LOST_WRITE], missed, facts)
-            }
-            // A transfer that shows only after later ones is not lost, and the balances without it never existed.
-            Cause::PersistentError { suspects, until: Some(_) } if suspects[0].name == LOST_WRITE => {
-                (vec![NONLINEARIZABLE], Some(found.culprit), self.unexplained(&read, reading))
-            }
-            Cause::Passing(suspects) | Cause::PersistentError { suspects, .. } => {
-                let transfer = Op::Index(found.culprit);
-                let facts = match suspects[0].name {
-                    ABORTED_READ => BankFacts::FailedTransferApplied { transfer, reading },
-                    DOUBLE_APPLY => BankFacts::RepeatedTransfer { transfer, reading },
-                    _ => BankFacts::LostTransfer { transfer: Some(transfer), reading },
-                };
-                (names(suspects), Some(found.culprit), facts)
-            }
-            Cause::Unknown => (vec![NONLINEARIZABLE], None, self.unexplained(&read, reading)),
-        };
-        let finding =
-            Finding::new(NONLINEARIZABLE, None, vec![read.index], facts).named_after_mildest(&names);
-        let context = cited.into_iter().chain(self.before(&found.read));
-        Finding { count: found.count as u64, ..finding.with_context(context).caused_by(found.culprit) }
+
+        let earlier = self.before(read);
+        let mut finding =
+            named(symptom.evidence(), first_reading(read, &accounts, proof), symptom.transfer(), earlier);
+        finding.count = found.count as u64;
+        finding.details.suspects = suspects(symptom);
+
+        let suspected: Vec<u64> =
+            finding.details.suspects.iter().filter_map(|suspect| suspect.op.index()).collect();
+        with_proof(finding, proof).with_context(suspected).caused_by(found.culprit)
     }
 
-    /// The index of the last read that began and completed before this one began.
+    /// The index of the last right read that completed before this one began.
     fn before(&self, read: &Operation<'_>) -> Option<u64> {
         let begun = &self.reads[..self.reads.partition_point(|other| other.call < read.call)];
-        begun.iter().rfind(|other| other.ret < Some(read.call)).map(|other| other.index)
+        begun
+            .iter()
+            .rfind(|other| other.ret < Some(read.call) && !self.left_out.contains(&(other.index, None)))
+            .map(|other| other.index)
     }
 
-    fn unexplained(&self, read: &Operation<'_>, reading: Reading) -> BankFacts {
-        BankFacts::UnexplainedBalances { earlier: self.before(read).map(Op::Index), reading }
-    }
-
-    /// Reports what the sweeps left open as one finding, with the name that the bounds allow.
-    fn report_rest(&self, wrong: &[OutOfBounds<'h>], findings: &mut Findings) {
+    /// Reports what the sweeps left open as one finding, with the evidence that the bounds give.
+    fn report_rest(&self, wrong: &[OutOfBounds<'h>], is_reported: bool, findings: &mut Findings) {
         let by_read: Vec<_> = wrong.chunk_by(is_same_read).collect();
-        let lasting: Vec<_> = by_read.iter().filter(|read| read.iter().any(|wrong| wrong.lasts)).collect();
-        let is_unexplained = self.rest.is_some_and(|rest| matches!(rest.end, End::Unexplained { .. }));
-        let (name, read, facts) = match (lasting.first().copied().or(by_read.first()), self.rest) {
-            (Some(&proof), _) => {
-                let (read, reading) = (proof[0].read, reading(proof));
-                if !is_unexplained && lasting.len() < 2 && proof.iter().all(|wrong| wrong.may_be_stale) {
-                    (STALE_READ, read, BankFacts::StaleBalances { missed: None, reading })
-                } else if !lasting.is_empty() && proof.iter().all(|wrong| wrong.may_be_loss) {
-                    (LOST_WRITE, read, BankFacts::LostTransfer { transfer: None, reading })
-                } else {
-                    (NONLINEARIZABLE, read, self.unexplained(&read, reading))
-                }
+        let lasting: Vec<_> =
+            by_read.iter().copied().filter(|read| read.iter().any(|wrong| wrong.lasts)).collect();
+        let proof = lasting.first().or(by_read.first()).copied().unwrap_or_default();
+
+        let refuted = match self.rest {
+            Some(EarlyEnd { read, account, end: End::Unexplained { is_proven: true, .. } }) => {
+                Some((read, account))
             }
-            (None, Some(EarlyEnd { read, account, end: End::Unexplained { is_proven: true, .. } })) => {
-                (NONLINEARIZABLE, read, self.unexplained(&read, quoted(&read, account.as_slice())))
-            }
-            (None, _) => return,
+            _ => self.refuted.filter(|_| !is_reported),
         };
-        let finding = Finding::new(name, None, vec![read.index], facts).with_context(self.before(&read));
-        findings.add(Finding { count: by_read.len().max(1) as u64, ..finding.caused_by(read.index) });
+        let outside = proof.first().map(|wrong| (wrong.read, None));
+        let Some((read, account)) = outside.into_iter().chain(refuted).min_by_key(|(read, _)| read.ret)
+        else {
+            return;
+        };
+
+        let end = self.rest.map(|rest| rest.end);
+        let mut evidence = evidence_of_bounds(proof, lasting.len());
+        evidence.is_old_state &= !matches!(end, Some(End::Unexplained { .. }));
+
+        let mut finding =
+            named(evidence, first_reading(&read, account.as_slice(), proof), None, self.before(&read));
+        finding.count = by_read.len().max(1) as u64;
+        finding.undiagnosed =
+            matches!(end, Some(End::Stopped(_))) && causes(evidence).main == Cause::Unexplained;
+        findings.add(with_proof(finding, proof).caused_by(read.index));
+    }
+}
+
+/// What the balances of one read show, if this many reads are wrong about an account that is never right again.
+fn evidence_of_bounds(proof: &[OutOfBounds<'_>], lasting: usize) -> Evidence {
+    let may_be_loss = !proof.is_empty() && proof.iter().all(|wrong| wrong.may_be_loss);
+    Evidence {
+        is_old_state: !proof.is_empty() && proof.iter().all(|wrong| wrong.may_be_stale),
+        persistence: if lasting == 0 {
+            Persistence::Temporary
+        } else {
+            Persistence::without_recovery(lasting, false)
+        },
+        missed: may_be_loss.then_some(MissedWrite::Update),
+        failed_write_fits: false,
+        repetition: None,
+    }
+}
+
+/// The finding for the cause that the evidence gives. `earlier` is the last right read.
+pub(super) fn named(
+    evidence: Evidence,
+    reading: Reading,
+    transfer: Option<u64>,
+    earlier: Option<u64>,
+) -> Finding {
+    let causes = causes(evidence);
+    let proof = Vec::from_iter(reading.read.index());
+    let facts = match (causes.main, transfer.map(Op::Index)) {
+        (Cause::Lag, missed) => BankFacts::StaleBalances { missed, reading },
+        (Cause::LostWrite, transfer) => BankFacts::LostTransfer { transfer, reading },
+        (Cause::FailedWrite, Some(transfer)) => BankFacts::FailedTransferApplied { transfer, reading },
+        (Cause::RepeatedWrite, Some(transfer)) => BankFacts::RepeatedTransfer { transfer, reading },
+        _ => BankFacts::UnexplainedBalances { earlier: earlier.map(Op::Index), reading },
+    };
+
+    let mut finding = Finding::new(causes.main.name(), None, proof, facts);
+    finding.also_fits = causes.also_fits.iter().map(|cause| cause.name().to_owned()).collect();
+    finding.with_context(transfer.into_iter().chain(earlier))
+}
+
+/// The finding of a wrong read whose cause has not been looked for yet.
+pub(super) fn plain(reading: Reading) -> Finding {
+    named(Symptom::Unknown.evidence(), reading, None, None)
+}
+
+/// Adds the read of these balances to a finding's proof.
+fn with_proof(mut finding: Finding, proof: &[OutOfBounds<'_>]) -> Finding {
+    let ops = &mut finding.anomaly.ops;
+    ops.extend(proof.first().map(|wrong| wrong.read.index));
+    ops.sort_unstable();
+    ops.dedup();
+    finding
+}
+
+/// The transfers that could explain a read, each with a cause that fits. Those of the finding's own cause come first.
+fn suspects(symptom: &Symptom<'_>) -> Vec<Suspect> {
+    let causes = causes(symptom.evidence());
+    let mut suspects = Vec::new();
+    if let Symptom::OldState { missed: Some(missed), .. } = symptom {
+        suspects.push(Suspect::new(missed.index, causes.main));
+    }
+
+    for cause in causes.all() {
+        let fitting = symptom.suspects().iter().filter(|suspect| suspect.assumption == cause);
+        suspects.extend(fitting.map(|suspect| Suspect::new(suspect.effect.operation.index, cause)));
+    }
+    suspects.truncate(SUSPECTS);
+    suspects
+}
+
+/// The balances of a read that are in the `proof`, or else those of these accounts.
+fn first_reading(read: &Operation<'_>, accounts: &[&str], proof: &[OutOfBounds<'_>]) -> Reading {
+    if proof.first().is_some_and(|wrong| wrong.read.index == read.index) {
+        reading(proof)
+    } else {
+        quoted(read, accounts)
     }
 }
 
@@ -296,7 +372,7 @@ pub(super) fn reading(wrong: &[OutOfBounds<'_>]) -> Reading {
 }
 
 /// The balances that a read shows for these accounts.
-fn quoted(read: &Operation<'_>, accounts: &[&str]) -> Reading {
+pub(super) fn quoted(read: &Operation<'_>, accounts: &[&str]) -> Reading {
     let balance = |&account: &&str| {
         let observed = read.result()?.get(account).and_then(Value::as_i64)?;
         Some(Balance { account: account.to_owned(), observed, expected: None })

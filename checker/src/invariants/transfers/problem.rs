@@ -27,6 +27,15 @@ pub(super) struct Move {
 }
 
 impl Move {
+    /// Whether it was acknowledged before this position.
+    pub(super) fn is_due(&self, position: usize) -> bool {
+        self.doubt.is_none() && self.ret < position
+    }
+
+    pub(super) fn reversed(&self) -> Sides {
+        self.sides.map(|(account, gain)| (account, -gain))
+    }
+
     /// Whether this acknowledged transfer must precede the other: real time orders those that share an account.
     pub(super) fn precedes(&self, other: &Self) -> bool {
         self.ret < other.call && self.sides.iter().any(|own| other.sides.iter().any(|side| side.0 == own.0))
@@ -95,6 +104,27 @@ impl<'h> Problem<'h> {
             (Some(from), None) => [(from, -transfer.amount), (from, 0)],
             (None, Some(to)) => [(to, transfer.amount), (to, 0)],
         })
+    }
+
+    /// The same problem if a transfer that completed had this further effect.
+    pub(super) fn with_fault(&self, effect: &Transfer<'_>) -> Self {
+        let mut problem = self.clone();
+        let Some(sides) = self.sides(effect) else { return problem };
+        let Operation { index, call, ret, .. } = effect.operation;
+
+        let at = self.moves.partition_point(|earlier| earlier.call < call);
+        if self
+            .moves
+            .get(at)
+            .is_some_and(|own| own.index == index && own.doubt.is_none() && own.reversed() == sides)
+        {
+            problem.moves.remove(at);
+        } else {
+            problem.moves.insert(at, Move { index, call, ret: ret.unwrap_or(call), doubt: None, sides });
+        }
+
+        problem.doubtful = (0..problem.moves.len()).filter(|&at| problem.moves[at].doubt.is_some()).collect();
+        problem
     }
 
     /// Whether all states have the same total.

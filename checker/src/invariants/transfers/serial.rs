@@ -10,14 +10,17 @@
 use std::collections::BTreeSet;
 
 use super::Transfers;
+use super::lag::lagging_reads;
 use super::problem::Problem;
 use super::serial_search::{Answer, search};
 use crate::anomaly::{NONLINEARIZABLE, NONSEQUENTIAL, NONSERIALIZABLE};
+use crate::finding::cause::{Evidence, causes};
 use crate::finding::facts::order::{OrderFacts, Respects};
 use crate::finding::{Finding, Op};
 use crate::history::{History, Operation, Outcome};
-use crate::invariants::bank::{Balances, Bank, Transfer, is_snapshot, reads, whole};
+use crate::invariants::bank::{Balances, Bank, Transfer, WrongTotals, is_snapshot, reads, whole};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, Usage, Validity, judge_by_examining};
 
 /// The consistency models of a bank. All but the first two are isolation levels.
@@ -32,21 +35,31 @@ pub const BANK_PROMISES: &[&str] = &[
     "strict-serializable",
 ];
 
-/// Minimising gets the step budget divided by this.
-const MINIMISING_PART: u64 = 16;
+/// Minimising gets these steps, and this many times those of the search.
+const MINIMISING_STEPS: (u64, u64) = (2_000_000, 2);
 
 /// The check of a bank's transfers under one of [`BANK_PROMISES`], if that has one. `initial` is empty if it is unknown.
 #[must_use]
 pub fn check_of_transfers(promise: &str, initial: Balances) -> Option<Box<dyn Check>> {
     let transfers = Transfers::new(initial);
-    let respects = match promise {
-        "dynamodb-region" => return Some(Box::new(transfers)),
-        "snapshot-isolation" | "serializable" => Respects::Nothing,
-        "strong-session-snapshot-isolation" | "strong-session-serializable" => Respects::Sessions,
-        "strong-snapshot-isolation" | "strict-serializable" => Respects::RealTime,
-        _ => return None,
-    };
-    Some(Box::new(SerialOrder { transfers, respects }))
+    if promise == "dynamodb-region" {
+        return Some(Box::new(transfers));
+    }
+    Some(Box::new(SerialOrder { transfers, respects: respected_by(promise)? }))
+}
+
+/// Whether a strong read must show every transfer that was acknowledged before it.
+pub(crate) fn follows_real_time(promise: &str) -> bool {
+    promise == "dynamodb-region" || respected_by(promise) == Some(Respects::RealTime)
+}
+
+fn respected_by(level: &str) -> Option<Respects> {
+    match level {
+        "snapshot-isolation" | "serializable" => Some(Respects::Nothing),
+        "strong-session-snapshot-isolation" | "strong-session-serializable" => Some(Respects::Sessions),
+        "strong-snapshot-isolation" | "strict-serializable" => Some(Respects::RealTime),
+        _ => None,
+    }
 }
 
 struct SerialOrder {
@@ -60,56 +73,142 @@ impl Check for SerialOrder {
         self.transfers.name()
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
-        if self.respects == Respects::RealTime {
-            // It names the causes.
-            let report = self.transfers.examine(history, budget);
-            if report.valid != Validity::Valid {
-                return report;
-            }
-        }
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let operations = history.operations();
-        let mut problem = self.problem(operations);
-        let (mut findings, mut left) = (Findings::new(), *budget);
-        let usage = Usage { examined: problem.reads.len() as u64, context: problem.moves.len() as u64 };
-        match search(&problem, operations, self.respects, &mut left) {
-            Answer::Ordered => {}
-            Answer::Impossible => findings.add(self.finding(&mut problem, operations, budget)),
-            Answer::Unknown
-                if self.respects == Respects::Nothing
-                    && self.transfers.examine(history, budget).valid == Validity::Valid => {}
-            Answer::Unknown => findings.undecided(
-                "the search found no order of the transfers that explains the snapshots within its budget; `growler check \
-                 --promise dynamodb-region` looks for causes in real time, and `conservation` checks only the totals"
-                    .to_owned(),
-            ),
+        let (findings, remainder) = match self.respects {
+            // That check finds the causes.
+            Respects::RealTime => self.transfers.examine_operations(operations, budget, interim),
+            Respects::Nothing | Respects::Sessions => (Findings::new(), None),
+        };
+        let mut orders = Orders { operations, interim, findings, left: *budget };
+        if orders.findings.count() > 0 {
+            if let Some(remainder) = remainder
+                && orders.check(&with_stated_origin(remainder), self.respects) == Answer::Unknown
+            {
+                orders.gave_up();
+            }
+            return orders.findings.report();
         }
+
+        let totals = Bank::wrong_totals(self.transfers.given(), operations);
+        let problem = self.problem(operations, &totals);
+        let mut respects = self.respects;
+        let mut answer = orders.check(&problem, respects);
+        if answer == Answer::Impossible && respects == Respects::Sessions {
+            // Allowing a client's stale snapshot must not hide what the weaker level forbids too.
+            respects = Respects::Nothing;
+            answer = orders.check(&problem, respects);
+        }
+        if answer == Answer::Unknown
+            && (respects != Respects::Nothing
+                || self.transfers.examine(history, budget).valid != Validity::Valid)
+        {
+            orders.gave_up();
+        }
+        orders.check_after_wrong_total(&totals, respects);
+
+        let Orders { mut findings, left, .. } = orders;
         if self.respects != Respects::RealTime && findings.count() == 0 {
             findings.blind_spot("this level ignores real time, so it accepts a stale snapshot, and may accept a lost transfer");
         }
         findings.stat("steps", budget.steps - left.steps);
+        let usage = Usage { examined: problem.reads.len() as u64, context: problem.moves.len() as u64 };
         Report { usage: Some(usage), ..findings.report() }
     }
 }
 
 impl SerialOrder {
     /// The transfers and the snapshots, without those whose total the check `bank` reports.
-    fn problem<'h>(&self, operations: &[Operation<'h>]) -> Problem<'h> {
-        let given = Some(&self.transfers.initial).filter(|initial| !initial.is_empty());
+    fn problem<'h>(&self, operations: &[Operation<'h>], totals: &WrongTotals) -> Problem<'h> {
         let stated = reads(operations).find(|read| read.is_initial()).and_then(whole);
-        let known = Transfers::new(given.cloned().or(stated).unwrap_or_default());
-        let totals = Bank::wrong_totals(given, operations);
-        let is_used =
-            |read: &&Operation<'_>| is_snapshot(read) && !read.is_initial() && totals.blame(read).is_none();
-        let snapshots: Vec<_> = reads(operations).filter(is_used).collect();
-        let transfers: Vec<_> = operations.iter().filter_map(Transfer::of).collect();
-        known.whole(&known.accounts(&transfers, &snapshots), &transfers, &snapshots)
+        let initial = self.transfers.given().cloned().or(stated).unwrap_or_default();
+        problem_of(initial, operations, |read| totals.blame(read).is_none())
+    }
+}
+
+/// The transfers and the `wanted` snapshots.
+fn problem_of<'h>(
+    initial: Balances,
+    operations: &[Operation<'h>],
+    wanted: impl Fn(&Operation<'h>) -> bool,
+) -> Problem<'h> {
+    let snapshots: Vec<_> =
+        reads(operations).filter(|read| is_snapshot(read) && !read.is_initial() && wanted(read)).collect();
+    let transfers: Vec<_> = operations.iter().filter_map(Transfer::of).collect();
+
+    let known = Transfers::new(initial);
+    known.whole(&known.accounts(&transfers, &snapshots), &transfers, &snapshots)
+}
+
+/// `--initial` comes as a first snapshot, which no proof should cite.
+fn with_stated_origin(mut problem: Problem<'_>) -> Problem<'_> {
+    if problem.reads.first().is_some_and(|read| read.operation.is_initial()) {
+        problem.initial = Some(problem.reads.remove(0).balances);
+    }
+    problem
+}
+
+/// The searches for serial orders of one history, and what they find.
+struct Orders<'a, 'h> {
+    operations: &'a [Operation<'h>],
+    interim: &'a Interim<'a>,
+    findings: Findings,
+    left: Budget,
+}
+
+impl Orders<'_, '_> {
+    /// Searches for an order, and reports the snapshots that rule one out.
+    fn check(&mut self, problem: &Problem<'_>, respects: Respects) -> Answer {
+        let budget = self.left;
+        let answer = search(problem, self.operations, respects, &mut self.left);
+        if answer != Answer::Impossible {
+            return answer;
+        }
+        self.interim.refuted(|| self.finding(problem, respects, false));
+
+        let steps =
+            budget.steps.min(MINIMISING_STEPS.0 + MINIMISING_STEPS.1 * (budget.steps - self.left.steps));
+        let mut proof = problem.clone();
+        let is_minimal = self.minimise(&mut proof, respects, &mut Budget { steps, ..budget });
+        let mut finding = self.finding(&proof, respects, is_minimal);
+
+        if respects == Respects::RealTime {
+            let is_old_state = lagging_reads(problem, problem.reads.len() - 1, &mut self.left).is_some();
+            causes(Evidence { is_old_state, ..Evidence::PASSING_LAG })
+                .main
+                .name()
+                .clone_into(&mut finding.anomaly.kind);
+            finding.undiagnosed = !is_old_state && self.left.steps == 0;
+        }
+        self.interim.found(&finding);
+        self.findings.add(finding);
+        answer
+    }
+
+    /// The snapshots after the total went wrong need an order among themselves, or allowing that total would hide others.
+    fn check_after_wrong_total(&mut self, totals: &WrongTotals, respects: Respects) {
+        let Some(lasting) = totals.lasting else { return };
+        let later = problem_of(Balances::new(), self.operations, |read| read.ret >= lasting.until);
+
+        if !later.conserves_money()
+            || search(&later, self.operations, respects, &mut self.left) != Answer::Ordered
+        {
+            self.findings.undecided("no order was found for the snapshots after the total went wrong, so they may hide other anomalies".to_owned());
+        }
+    }
+
+    fn gave_up(&mut self) {
+        self.findings.undecided(
+            "the search found no order of the transfers that explains the snapshots within its budget; `growler check \
+             --promise dynamodb-region` looks for causes in real time, and `conservation` checks only the totals"
+                .to_owned(),
+        );
     }
 
     /// Removes ever smaller runs of snapshots while the rest has no order. Returns whether each one left is necessary.
-    fn minimise(&self, problem: &mut Problem<'_>, operations: &[Operation<'_>], budget: &mut Budget) -> bool {
+    fn minimise(&self, problem: &mut Problem<'_>, respects: Respects, budget: &mut Budget) -> bool {
         // The end goes first, because a search without the early snapshots has many more states.
         for is_end_only in [true, false] {
             let mut length = problem.reads.len();
@@ -119,7 +218,7 @@ impl SerialOrder {
                 while end > 0 {
                     let start = end.saturating_sub(length);
                     let removed: Vec<_> = problem.reads.drain(start..end).collect();
-                    let answer = search(problem, operations, self.respects, budget);
+                    let answer = search(problem, self.operations, respects, budget);
                     if answer != Answer::Impossible {
                         problem.reads.splice(start..start, removed);
                     }
@@ -133,21 +232,18 @@ impl SerialOrder {
         true
     }
 
-    /// Reports the snapshots that the contradiction needs.
-    fn finding(&self, problem: &mut Problem<'_>, operations: &[Operation<'_>], budget: &Budget) -> Finding {
-        let mut left = Budget { steps: budget.steps / MINIMISING_PART, ..*budget };
-        let is_minimal = self.minimise(problem, operations, &mut left);
+    fn finding(&self, problem: &Problem<'_>, respects: Respects, is_minimal: bool) -> Finding {
         // A history that only breaks the order of a session or real time is still serializable.
-        let name = match self.respects {
+        let name = match respects {
             Respects::Nothing => NONSERIALIZABLE,
             Respects::Sessions => NONSEQUENTIAL,
             Respects::RealTime => NONLINEARIZABLE,
         };
         let ops: BTreeSet<u64> = problem.reads.iter().map(|read| read.operation.index).collect();
         let snapshots = ops.iter().copied().map(Op::Index).collect();
-        let last = problem.reads.last().filter(|_| self.respects == Respects::Sessions);
-        let own = last.and_then(|read| own_transfer(&read.operation, operations));
-        let facts = OrderFacts::NoSerialOrder { snapshots, respects: self.respects, own: own.map(Op::Index) };
+        let last = problem.reads.last().filter(|_| respects == Respects::Sessions);
+        let own = last.and_then(|read| own_transfer(&read.operation, self.operations));
+        let facts = OrderFacts::NoSerialOrder { snapshots, respects, own: own.map(Op::Index) };
         let mut finding = Finding::new(name, None, ops.into_iter().collect(), facts).with_context(own);
         finding.anomaly.irreducible = is_minimal;
         finding

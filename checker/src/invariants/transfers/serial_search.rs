@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::problem::{BalanceVector, Problem, Sides, gained};
+use super::problem::{BalanceVector, Move, Problem, gained};
 use crate::finding::facts::order::Respects;
 use crate::history::Operation;
 use crate::verdict::Budget;
@@ -16,6 +16,8 @@ use crate::verdict::Budget;
 /// The states of each length that successive attempts keep.
 const WIDTHS: [usize; 5] = [8, 64, 512, 4096, usize::MAX];
 
+/// How many of them a search with lagging reads tries. Its failure proves nothing, so it should not take long.
+const LAG_ATTEMPTS: usize = 3;
 /// The search steps that setting up costs for each transfer and snapshot.
 const SET_UP: u64 = 4;
 
@@ -39,10 +41,10 @@ pub(super) fn search(
     }
     let search = Search::new(problem, operations, respects);
     for width in WIDTHS {
-        match search.attempt(true, width, budget) {
+        match search.attempt(true, width, None, budget) {
             Answer::Unknown => {}
             Answer::Impossible if respects != Respects::RealTime => {
-                return search.attempt(false, usize::MAX, budget);
+                return search.attempt(false, usize::MAX, None, budget);
             }
             answer => return answer,
         }
@@ -50,13 +52,49 @@ pub(super) fn search(
     Answer::Unknown
 }
 
+/// An order of transfers that leads from `origin` through the balances of every snapshot.
+pub(super) struct Witness {
+    pub(super) origin: BalanceVector,
+    pub(super) order: Vec<Move>,
+}
+
+/// Searches for an order in which the transfers and the `current` snapshot follow real time, and other snapshots may lag.
+pub(super) fn search_with_lag(
+    problem: &Problem<'_>,
+    origin: Option<BalanceVector>,
+    current: usize,
+    budget: &mut Budget,
+) -> Option<Witness> {
+    budget.steps = budget.steps.saturating_sub(SET_UP * (problem.moves.len() + problem.reads.len()) as u64);
+    let current = Some(problem.reads[current].operation.call);
+    let search = Search { origin, current, ..Search::new(problem, &[], Respects::Nothing) };
+
+    for &width in &WIDTHS[..LAG_ATTEMPTS] {
+        let mut trail = Trail::default();
+        match search.attempt(true, width, Some(&mut trail), budget) {
+            Answer::Ordered => return search.witness(trail),
+            Answer::Impossible => break,
+            Answer::Unknown => {}
+        }
+    }
+    None
+}
+
+/// How an attempt reached its states.
+#[derive(Default)]
+struct Trail {
+    /// For the states of each length: the position of the state before, and the job that followed it.
+    steps: Vec<Vec<(usize, usize)>>,
+    /// The state that has all snapshots, and its position.
+    end: Option<(State, usize)>,
+}
+
 /// A transfer or a snapshot.
 struct Job {
     call: usize,
     ret: usize,
     is_certain: bool,
-    /// What a transfer does.
-    sides: Option<Sides>,
+    transfer: Option<Move>,
     /// What a snapshot shows.
     balances: Option<BalanceVector>,
     session: Option<u64>,
@@ -109,19 +147,22 @@ struct Search<'p> {
     snapshots: FxHashMap<BalanceVector, Vec<usize>>,
     problem: &'p Problem<'p>,
     respects: Respects,
+    origin: Option<BalanceVector>,
+    /// The invocation of a snapshot that follows real time in any case.
+    current: Option<usize>,
 }
 
 impl<'p> Search<'p> {
     fn new(problem: &'p Problem<'p>, operations: &[Operation<'_>], respects: Respects) -> Self {
         let job = |call: usize, ret| {
-            let operation = &operations[operations.partition_point(|operation| operation.call < call)];
-            let session = operation.session().filter(|_| respects == Respects::Sessions);
-            Job { call, ret, is_certain: true, sides: None, balances: None, session, after: Vec::new() }
+            let operation = operations.get(operations.partition_point(|operation| operation.call < call));
+            let session = operation.and_then(Operation::session).filter(|_| respects == Respects::Sessions);
+            Job { call, ret, is_certain: true, transfer: None, balances: None, session, after: Vec::new() }
         };
         let moves = problem.moves.iter();
         let moves = moves.map(|it| Job {
             is_certain: it.doubt.is_none(),
-            sides: Some(it.sides),
+            transfer: Some(*it),
             ..job(it.call, it.ret)
         });
         let reads = problem.reads.iter();
@@ -137,19 +178,54 @@ impl<'p> Search<'p> {
         for (at, job) in jobs.iter().enumerate() {
             job.balances.iter().for_each(|balances| snapshots.entry(balances.clone()).or_default().push(at));
         }
-        Self { jobs, certain, earliest, snapshots, problem, respects }
+        Self {
+            jobs,
+            certain,
+            earliest,
+            snapshots,
+            problem,
+            respects,
+            origin: problem.initial.clone(),
+            current: None,
+        }
+    }
+
+    fn witness(&self, trail: Trail) -> Option<Witness> {
+        let (end, mut position) = trail.end?;
+        let mut order = Vec::new();
+        for steps in trail.steps.iter().rev() {
+            let (before, job) = steps[position];
+            order.extend(self.jobs[job].transfer);
+            position = before;
+        }
+        order.reverse();
+        let origin = gained(&end.balances?, order.iter().flat_map(Move::reversed));
+
+        let unread = (0..self.certain).filter(|&at| !end.done[0].has(at));
+        order.extend(unread.filter_map(|at| self.jobs[at].transfer));
+        Some(Witness { origin, order })
     }
 
     /// Tries the orders, or with `is_timed` those in which no transfer overtakes what completed before it.
-    fn attempt(&self, is_timed: bool, width: usize, budget: &mut Budget) -> Answer {
-        let mut start = State { balances: self.problem.initial.clone(), ..State::default() };
+    fn attempt(
+        &self,
+        is_timed: bool,
+        width: usize,
+        mut trail: Option<&mut Trail>,
+        budget: &mut Budget,
+    ) -> Answer {
+        let mut start = State { balances: self.origin.clone(), ..State::default() };
         self.place_snapshots(&mut start);
         // Each state has the sum of the delays of its indeterminate transfers: most take effect soon or never.
-        let (mut states, mut is_complete) = (vec![(start, 0)], true);
+        let mut states = vec![(start, 0, (0, 0))];
+        let mut is_complete = true;
         while !states.is_empty() {
             let (mut next, mut seen, mut bytes) = (Vec::new(), FxHashSet::default(), 0);
-            for (state, delay) in &states {
+            for (position, (state, delay, _)) in states.iter().enumerate() {
                 if state.snapshots == self.problem.reads.len() {
+                    if let Some(trail) = trail {
+                        trail.end = Some((state.clone(), position));
+                    }
                     return Answer::Ordered;
                 }
                 let deadline = if is_timed { self.deadline(state) } else { usize::MAX };
@@ -168,7 +244,7 @@ impl<'p> Search<'p> {
                             if job.is_certain { 0 } else { 1 + self.deadline(state).saturating_sub(job.ret) };
                         if seen.insert(after.clone()) {
                             bytes += 512 + 16 * size as u64;
-                            next.push((after, delay + late));
+                            next.push((after, delay + late, (position, at)));
                         }
                     }
                     budget.steps = budget.steps.saturating_sub(work);
@@ -177,11 +253,14 @@ impl<'p> Search<'p> {
                     }
                 }
             }
-            next.sort_by_key(|(state, delay)| {
+            next.sort_by_key(|(state, delay, _)| {
                 (Reverse(state.snapshots), *delay, Reverse(state.done[0].first_missing()))
             });
             is_complete &= next.len() <= width;
             next.truncate(width);
+            if let Some(trail) = &mut trail {
+                trail.steps.push(next.iter().map(|&(.., step)| step).collect());
+            }
             states = next;
         }
         if is_complete { Answer::Impossible } else { Answer::Unknown }
@@ -207,11 +286,11 @@ impl<'p> Search<'p> {
     /// The state after one more transfer, or after the first snapshot, and how many snapshots were looked at.
     fn after(&self, state: &State, at: usize, deadline: usize) -> Option<(State, usize)> {
         let job = &self.jobs[at];
-        if (job.sides.is_none() && state.balances.is_some()) || !self.may_follow(state, at, deadline) {
+        if (job.transfer.is_none() && state.balances.is_some()) || !self.may_follow(state, at, deadline) {
             return None;
         }
         let mut next = state.clone();
-        if let Some(sides) = job.sides {
+        if let Some(Move { sides, .. }) = job.transfer {
             let (set, number) = self.slot(at);
             next.done[set].add(number);
             next.balances = state.balances.as_ref().map(|held| gained(held, sides));
@@ -229,8 +308,8 @@ impl<'p> Search<'p> {
         };
         let open = &equal[equal.partition_point(|&at| at < state.done[0].first_missing())..];
         for &at in open {
-            let deadline =
-                if self.respects == Respects::RealTime { self.deadline(state) } else { usize::MAX };
+            let is_timed = self.respects == Respects::RealTime || self.current == Some(self.jobs[at].call);
+            let deadline = if is_timed { self.deadline(state) } else { usize::MAX };
             if self.may_follow(state, at, deadline) {
                 state.done[0].add(at);
                 state.snapshots += 1;

@@ -94,6 +94,6 @@ impl State {
     pub(super) fn lacks(&self, before: usize, problem: &Problem<'_>) -> Option<Move> {
         let later = problem.moves[self.next_move..].iter().take_while(|next| next.call < before);
         let mut all = self.position.open.iter().map(|&at| &problem.moves[at]).chain(later);
-        all.find(|next| next.doubt.is_none() && next.ret < before && next.sides[0].1 != 0).copied()
+        all.find(|next| next.is_due(before) && next.sides[0].1 != 0).copied()
     }
 }

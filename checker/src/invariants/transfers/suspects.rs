@@ -5,24 +5,58 @@
 
 use super::problem::{Problem, Sides};
 use super::state::State;
-use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE};
+use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, Repetition};
 use crate::history::Outcome;
 use crate::invariants::bank::Transfer;
 
 /// How many transfers before a read are suspected: of those that no earlier read had to show, and of the others.
 const SUSPECTED: (usize, usize) = (1_000, 32);
+/// What can go wrong with one transfer, in the order in which it is tried.
+pub(super) const ASSUMPTIONS: [Cause; 3] = [Cause::LostWrite, Cause::FailedWrite, Cause::RepeatedWrite];
 
 /// A fault of one transfer.
 #[derive(Debug, Clone)]
 pub(super) struct Suspect<'h> {
-    pub(super) name: &'static str,
+    /// One of [`ASSUMPTIONS`].
+    pub(super) assumption: Cause,
     /// What the fault does to the balances. Its operation is the transfer at fault.
     pub(super) effect: Transfer<'h>,
+    /// Whether the transfer is indeterminate, and a read has shown it.
+    was_read: bool,
+}
+
+impl<'h> Suspect<'h> {
+    /// None if the transfer's outcome rules the assumption out.
+    pub(super) fn new(assumption: Cause, transfer: &Transfer<'h>, was_read: bool) -> Option<Self> {
+        let effect = match (assumption, transfer.operation.outcome()) {
+            (Cause::LostWrite, Outcome::Ok) => transfer.reversed(),
+            (Cause::LostWrite, Outcome::Info) if was_read => transfer.reversed(),
+            (Cause::FailedWrite, Outcome::Fail) | (Cause::RepeatedWrite, Outcome::Ok | Outcome::Info) => {
+                transfer.clone()
+            }
+            _ => return None,
+        };
+        Some(Self { assumption, effect: Transfer { is_assumed: true, ..effect }, was_read })
+    }
 }
 
 impl Transfer<'_> {
     pub(super) fn reversed(&self) -> Self {
         Self { amount: -self.amount, ..self.clone() }
+    }
+}
+
+/// The evidence of reads that each of these suspects explains.
+pub(super) fn evidence(suspects: &[Suspect<'_>], persistence: Persistence) -> Evidence {
+    let assuming = |assumption| suspects.iter().filter(move |suspect| suspect.assumption == assumption);
+    let was_read = assuming(Cause::RepeatedWrite).map(|suspect| suspect.was_read).max();
+
+    Evidence {
+        is_old_state: false,
+        persistence,
+        missed: assuming(Cause::LostWrite).next().map(|_| MissedWrite::Update),
+        failed_write_fits: assuming(Cause::FailedWrite).next().is_some(),
+        repetition: was_read.map(|was_read| if was_read { Repetition::Likely } else { Repetition::Possible }),
     }
 }
 
@@ -34,40 +68,52 @@ pub(super) fn suspects<'h>(
     read: usize,
     states: &[State],
 ) -> Vec<(Sides, Vec<Suspect<'h>>)> {
-    let (call, ret) = (problem.reads[read].operation.call, problem.reads[read].ret);
+    let call = problem.reads[read].operation.call;
+    let ret = problem.reads[read].ret;
     let since =
         problem.reads[..read].iter().rfind(|earlier| earlier.ret < call).map(|read| read.operation.call);
+
     let invoked = attempts[..attempts.partition_point(|transfer| transfer.operation.call < ret)].iter().rev();
     let concerned = invoked.filter(|transfer| problem.sides(transfer).is_some_and(|sides| sides[0].1 != 0));
-    let (recent, older): (Vec<_>, Vec<_>) =
+    let (recent, mut older): (Vec<_>, Vec<_>) =
         concerned.take(SUSPECTED.0).partition(|transfer| transfer.operation.ret.or(Some(ret)) > since);
-    let was_read = |transfer: &Transfer<'_>| {
-        let at = problem.moves.partition_point(|earlier| earlier.call < transfer.operation.call);
-        states.iter().all(|state| state.has_applied(&problem.moves[at]))
-    };
+    older.truncate(SUSPECTED.1);
+
+    // An earlier read was right about the older transfers, so they are no rivals of a recent one with the same effect.
+    let mut groups = by_effect(problem, &recent, states);
+    let mut others = by_effect(problem, &older, states);
+    others.retain(|(sides, _)| groups.iter().all(|(known, _)| known != sides));
+    groups.append(&mut others);
+    groups
+}
+
+fn by_effect<'h>(
+    problem: &Problem<'h>,
+    transfers: &[&Transfer<'h>],
+    states: &[State],
+) -> Vec<(Sides, Vec<Suspect<'h>>)> {
     let mut groups: Vec<(Sides, Vec<Suspect<'h>>)> = Vec::new();
-    for transfers in [&recent[..], &older[..older.len().min(SUSPECTED.1)]] {
-        for (name, transfer) in [LOST_WRITE, ABORTED_READ, DOUBLE_APPLY]
-            .into_iter()
-            .flat_map(|name| transfers.iter().map(move |&transfer| (name, transfer)))
-        {
-            let effect = match (name, transfer.operation.outcome()) {
-                (LOST_WRITE, Outcome::Ok) => transfer.reversed(),
-                (LOST_WRITE, Outcome::Info) if was_read(transfer) => transfer.reversed(),
-                (ABORTED_READ, Outcome::Fail) | (DOUBLE_APPLY, Outcome::Ok | Outcome::Info) => {
-                    transfer.clone()
-                }
-                _ => continue,
+    for assumption in ASSUMPTIONS {
+        for transfer in transfers {
+            let Some(suspect) = Suspect::new(assumption, transfer, was_read(problem, transfer, states))
+            else {
+                continue;
             };
-            let Some(mut sides) = problem.sides(&effect) else { continue };
+            let Some(mut sides) = problem.sides(&suspect.effect) else { continue };
             sides.sort_unstable();
-            let suspect = Suspect { name, effect: Transfer { is_assumed: true, ..effect } };
+
             match groups.iter_mut().find(|(same, _)| *same == sides) {
-                Some((_, group)) if group.iter().any(|other| other.name == name) => {}
                 Some((_, group)) => group.push(suspect),
                 None => groups.push((sides, vec![suspect])),
             }
         }
     }
     groups
+}
+
+/// Whether the transfer is indeterminate, and all these states have applied it.
+fn was_read(problem: &Problem<'_>, transfer: &Transfer<'_>, states: &[State]) -> bool {
+    let at = problem.moves.partition_point(|earlier| earlier.call < transfer.operation.call);
+    transfer.operation.outcome() == Outcome::Info
+        && states.iter().all(|state| state.has_applied(&problem.moves[at]))
 }

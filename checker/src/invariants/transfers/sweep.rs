@@ -1,24 +1,25 @@
-//! Finds a cause for each read at which the search is stuck, and resumes the search given that cause.
+//! Finds an assumption that explains each read at which the search is stuck, and resumes the search under it.
 //!
 //! A read of balances that once existed is assumed to be stale and is excluded. Enough correct reads after it confirm this.
 //! If a read of balances that never existed comes first, or the history ends, each [suspect](super::suspects) is tried from
-//! the excluded reads, and the one that explains the most reads is the cause.
+//! the excluded reads, and the one that explains the most reads is assumed.
 //!
 //! Example: an account starts with 10, and a debit of 3 is acknowledged. If the next read returns 10 and all later ones 7,
 //! that read is stale. If they all return 4, the debit was applied twice.
 
 use std::cmp::Reverse;
 
-use super::problem::{BalanceVector, Move, Problem, Sides};
+use super::problem::{BalanceVector, Problem, Sides};
 use super::search::{Limits, Order, search};
 use super::state::State;
 use super::suspects::{Suspect, suspects};
-use crate::anomaly::ABORTED_READ;
+use super::symptom::Symptom;
+use crate::finding::cause::{Cause, Persistence};
 use crate::invariants::bank::Transfer;
 use crate::verdict::Budget;
 
 /// The number of correct reads that confirm a cause. Fewer may fit by chance, given concurrent transfers.
-const CONFIRMING: usize = 16;
+pub(super) const CONFIRMING: usize = 16;
 
 /// The sweep stops at this many unconfirmed reads without a cause.
 const UNEXPLAINED_MAX: usize = 8;
@@ -27,48 +28,36 @@ const UNEXPLAINED_MAX: usize = 8;
 const LASTING_MAX: usize = 32;
 
 /// Steps without progress after which a search is stuck, once the history is known to be invalid; and for a suspect.
-const STALLED: (u64, u64) = (50_000, 5_000);
+pub(super) const STALLED: (u64, u64) = (50_000, 5_000);
 
 /// How many of the latest states are searched for a stale read's balances. Older ones must equal them.
 const LOOKED_BACK: usize = 20_000;
-
-/// Why a read is wrong.
-#[derive(Debug, Clone)]
-pub(super) enum Cause<'h> {
-    /// Its balances once existed. `first` is the first of a series of stale reads.
-    Stale {
-        missed: Option<Move>,
-        first: usize,
-        /// Whether it alone missed the transfer, and no read follows.
-        is_last: bool,
-        also_fits: Vec<&'static str>,
-    },
-    /// Only this read shows a fault of a transfer.
-    Passing(Vec<Suspect<'h>>),
-    /// The reads from this one on show a fault of a transfer, to the end or `until` another read.
-    PersistentError {
-        suspects: Vec<Suspect<'h>>,
-        until: Option<usize>,
-    },
-    /// It is one of the last reads, from `first` on, which all lack several transfers.
-    Losses {
-        missed: Option<Move>,
-        first: usize,
-    },
-    Unknown,
-}
 
 /// A read at which the search was stuck.
 #[derive(Debug, Clone)]
 pub(super) struct Fault<'h> {
     pub(super) read: usize,
-    pub(super) cause: Cause<'h>,
+    pub(super) symptom: Symptom<'h>,
     /// Whether no order explains the read, given the earlier faults. Otherwise the search only found none.
     pub(super) is_proven: bool,
     /// The number of correct reads before it.
     right: usize,
     /// The states in which the read may come next. Kept until its cause is confirmed.
     states: Vec<State>,
+}
+
+impl<'h> Fault<'h> {
+    pub(super) fn new(read: usize, symptom: Symptom<'h>, is_proven: bool) -> Self {
+        Self { read, symptom, is_proven, right: 0, states: Vec::new() }
+    }
+}
+
+/// The result of a sweep.
+pub(super) struct Swept<'h> {
+    pub(super) faults: Vec<Fault<'h>>,
+    pub(super) end: End,
+    /// The first read that no order gets past. It stands whatever becomes of the faults.
+    pub(super) refuted: Option<usize>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -106,27 +95,40 @@ struct Sweep<'a, 'h> {
     is_left_out: Vec<bool>,
     /// The states reached so far, oldest first.
     past: Vec<State>,
+    refuted: Option<usize>,
 }
 
 /// Searches for an order, and for the causes where there is none. `attempts` has all transfers, failed ones too. Unless the
-/// history `is_invalid` already, the first fault is proven.
+/// history `is_invalid` already, the first fault is proven. `on_refuted` gets its read at once.
 pub(super) fn sweep<'h>(
     problem: &Problem<'h>,
     attempts: &[Transfer<'h>],
     is_invalid: bool,
+    on_refuted: &dyn Fn(usize),
     budget: &mut Budget,
-) -> (Vec<Fault<'h>>, End) {
+) -> Swept<'h> {
     let mut ends: Vec<_> = problem.reads.iter().map(|read| read.ret).collect();
     ends.sort_unstable();
     let (faults, confirmed, lasting, past) = Default::default();
     let is_left_out = vec![false; ends.len()];
-    let mut sweep = Sweep { problem, attempts, budget, ends, faults, confirmed, lasting, is_left_out, past };
-    let end = sweep.run(is_invalid);
-    (sweep.faults, end)
+    let mut sweep = Sweep {
+        problem,
+        attempts,
+        budget,
+        ends,
+        faults,
+        confirmed,
+        lasting,
+        is_left_out,
+        past,
+        refuted: None,
+    };
+    let end = sweep.run(is_invalid, on_refuted);
+    Swept { faults: sweep.faults, end, refuted: sweep.refuted }
 }
 
 impl<'h> Sweep<'_, 'h> {
-    fn run(&mut self, mut is_invalid: bool) -> End {
+    fn run(&mut self, mut is_invalid: bool, on_refuted: &dyn Fn(usize)) -> End {
         let (mut seeds, mut is_proven) = (vec![State::start(self.problem)], true);
         loop {
             let limits = Limits { until: usize::MAX, stalled: if is_invalid { STALLED.0 } else { u64::MAX } };
@@ -135,7 +137,13 @@ impl<'h> Sweep<'_, 'h> {
                 Order::Found { late, unseen, .. } => self.finish(End::Explained { late, unseen }),
                 Order::GaveUp(read) if !is_invalid || self.budget.steps == 0 => Err(self.stop(read)),
                 Order::GaveUp(read) | Order::Impossible(read) => {
-                    (is_invalid, is_proven) = (true, is_proven && matches!(order, Order::Impossible(_)));
+                    is_invalid = true;
+                    is_proven &= matches!(order, Order::Impossible(_));
+                    if is_proven && self.refuted.is_none() {
+                        self.refuted = Some(read);
+                        on_refuted(read);
+                    }
+
                     states.sort_by_key(|state| state.position.next_read);
                     self.stuck(read, is_proven, states)
                 }
@@ -187,16 +195,16 @@ impl<'h> Sweep<'_, 'h> {
             self.confirmed += 1;
         }
         let seeds: Vec<_> = states.iter().map(|state| state.without(read, self.problem)).collect();
-        let cause = stale.map_or(Cause::Unknown, |state| {
+        let symptom = stale.map_or(Symptom::Unknown, |state| {
             let missed = state.lacks(self.problem.reads[read].operation.call, self.problem);
             let first = match self.faults[self.confirmed..].last() {
-                Some(Fault { cause: Cause::Stale { first, .. }, .. }) => *first,
+                Some(Fault { symptom: Symptom::OldState { first, .. }, .. }) => *first,
                 _ => read,
             };
-            Cause::Stale { missed, first, is_last: false, also_fits: Vec::new() }
+            Symptom::old_state(missed, first, Persistence::Temporary)
         });
-        let is_stale = matches!(cause, Cause::Stale { .. });
-        self.faults.push(Fault { read, cause, is_proven, right, states });
+        let is_stale = matches!(symptom, Symptom::OldState { .. });
+        self.faults.push(Fault { read, symptom, is_proven, right, states });
         if is_stale { Ok(seeds) } else { self.blame(read, seeds) }
     }
 
@@ -255,8 +263,8 @@ impl<'h> Sweep<'_, 'h> {
         let mut trials = Vec::new();
         'faults: for &fault in faults {
             let Fault { read, states, .. } = self.faults[fault].clone();
-            let ending = self.lasting.iter().rev().filter_map(|&at| match &self.faults[at].cause {
-                Cause::PersistentError { suspects, until: None } => {
+            let ending = self.lasting.iter().rev().filter_map(|&at| match &self.faults[at].symptom {
+                Symptom::Lasting { suspects, until: None } => {
                     Some((self.problem.sides(&suspects[0].effect.reversed())?, Vec::new(), Some(at)))
                 }
                 _ => None,
@@ -301,12 +309,12 @@ impl<'h> Sweep<'_, 'h> {
         }
         let passing = trials.into_iter().filter(|trial| trial.fault == last && trial.score.0 > ret);
         if let Some(failed) =
-            passing.flat_map(|trial| trial.suspects).find(|suspect| suspect.name == ABORTED_READ)
+            passing.flat_map(|trial| trial.suspects).find(|suspect| suspect.assumption == Cause::FailedWrite)
         {
-            self.faults[last].cause = Cause::Passing(vec![failed]);
+            self.faults[last].symptom = Symptom::Passing(vec![failed]);
         }
         let unconfirmed = &self.faults[self.confirmed..];
-        match unconfirmed.iter().filter(|fault| matches!(fault.cause, Cause::Unknown)).count() {
+        match unconfirmed.iter().filter(|fault| matches!(fault.symptom, Symptom::Unknown)).count() {
             _ if self.budget.steps == 0 => Err(self.stop(read)),
             UNEXPLAINED_MAX.. => Err(self.unexplained(self.confirmed)),
             _ => Ok(seeds),
@@ -318,32 +326,34 @@ impl<'h> Sweep<'_, 'h> {
         self.faults[trial.fault..].iter().for_each(|fault| self.is_left_out[fault.read] = false);
         let fault = &mut self.faults[trial.fault];
         let (read, states) = (fault.read, std::mem::take(&mut fault.states));
-        fault.cause = Cause::PersistentError { suspects: trial.suspects.clone(), until: None };
+        fault.symptom = Symptom::Lasting { suspects: trial.suspects.clone(), until: None };
         self.faults.truncate(trial.fault + usize::from(trial.ends.is_none()));
         self.confirmed = self.faults.len();
-        match trial.ends.map(|at| &mut self.faults[at].cause) {
-            Some(Cause::PersistentError { until, .. }) => *until = Some(read),
+        match trial.ends.map(|at| &mut self.faults[at].symptom) {
+            Some(Symptom::Lasting { until, .. }) => *until = Some(read),
             _ => self.lasting.push(trial.fault),
         }
         states.iter().map(|state| state.shifted(trial.sides)).collect()
     }
 
-    /// Decides about the reads that no correct read follows: they are stale only if a single one missed the transfer.
+    /// Finds out whether the reads that no correct read follows show a permanent state.
     fn finish(&mut self, end: End) -> Result<Vec<State>, End> {
         let last_right = self.is_left_out.iter().rposition(|&is_left_out| !is_left_out);
         let trailing: Vec<usize> = (self.confirmed..self.faults.len())
             .filter(|&at| Some(self.faults[at].read) > last_right)
             .collect();
         let Some(&last) = trailing.iter().max_by_key(|&&at| self.faults[at].read) else { return Err(end) };
-        if trailing.iter().any(|&at| matches!(self.faults[at].cause, Cause::Unknown)) {
+        if trailing.iter().any(|&at| matches!(self.faults[at].symptom, Symptom::Unknown)) {
             return Err(self.unexplained(trailing[0]));
         }
-        let Cause::Stale { missed, .. } = self.faults[last].cause else { return Err(end) };
+        let Symptom::OldState { missed, .. } = self.faults[last].symptom else { return Err(end) };
         let misses = |&at: &usize| {
             missed.is_none_or(|missed| missed.ret < self.problem.reads[self.faults[at].read].operation.call)
         };
         let missing: Vec<usize> = trailing.into_iter().filter(misses).collect();
-        let mut faults = if missing.len() > 1 { self.beginnings() } else { Vec::new() };
+        let persistence = Persistence::without_recovery(missing.len(), false);
+
+        let mut faults = if persistence == Persistence::Permanent { self.beginnings() } else { Vec::new() };
         faults.push(missing[0]);
         faults.sort_unstable();
         faults.dedup();
@@ -353,15 +363,20 @@ impl<'h> Sweep<'_, 'h> {
             .into_iter()
             .next()
             .filter(|best| best.score.0 == usize::MAX);
-        match (best, &mut self.faults[last].cause) {
-            (best, Cause::Stale { is_last, also_fits, .. }) if missing.len() == 1 => {
-                *is_last = true;
-                also_fits.extend(best.iter().flat_map(|best| &best.suspects).map(|suspect| suspect.name));
+
+        match (best, &mut self.faults[last].symptom) {
+            (best, Symptom::OldState { persistence: known, suspects, .. })
+                if persistence == Persistence::Unknown =>
+            {
+                *known = persistence;
+                suspects.extend(best.into_iter().flat_map(|best| best.suspects));
             }
             (Some(best), _) => return Ok(self.assume(&best)),
             (None, _) => {
                 let first = self.faults[missing[0]].read;
-                missing.into_iter().for_each(|at| self.faults[at].cause = Cause::Losses { missed, first });
+                for at in missing {
+                    self.faults[at].symptom = Symptom::old_state(missed, first, persistence);
+                }
             }
         }
         Err(end)
@@ -379,10 +394,7 @@ impl<'h> Sweep<'_, 'h> {
         let right = self.faults.last().map(|last| last.right);
         let open = (self.confirmed..self.faults.len()).find(|&at| Some(self.faults[at].right) == right);
         let Some(open) = open else { return End::Stopped(read) };
-        if open == 0 && self.faults[0].is_proven {
-            // The proof that the history is invalid must not be dropped.
-            return self.unexplained(0);
-        }
+
         let read = self.faults[open].read;
         self.faults.truncate(open);
         End::Stopped(read)

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::bounds::{Bounds, OutOfBounds};
-use super::causes::{is_same_read, reading};
-use crate::anomaly::{DOUBLE_APPLY, LOST_WRITE};
+use super::causes::{is_same_read, named, reading};
 use crate::finding::Finding;
+use crate::finding::cause::{Evidence, MissedWrite, Persistence, Repetition};
 use crate::finding::facts::bank::BankFacts;
 use crate::history::Operation;
 use crate::invariants::bank::{Balances, PersistentError, Transfer, WrongTotals};
@@ -86,13 +86,20 @@ fn report_unsearched(lasting: PersistentError, wrong: &[OutOfBounds<'_>], findin
     );
     let by_read: Vec<_> = wrong.chunk_by(is_same_read).collect();
     let Some(first) = by_read.first() else { return };
-    let for_good = by_read.iter().find(|read| read.iter().any(|wrong| wrong.lasts));
-    let Some(proof) = for_good.or(lasting.remains.then_some(first)).filter(|_| by_read.len() > 1) else {
+    let lasts = lasting.remains || wrong.iter().any(|wrong| wrong.lasts);
+    if !lasts || by_read.len() < Persistence::RESPONSES {
         return;
+    }
+
+    // A missing side of one transfer looks like a repeated side of another.
+    let evidence = Evidence {
+        is_old_state: false,
+        persistence: Persistence::Permanent,
+        missed: Some(MissedWrite::Update),
+        failed_write_fits: false,
+        repetition: Some(Repetition::Possible),
     };
-    let (read, facts) =
-        (proof[0].read.index, BankFacts::LostTransfer { transfer: None, reading: reading(proof) });
-    let finding =
-        Finding::new(LOST_WRITE, None, vec![read], facts).named_after_mildest(&[LOST_WRITE, DOUBLE_APPLY]);
+    let read = first[0].read.index;
+    let finding = named(evidence, reading(first), None, None);
     findings.add(Finding { count: by_read.len() as u64, ..finding.caused_by(read) });
 }

@@ -13,7 +13,6 @@ use growler_checker::anomaly::dynamodb::{
     CONDITION_CHECK_IGNORED, PARTIAL_TRANSACTION, TOKEN_MISMATCH_ACCEPTED,
 };
 use growler_checker::anomaly::{Anomaly, Dependency, DependencyKind, LOST_WRITE};
-use growler_checker::finding::Facts;
 use growler_checker::internal::facts::isolation::{IsolationFacts, Write};
 use serde::Serialize;
 
@@ -41,14 +40,12 @@ struct View {
     assumed: bool,
 }
 
-pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let Subject { anomaly, facts, contents, .. } = subject;
-    let view = match (facts, anomaly.dependencies.len()) {
-        (Facts::Isolation(facts), 0) => without_cycle(anomaly, facts, contents),
-        (Facts::Isolation(facts), 2..) => cycle(anomaly, Some(facts), contents),
-        // An earlier release reported cycles that are now attributed to a cause, so checking again gives them no facts.
-        (Facts::Unstated, 2..) => cycle(anomaly, None, contents),
-        _ => None,
+pub(super) fn draw(subject: Subject<'_>, facts: Option<&IsolationFacts>) -> Option<Diagram> {
+    let Subject { anomaly, contents, .. } = subject;
+    let view = match anomaly.dependencies.len() {
+        0 => without_cycle(anomaly, facts?, contents),
+        1 => None,
+        _ => cycle(anomaly, facts, contents),
     }?;
     Some(Diagram::new("cycle.html", &view))
 }

@@ -5,11 +5,9 @@
 
 use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::item::index_key;
-use growler_checker::finding::Facts;
 use growler_checker::history::{INDEX_READ, Operation, Outcome};
 use growler_checker::internal::IndexSort;
-use growler_checker::internal::facts::dynamodb::DynamodbFacts;
-use growler_checker::internal::facts::dynamodb::index::IndexRule;
+use growler_checker::internal::facts::dynamodb::index::{IndexFacts, IndexRule};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -45,8 +43,7 @@ struct Case<'h> {
 /// The rest of the headline after the index's name, what was expected, and the operation that the read had to reflect.
 type Violation<'h> = (String, String, Option<&'h Operation<'h>>);
 
-pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let Facts::Dynamodb(DynamodbFacts::Index(facts)) = subject.facts else { return None };
+pub(super) fn draw(subject: Subject<'_>, facts: &IndexFacts) -> Option<Diagram> {
     let (key, operations) = (subject.anomaly.key.as_ref()?.to_string(), subject.contents.operations);
     let read = find(subject, facts.read).filter(|read| read.outcome() == Outcome::Ok)?;
     let cited =

@@ -5,6 +5,7 @@
 mod pages;
 mod violation;
 
+use growler_checker::internal::facts::dynamodb::CallFacts;
 use serde::Serialize;
 
 use super::table::{Link, Part, Summary, fold, json, text};
@@ -53,8 +54,15 @@ struct Chip {
     label: &'static str,
 }
 
-pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let (read, pages, violation) = violation::locate(subject)?;
+pub(super) fn of_call(subject: Subject<'_>, facts: &CallFacts) -> Option<Diagram> {
+    draw(violation::of_call(subject, facts)?)
+}
+
+pub(super) fn of_diagnosis(subject: Subject<'_>) -> Option<Diagram> {
+    draw(violation::of_diagnosis(subject)?)
+}
+
+fn draw((read, pages, violation): violation::Located<'_>) -> Option<Diagram> {
     let marked = marked_pages(&violation);
     let members = request(pages.list.get(marked.first().copied().unwrap_or(0))?);
     let view = View {

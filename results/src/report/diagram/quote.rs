@@ -1,8 +1,7 @@
-//! How the diagrams of ranges and elements cite operations, and what they need to know about the history.
+//! How the diagrams of ranges and elements cite operations.
 
-use growler_checker::history::{Operation, Outcome};
+use growler_checker::history::Operation;
 use serde::Serialize;
-use serde_json::Value;
 
 use crate::files::contents::Contents;
 use crate::text::visible::visible;
@@ -18,6 +17,10 @@ pub(super) struct Quote {
 }
 
 impl Quote {
+    pub(super) fn at(contents: &Contents<'_>, index: u64) -> Option<Self> {
+        contents.operation(index).map(Self::of)
+    }
+
     pub(super) fn of(op: &Operation<'_>) -> Self {
         let who = if op.invocation.client.is_some() { "client" } else { "process" };
         let who = op.session().map_or_else(|| "a client".to_owned(), |number| format!("{who} {number}"));
@@ -45,40 +48,4 @@ pub(super) fn caller(op: &Operation<'_>) -> String {
 /// Text from the history, shortened and escaped.
 pub(super) fn text(text: &str) -> String {
     visible(&clipped(text)).into_owned()
-}
-
-/// Whether `first` was acknowledged before `second` was invoked.
-pub(super) fn precedes(first: &Operation<'_>, second: &Operation<'_>) -> bool {
-    first.outcome() == Outcome::Ok && first.ret.is_some_and(|ret| ret < second.call)
-}
-
-/// Whether `write` may have taken effect before `read` completed.
-pub(super) fn may_affect(write: &Operation<'_>, read: &Operation<'_>) -> bool {
-    write.outcome() != Outcome::Fail && read.ret.is_none_or(|ret| write.call < ret)
-}
-
-/// Whether counters start at 0 and sets empty.
-pub(super) fn starts_empty(contents: &Contents<'_>) -> bool {
-    contents.results.iter().all(|results| results.initial.is_none())
-}
-
-/// The model that was checked. If that is not recorded, the first operation of a distinctive shape decides.
-pub(super) fn model<'c>(contents: &'c Contents<'_>) -> Option<&'c str> {
-    if let Some(results) = contents.results.as_ref().filter(|results| !results.model.is_empty()) {
-        return Some(&results.model);
-    }
-    if let Some(test) = contents.test.as_ref().filter(|test| !test.model.is_empty()) {
-        return Some(&test.model);
-    }
-    if !contents.operations.iter().any(|op| op.f() == "add") {
-        return contents.operations.iter().any(|op| op.f() == "transfer").then_some("bank");
-    }
-    contents.operations.iter().filter(|op| op.outcome() == Outcome::Ok).find_map(|op| {
-        match if op.f() == "add" { op.observed()? } else { op.result()? } {
-            _ if op.f() == "remove" => Some("set"),
-            Value::Number(_) => Some("counter"),
-            Value::Array(_) => Some("set"),
-            _ => None,
-        }
-    })
 }

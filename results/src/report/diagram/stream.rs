@@ -5,9 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::dynamodb::stream::{Change, StreamRecord};
-use growler_checker::finding::Facts;
 use growler_checker::history::{Key, Operation, Outcome, POLL};
-use growler_checker::internal::facts::dynamodb::DynamodbFacts;
 use growler_checker::internal::facts::dynamodb::stream::{Evidence, Record, StreamFacts, Write};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -81,8 +79,7 @@ fn violation(marks: Vec<(usize, &'static str)>, [headline, expected, observed]: 
     Violation { summary: Summary { headline, expected, observed }, marks, lost: None }
 }
 
-pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let Facts::Dynamodb(DynamodbFacts::Stream(facts)) = subject.facts else { return None };
+pub(super) fn draw(subject: Subject<'_>, facts: &StreamFacts) -> Option<Diagram> {
     let log = Log::new(subject)?;
     let violation =
         delivery_violation(subject, facts, &log.key).or_else(|| record_violation(facts, &log.key))?;

@@ -1,17 +1,16 @@
-//! Which operation of a finding is impossible, and why, in a headline and a callout.
+//! Why a finding's wrong response is impossible, in a headline and a callout.
 //!
-//! A register's facts name the operations. For other findings, the kind determines what to look for, and the text cites only
-//! operations that support it. If none do, the response that the check excluded is marked without a reason.
+//! The finding names that response and the operation that it contradicts. This module only puts them into words.
 
 use growler_checker::anomaly::descriptor::Descriptor;
 use growler_checker::anomaly::{self, admits, dynamodb};
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::finding::Facts;
 use growler_checker::history::{Operation, Outcome, POLL};
-use growler_checker::internal::IndexSort;
-use growler_checker::internal::Op;
-use growler_checker::internal::facts::log::LogFacts;
-use growler_checker::internal::facts::register::{Missed, Order, RegisterFacts, Source};
+use growler_checker::internal::details::Details;
+use growler_checker::internal::facts::log::{LogFacts, Sighting};
+use growler_checker::internal::facts::object::ObjectFacts;
+use growler_checker::internal::facts::register::{Missed, Order, RegisterFacts};
 use growler_checker::verdict::{Anomaly, Facet};
 use serde_json::Value;
 
@@ -37,29 +36,29 @@ struct Case<'a, 'h> {
     kind: &'a str,
     /// `k7`, or `the item`.
     key: String,
-    proof: Vec<Operation<'h>>,
-    /// The proof, then the context.
+    /// The operations in the picture.
     all: Vec<Operation<'h>>,
+    wrong: Operation<'h>,
+    /// The operation that the wrong one contradicts.
+    other: Option<Operation<'h>>,
 }
 
-pub(super) fn find(anomaly: &Anomaly, facts: &Facts, story: &Story<'_>) -> Option<Contradiction> {
-    let ops = |proof: bool| story.steps.iter().filter(move |step| step.proof == proof).map(|step| step.op);
+pub(super) fn describe(
+    anomaly: &Anomaly,
+    facts: &Facts,
+    details: &Details,
+    story: &Story<'_>,
+) -> Option<Contradiction> {
+    let all = || story.steps.iter().map(|step| step.op);
     let case = Case {
         anomaly,
         kind: &anomaly.kind,
         key: anomaly.key.as_ref().map_or_else(|| "the item".to_owned(), |key| short(&key.to_string())),
-        proof: ops(true).collect(),
-        all: ops(true).chain(ops(false)).collect(),
+        all: all().collect(),
+        wrong: all().find(|op| Some(op.index) == details.wrong)?,
+        other: all().find(|op| Some(op.index) == details.contradicts),
     };
-    if let Facts::Register(facts) = facts {
-        return case.alone().or_else(|| case.of_register(facts)).or_else(|| case.excluded());
-    }
-    if let Facts::Log(facts) = facts {
-        return case.of_log(facts).or_else(|| case.excluded());
-    }
-    let rules =
-        [Case::alone, Case::unwritten, Case::rivals, Case::outdated, Case::lock, Case::queue, Case::excluded];
-    rules.into_iter().find_map(|rule| rule(&case))
+    Some(case.alone().or_else(|| case.of_facts(facts)).unwrap_or_else(|| case.in_general()))
 }
 
 fn precedes(one: &Operation<'_>, other: &Operation<'_>) -> bool {
@@ -111,10 +110,6 @@ impl<'h> Case<'_, 'h> {
         self.all.iter().find(|op| op.index == index)
     }
 
-    fn is_excluded(&self, op: &Operation<'_>) -> bool {
-        self.anomaly.dropped.iter().any(|dropped| dropped.op == Some(op.index))
-    }
-
     /// `GetItem on k7`.
     fn call(&self, op: &Operation<'_>) -> String {
         if self.anomaly.key.is_some() { format!("{} on {}", name(op), self.key) } else { name(op) }
@@ -127,55 +122,57 @@ impl<'h> Case<'_, 'h> {
         steps.fold(found, |found, (one, other)| found.citing(one, other))
     }
 
-    /// The contradiction between the operations that a register's facts name.
-    fn of_register(&self, facts: &RegisterFacts) -> Option<Contradiction> {
-        let get = |op: &Op| self.get(op.index()?);
+    /// The words for one rule, if it has its own.
+    fn of_facts(&self, facts: &Facts) -> Option<Contradiction> {
         match facts {
-            RegisterFacts::Unwritten { read, observed, missing, source, .. } if observed == missing => {
-                match source {
-                    Source::Nobody { .. } => self.too_early(get(read)?, None),
-                    Source::Failed { write } | Source::Later { write } => {
-                        self.too_early(get(read)?, Some(get(write)?))
-                    }
-                    Source::FailedLater { .. } => None,
-                }
+            Facts::Register(facts) => self.of_register(facts),
+            Facts::Log(
+                LogFacts::Lost { record, .. }
+                | LogFacts::Skipped { record, .. }
+                | LogFacts::Diverged { record, .. },
+            ) => self.missed_record(record),
+            Facts::Object(ObjectFacts::DoubleDequeue { .. }) => self.dequeued_twice(),
+            Facts::Object(ObjectFacts::LostEnqueue { .. } | ObjectFacts::FalseEmpty { .. }) => {
+                self.found_empty()
             }
-            RegisterFacts::ReplacedTwice { value, writes, .. } => {
-                let [one, other] = writes.as_slice() else { return None };
-                let (one, other) = (get(one)?, get(other)?);
-                let new = applied(one).filter(|_| applied(other).is_some())?;
-                let blames_first = !admits(anomaly::LOST_UPDATE, self.kind) && precedes(one, other);
-                Some(if blames_first {
-                    self.missed((other, value), (one, new), None)
-                } else {
-                    self.both(one, other, value)
-                })
+            _ if self.kind == dynamodb::LOCK_HELD_TWICE => self.lock(),
+            _ if Descriptor::of(self.kind)?.outdated => self.outdated(),
+            _ => self.too_early(),
+        }
+    }
+
+    fn of_register(&self, facts: &RegisterFacts) -> Option<Contradiction> {
+        match facts {
+            RegisterFacts::Unwritten { observed, missing, .. } if observed == missing => self.too_early(),
+            RegisterFacts::ReplacedTwice { value, writes, .. } if writes.len() == 2 => {
+                let rival = self.other.as_ref()?;
+                let new = applied(rival).filter(|_| applied(&self.wrong).is_some())?;
+                let is_missed = !admits(anomaly::LOST_UPDATE, self.kind) && precedes(rival, &self.wrong);
+                Some(if is_missed { self.missed(value, (rival, new), None) } else { self.both(rival, value) })
             }
             RegisterFacts::AppliedOnOldValue { missed }
             | RegisterFacts::StaleValue { missed, .. }
             | RegisterFacts::RolledBack { missed, .. } => {
-                let Missed { read, observed, newer, expected, order } = missed;
+                let Missed { observed, newer, expected, order, .. } = missed;
                 let older = match order {
-                    Order::RealTime { first, second, .. } if second == newer => get(first),
-                    Order::LastWrite { write } => get(write),
+                    Order::RealTime { first, second, .. } if second == newer => first.index(),
+                    Order::LastWrite { write } => write.index(),
                     _ => None,
                 };
-                Some(self.missed((get(read)?, observed), (get(newer)?, expected), older))
+                Some(self.missed(
+                    observed,
+                    (self.other.as_ref()?, expected),
+                    older.and_then(|index| self.get(index)),
+                ))
             }
             _ => None,
         }
     }
 
-    /// The poll that lacks a record.
-    fn of_log(&self, facts: &LogFacts) -> Option<Contradiction> {
-        let (record, miss) = match facts {
-            LogFacts::Lost { record, missed_by } => (record, missed_by.last()?),
-            LogFacts::Skipped { record, missed_by } | LogFacts::Diverged { record, missed_by } => {
-                (record, missed_by)
-            }
-            _ => return None,
-        };
-        let (witness, poll) = (self.get(record.op.index()?)?, self.get(miss.poll.index()?)?);
+    /// A poll that lacks a record.
+    fn missed_record(&self, record: &Sighting) -> Option<Contradiction> {
+        let poll = &self.wrong;
+        let witness = self.other.as_ref()?;
         let at = record.offset.map(|offset| format!(" at offset {offset}")).unwrap_or_default();
         let record = format!("{}{at}", text(&record.value));
         let seen = if witness.f() == POLL { "polled" } else { "appended" };
@@ -186,54 +183,49 @@ impl<'h> Case<'_, 'h> {
 
     /// A response that contradicts itself.
     fn alone(&self) -> Option<Contradiction> {
-        self.proof.iter().find_map(|op| {
-            let (call, key, found) = (name(op), &self.key, seen(op)?);
-            let (value, is_ok) = (text(found), op.outcome() == Outcome::Ok);
-            let (headline, callout) = match required(op) {
-                Some(required) if is_ok && required != found => (
-                    format!("{call} was applied to {key} although its condition was false"),
-                    format!("required {}, but replaced {value}", text(required)),
-                ),
-                Some(required) if op.condition_failed() && required == found => (
-                    format!("{call} on {key} was rejected although its condition was true"),
-                    format!("required {value}, found {value}, and was rejected"),
-                ),
-                _ if self.kind == dynamodb::WRONG_RETURN_VALUES
-                    && !found.is_null()
-                    && applied(op) == Some(found) =>
-                {
-                    (
-                        format!("{call} on {key} returned the new item as the old one"),
-                        format!("wrote {value}, and returned {value} as the old value"),
-                    )
-                }
-                _ if self.kind == dynamodb::TORN_ITEM && found.is_object() => (
-                    format!("{call} returned {key} half updated"),
-                    "these attributes do not come from one write".to_owned(),
-                ),
-                _ => return None,
-            };
-            Some(Contradiction::new(op, headline, callout))
-        })
-    }
+        let Self { wrong: op, key, .. } = self;
+        let call = name(op);
+        let found = seen(op)?;
+        let value = text(found);
+        let is_ok = op.outcome() == Outcome::Ok;
 
-    /// A value that no write had set by then.
-    fn unwritten(&self) -> Option<Contradiction> {
-        self.proof.iter().find_map(|op| {
-            let value = seen(op)?;
-            self.too_early(op, self.all.iter().find(|write| written(write) == Some(value)))
-        })
+        let (headline, callout) = match required(op) {
+            Some(required) if is_ok && required != found => (
+                format!("{call} was applied to {key} although its condition was false"),
+                format!("required {}, but replaced {value}", text(required)),
+            ),
+            Some(required) if op.condition_failed() && required == found => (
+                format!("{call} on {key} was rejected although its condition was true"),
+                format!("required {value}, found {value}, and was rejected"),
+            ),
+            _ if self.kind == dynamodb::WRONG_RETURN_VALUES
+                && !found.is_null()
+                && applied(op) == Some(found) =>
+            {
+                (
+                    format!("{call} on {key} returned the new item as the old one"),
+                    format!("wrote {value}, and returned {value} as the old value"),
+                )
+            }
+            _ if self.kind == dynamodb::TORN_ITEM && found.is_object() => (
+                format!("{call} returned {key} half updated"),
+                "these attributes do not come from one write".to_owned(),
+            ),
+            _ => return None,
+        };
+        Some(Contradiction::new(op, headline, callout))
     }
 
     /// An operation that observed a value before its write, if any, could have set it.
-    fn too_early(&self, op: &Operation<'h>, write: Option<&Operation<'h>>) -> Option<Contradiction> {
+    fn too_early(&self) -> Option<Contradiction> {
+        let op = &self.wrong;
         let value = seen(op).filter(|value| value.is_number() || value.is_string())?;
         let said = |why: &str| {
             let headline = format!("{} {}, {why}", self.call(op), showed(op, value));
             Contradiction::new(op, headline, format!("{}, {why}", showed(op, value)))
         };
-        match write {
-            None if self.kind == anomaly::PHANTOM_VALUE && self.proof.len() == 1 => {
+        match &self.other {
+            None if self.kind == anomaly::PHANTOM_VALUE && self.anomaly.ops.len() == 1 => {
                 Some(said("a value that was never written"))
             }
             Some(write) if admits(anomaly::ABORTED_READ, self.kind) && write.outcome() == Outcome::Fail => {
@@ -247,23 +239,11 @@ impl<'h> Case<'_, 'h> {
     }
 
     /// Two writes that replaced the same value.
-    fn rivals(&self) -> Option<Contradiction> {
-        if !admits(anomaly::LOST_UPDATE, self.kind) || (self.proof.len() > 2 && self.outdated().is_some()) {
-            return None;
-        }
-        let writes: Vec<_> = self.proof.iter().filter(|op| applied(op).is_some()).collect();
-        let [one, other] = writes[..] else { return None };
-        let old = seen(one).filter(|&old| seen(other) == Some(old))?;
-        // A delete of an absent item replaces nothing.
-        if old.is_null() && [one, other].into_iter().any(|op| written(op) == Some(old)) {
-            return None;
-        }
-        Some(self.both(one, other, old))
-    }
+    fn both(&self, rival: &Operation<'h>, old: &Value) -> Contradiction {
+        let Self { wrong: op, key, .. } = self;
+        let [one, other] = if rival.call < op.call { [rival, op] } else { [op, rival] };
+        let both = format!("{} and {}", request(one), request(other));
 
-    fn both(&self, one: &Operation<'h>, other: &Operation<'h>, old: &Value) -> Contradiction {
-        let (rival, op) = if self.is_excluded(one) { (other, one) } else { (one, other) };
-        let (both, key) = (format!("{} and {}", request(one), request(other)), &self.key);
         let headline = match old {
             Value::Null => format!("{both} both found {key} absent, and created it"),
             _ => format!("{both} both replaced {} in {key}", text(old)),
@@ -278,42 +258,26 @@ impl<'h> Case<'_, 'h> {
 
     /// A response that shows a value after another response had shown a newer one.
     fn outdated(&self) -> Option<Contradiction> {
-        Descriptor::of(self.kind).filter(|kind| kind.outdated)?;
-        let pairs = self.proof.iter().flat_map(|op| self.proof.iter().map(move |newer| (op, newer)));
-        let found = pairs.filter_map(|(op, newer)| {
-            let (old, new) = (seen(op)?, applied(newer).or(seen(newer))?);
-            (precedes(newer, op) && old != new && newer.key() == op.key() && !old.is_array()).then_some(())?;
-            // If a delete may have come in between, these two alone are no contradiction.
-            let may_empty = |delete: &Operation<'_>| {
-                let is_between =
-                    !precedes(delete, newer) && !precedes(op, delete) && delete.index != op.index;
-                written(delete) == Some(old) && delete.outcome() != Outcome::Fail && is_between
-            };
-            if old.is_null() && self.all.iter().any(may_empty) {
-                return None;
-            }
-            // Something must show that the value is the older one.
-            let had_it = |older: &&Operation<'_>| {
-                applied(older).or(seen(older)) == Some(old) && precedes(older, newer)
-            };
-            let older = self.all.iter().find(had_it);
-            let in_cycle =
-                self.anomaly.cycle.iter().any(|step| (step.ended, step.began) == (newer.index, op.index));
-            (older.is_some() || in_cycle || old.is_null() || seen(newer) == Some(old))
-                .then_some((op, newer, older, old, new))
-        });
-        let (op, newer, older, old, new) = found.max_by_key(|(op, newer, ..)| (op.call, newer.ret))?;
-        Some(self.missed((op, old), (newer, new), older))
+        let newer = self
+            .other
+            .as_ref()
+            .filter(|newer| precedes(newer, &self.wrong) && newer.key() == self.wrong.key())?;
+        let old = seen(&self.wrong).filter(|old| !old.is_array())?;
+        let new = applied(newer).or(seen(newer)).filter(|&new| new != old)?;
+        Some(self.missed(old, (newer, new), None))
     }
 
-    /// `op` showed the old value after `newer` had shown the new one. `older` shows which came first.
+    /// The wrong response showed the old value after `newer` had shown the new one. `older` shows which came first.
     fn missed(
         &self,
-        (op, old): (&Operation<'h>, &Value),
+        old: &Value,
         (newer, new): (&Operation<'h>, &Value),
         older: Option<&Operation<'h>>,
     ) -> Contradiction {
-        let (call, key, showed) = (name(op), &self.key, showed(op, old));
+        let Self { wrong: op, key, .. } = self;
+        let call = name(op);
+        let showed = showed(op, old);
+
         let fact = match applied(newer) {
             Some(_) if newer.via() == Some("renewed") => format!("{} had extended the TTL", request(newer)),
             Some(_) => format!("{} had been acknowledged", request(newer)),
@@ -343,63 +307,60 @@ impl<'h> Case<'_, 'h> {
     }
 
     fn lock(&self) -> Option<Contradiction> {
-        let acquires = self.all.iter().filter(|op| op.f() == "acquire" && op.outcome() == Outcome::Ok);
-        let mut acquires: Vec<_> = acquires.filter(|_| self.kind == dynamodb::LOCK_HELD_TWICE).collect();
-        // Tokens order only acquires that overlap: after a failover, they may go backwards.
-        acquires.index_sort_by_key(|op| (op.result().and_then(Value::as_u64), op.call));
-        let [one, other] = acquires[..] else { return None };
-        let (holder, op) = if precedes(other, one) { (other, one) } else { (one, other) };
-        let (key, holds) = (&self.key, client(holder));
+        let Self { wrong: op, key, .. } = self;
+        let holder = self.other.as_ref().filter(|holder| holder.f() == "acquire" && op.f() == "acquire")?;
+        let holds = client(holder);
+
         let headline = format!("{} gave lock {key} to {} while {holds} held it", name(op), client(op));
         let callout = format!("acquired the lock, which {holds} had not released");
         Some(Contradiction::new(op, headline, callout).citing(holder, op))
     }
 
-    fn queue(&self) -> Option<Contradiction> {
-        let pairs = self.all.iter().flat_map(|one| self.proof.iter().map(move |op| (one, op)));
-        pairs.filter(|(one, op)| op.f() == "dequeue" && one.call < op.call).find_map(|(one, op)| {
-            let (first, value) = (returned(one)?, returned(op)?);
-            let element = text(first);
-            let (headline, callout) = match (self.kind, one.f()) {
-                (anomaly::DOUBLE_DEQUEUE, "dequeue") if first == value && !value.is_null() => (
-                    format!("{element} was dequeued more often than it was enqueued"),
-                    format!("returned {element}, which {} also dequeued", client(one)),
-                ),
-                (anomaly::LOST_ENQUEUE | anomaly::FALSE_EMPTY, "enqueue")
-                    if value.is_null() && self.proof.len() <= 2 && precedes(one, op) =>
-                {
-                    (
-                        format!("The queue was reported empty after {element} was enqueued"),
-                        format!("found nothing, but {element} had been enqueued {}", earlier(one, op)),
-                    )
-                }
-                _ => return None,
-            };
-            Some(Contradiction::new(op, headline, callout).citing(one, op))
-        })
+    fn dequeued_twice(&self) -> Option<Contradiction> {
+        let first = self.other.as_ref()?;
+        let element = text(returned(first)?);
+
+        let headline = format!("{element} was dequeued more often than it was enqueued");
+        let callout = format!("returned {element}, which {} also dequeued", client(first));
+        Some(Contradiction::new(&self.wrong, headline, callout).citing(first, &self.wrong))
     }
 
-    /// The response that the check excluded, or the only one of the proof.
-    fn excluded(&self) -> Option<Contradiction> {
-        let dropped =
-            self.anomaly.dropped.iter().find_map(|dropped| Some((self.get(dropped.op?)?, dropped.facet)));
+    fn found_empty(&self) -> Option<Contradiction> {
+        let op = &self.wrong;
+        let enqueue = self.other.as_ref().filter(|enqueue| precedes(enqueue, op))?;
+        // In a longer proof, another dequeue may have taken this element.
+        if !returned(op)?.is_null() || self.anomaly.ops.len() > 2 {
+            return None;
+        }
+
+        let element = text(enqueue.argument());
+        let headline = format!("The queue was reported empty after {element} was enqueued");
+        let callout = format!("found nothing, but {element} had been enqueued {}", earlier(enqueue, op));
+        Some(Contradiction::new(op, headline, callout).citing(enqueue, op))
+    }
+
+    /// The words for any finding: the part of the response that the check excluded, or else the anomaly's definition.
+    fn in_general(&self) -> Contradiction {
+        let op = &self.wrong;
+        let excluded = self.anomaly.dropped.iter().find(|dropped| dropped.op == Some(op.index));
         let kind = short(self.kind).replace('-', " ");
-        let (op, callout) = match (dropped, self.proof.as_slice()) {
-            (Some((op, Facet::Conditions)), _) if op.condition_failed() => {
-                (op, "no valid order explains this rejection")
-            }
-            (Some((op, Facet::Conditions)), _) => (op, "no valid order lets this condition hold"),
-            (Some((op, Facet::Images)), _) => (op, "no valid order explains this old value"),
-            (Some((op, Facet::Acknowledgements)), _) => (op, "other responses contradict this outcome"),
-            (Some((op, Facet::Reads)), _) => (op, "no valid order explains this result"),
-            (None, [op]) => (op, kind.as_str()),
-            (None, _) => return None,
+        let callout = match excluded.map(|dropped| dropped.facet) {
+            Some(Facet::Conditions) if op.condition_failed() => "no valid order explains this rejection",
+            Some(Facet::Conditions) => "no valid order lets this condition hold",
+            Some(Facet::Images) => "no valid order explains this old value",
+            Some(Facet::Acknowledgements) => "other responses contradict this outcome",
+            Some(Facet::Reads) => "no valid order explains this result",
+            None => &kind,
         };
+
         let on = op.key().map(|key| format!(" on {}", short(&key.to_string()))).unwrap_or_default();
-        // The first clause of the catalogue's definition.
-        let definition = meaning::of(self.kind).split([':', ';']).next().filter(|_| dropped.is_none());
+        let definition = meaning::of(self.kind).split([':', ';']).next().filter(|_| excluded.is_none());
         let what = definition.filter(|clause| !clause.is_empty()).unwrap_or(callout);
+
         let found = Contradiction::new(op, format!("{}{on}: {what}", request(op)), callout.to_owned());
-        Some(self.with_cycle(found))
+        self.with_cycle(match &self.other {
+            Some(other) => found.citing(other, op),
+            None => found,
+        })
     }
 }

@@ -1,25 +1,14 @@
-//! The acknowledged writes of a key that some replica lacks, as far as the responses show.
-//!
-//! - If a write has a version and a replica has a vector clock, the replica received the write if its clock covers that
-//!   version. The write is *visible* if the replica holds that version, and otherwise *superseded*. A replica may forget its
-//!   clock after a delete, so if the key may have been deleted, a write counts as missing only if another replica has it.
-//! - If versions are numbers, a replica has received all writes up to its number.
-//! - An added element is missing from the replicas whose lists lack it, unless it may have been removed.
-//! - Other writes are not compared.
+//! The acknowledged writes of a key that some replica lacks, as the rows of a table.
 
-use growler_checker::history::{Event, Operation, Outcome, REPLICA_READ, Version};
-use growler_checker::internal::IndexSort;
+use growler_checker::history::{Operation, Version};
+use growler_checker::internal::details::{Replicas, WriteStatus};
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
-use serde_json::Value;
 
 use super::cells::source;
 use crate::narrative::Step;
 use crate::plan::PlanFile;
 use crate::text::words::{clipped, join_and, seconds};
-
-/// The most writes that are listed. Those that the anomaly names, or that a replica holds, take priority.
-const LISTED_MAX: usize = 8;
 
 /// The writes that some replica lacks.
 #[derive(Debug, Default, Serialize)]
@@ -62,55 +51,29 @@ impl Missing {
     }
 }
 
-/// The status of a write on one replica.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum WriteStatus {
-    Visible,
-    Superseded,
-    Absent,
-}
-
-/// Whether an operation may have changed the key.
-pub(super) fn writes(op: &Operation<'_>) -> bool {
-    !["read", REPLICA_READ].contains(&op.invocation.f.as_str())
-}
-
-/// Finds the writes that one of these responses lacks, and those that the anomaly names.
+/// Describes the writes that a finding lists.
 pub(super) fn missing(
     anomaly: &Anomaly,
+    compared: &Replicas,
     of_key: &[Operation<'_>],
-    answers: &[Operation<'_>],
     plan: Option<&PlanFile>,
     run_ns: u64,
 ) -> Missing {
-    let is_delete = |op: &&Operation<'_>| {
-        op.invocation.f == "write" && op.invocation.value.is_null() && op.outcome() != Outcome::Fail
-    };
-    let forgetful = of_key.iter().any(|op| is_delete(&op));
-    let mut found: Vec<(bool, Write)> = Vec::new();
-    for op in of_key.iter().filter(|op| writes(op) && op.outcome() == Outcome::Ok) {
-        let proof = anomaly.ops.contains(&op.invocation.index);
-        let by: Vec<_> = answers.iter().map(|answer| (answer, has(answer, op, of_key))).collect();
-        let any = |what: WriteStatus| by.iter().any(|(_, has)| *has == Some(what));
-        let is_missing = any(WriteStatus::Absent)
-            && (!forgetful || any(WriteStatus::Visible) || any(WriteStatus::Superseded));
-        if is_missing || proof {
-            let first = proof || any(WriteStatus::Visible);
-            found.push((first, told(op, &by, proof, plan, run_ns)));
-        }
+    let find = |index: &u64| of_key.binary_search_by_key(index, |op| op.index).ok().map(|at| &of_key[at]);
+    let mut writes = Vec::new();
+    for write in &compared.writes {
+        let statuses = compared.reads.iter().zip(&write.statuses);
+        let by: Vec<_> = statuses.filter_map(|(read, status)| Some((find(read)?, *status))).collect();
+        writes.extend(find(&write.op).map(|op| told(op, &by, anomaly.ops.contains(&write.op), plan, run_ns)));
     }
-    found.index_sort_by_key(|(first, write)| (!first, std::cmp::Reverse(write.index)));
-    let untold = found.len().saturating_sub(LISTED_MAX);
-    found.truncate(LISTED_MAX);
-    let mut writes: Vec<Write> = found.into_iter().map(|(_, write)| write).collect();
-    writes.index_sort_by_key(|write| write.index);
+
     Missing {
         versions: writes.iter().any(|write| !write.version.is_empty()),
         known: writes.iter().any(|write| !write.known.is_empty()),
         faults: writes.iter().any(|write| !write.meanwhile.is_empty()),
-        forgetful: forgetful && !writes.is_empty(),
+        forgetful: compared.may_forget && !writes.is_empty(),
         writes,
-        untold,
+        untold: compared.omitted,
     }
 }
 
@@ -152,63 +115,11 @@ fn plain(version: &Version) -> String {
     version.as_str().map_or_else(|| clipped(&version.to_string()), clipped)
 }
 
-/// A write's status in a response. `None` if the two cannot be compared.
-fn has(answer: &Operation<'_>, write: &Operation<'_>, of_key: &[Operation<'_>]) -> Option<WriteStatus> {
-    let held = answer.completion.filter(|_| answer.outcome() == Outcome::Ok)?;
-    let wrote = write.completion?;
-    match (&wrote.extra().version, &held.extra().version) {
-        (Some(Version::Text(dot)), _) => by_clock(dot, held),
-        (Some(Version::Number(wrote)), Some(Version::Number(held))) => Some(match wrote.cmp(held) {
-            std::cmp::Ordering::Less => WriteStatus::Superseded,
-            std::cmp::Ordering::Equal => WriteStatus::Visible,
-            std::cmp::Ordering::Greater => WriteStatus::Absent,
-        }),
-        (Some(_), _) => None,
-        (None, _) => by_element(&write.invocation.value, held, write, of_key),
-    }
-}
-
-/// Compares a version such as `n1/3:5` with a clock such as `{"n1/3": 6}`.
-fn by_clock(dot: &str, held: &Event) -> Option<WriteStatus> {
-    let (actor, counter) = dot.rsplit_once(':')?;
-    let counter: u64 = counter.parse().ok()?;
-    let clock = held.extra().context.as_ref()?.clock()?;
-    let shown = held.extra().version.as_ref().and_then(Version::as_str);
-    if shown.is_some_and(|versions| versions.split('|').any(|version| version == dot)) {
-        return Some(WriteStatus::Visible);
-    }
-    let covered = clock.iter().any(|(name, covered)| name == actor && *covered >= counter);
-    Some(if covered { WriteStatus::Superseded } else { WriteStatus::Absent })
-}
-
-/// Looks for an element in the returned list. This applies only to `add`.
-fn by_element(
-    element: &Value,
-    held: &Event,
-    write: &Operation<'_>,
-    of_key: &[Operation<'_>],
-) -> Option<WriteStatus> {
-    let removes = |op: &&Operation<'_>| op.invocation.f == "remove" && op.invocation.value == *element;
-    let may_be_removed = || of_key.iter().filter(removes).any(|op| op.outcome() != Outcome::Fail);
-    if write.invocation.f != "add" {
-        return None;
-    }
-    let list = match &*held.value {
-        Value::Null => &[],
-        Value::Array(list) => list.as_slice(),
-        _ => return None,
-    };
-    match list.contains(element) {
-        true => Some(WriteStatus::Visible),
-        false if may_be_removed() => None,
-        false => Some(WriteStatus::Absent),
-    }
-}
-
 #[cfg(test)]
-mod tests {
-    use growler_checker::history::HistoryBuilder;
-    use serde_json::json;
+pub(super) mod tests {
+    use growler_checker::history::{Event, HistoryBuilder, REPLICA_READ};
+    use growler_checker::internal::details::{Setting, details_of};
+    use serde_json::{Value, json};
 
     use super::*;
     use growler_checker::history::pair;
@@ -226,11 +137,12 @@ mod tests {
         history.invoke(9, REPLICA_READ, ()).ok(9, value)
     }
 
-    fn found(events: &[Event], named: &[u64]) -> Missing {
-        let operations = pair(events).unwrap();
-        let answers: Vec<_> =
-            operations.iter().filter(|op| op.invocation.f == REPLICA_READ).copied().collect();
-        missing(&Anomaly::claim("diverged", named), &operations, &answers, None, 1)
+    pub(in crate::report::replicas) fn found(events: &[Event], named: &[u64]) -> Missing {
+        let operations = &pair(events).unwrap();
+        let anomaly = Anomaly { key: events[0].key.clone(), ..Anomaly::claim("diverged", named) };
+        let setting = Setting { operations, model: "register", promise: "eventual", initial: None };
+        let compared = details_of("convergence", &anomaly, None, setting, true).replicas.unwrap();
+        missing(&anomaly, &compared, operations, None, 1)
     }
 
     fn rows(missing: &Missing) -> Vec<[&str; 4]> {
@@ -306,7 +218,7 @@ mod tests {
         history = dressed(replica(history, 3), "n1", json!("n1/1:3"), json!({"n1/1": 20}));
         history = dressed(replica(history, ()), "n2", json!(""), json!({}));
         let missing = found(&history.events(), &[0]);
-        assert_eq!((missing.writes.len(), missing.untold), (LISTED_MAX, 12));
+        assert_eq!((missing.writes.len(), missing.untold), (8, 12));
         let versions: Vec<_> = missing.writes.iter().map(|w| w.version.as_str()).collect();
         assert_eq!(versions[..3], ["n1/1:1", "n1/1:3", "n1/1:15"]);
     }

@@ -6,10 +6,11 @@
 //! label, if there is room.
 
 use growler_checker::history::{Operation, Outcome, REPLICA_READ};
+use growler_checker::internal::details::is_write;
 use serde::Serialize;
 
 use super::cells::ReplicaValue;
-use super::missing::{Missing, writes};
+use super::missing::Missing;
 use crate::narrative::{fault_sentence, label};
 use crate::plan::FaultEntry;
 use crate::report::axis::{TimeTick, round_times, rounded};
@@ -87,6 +88,7 @@ struct Mark {
 struct Read {
     x: f64,
     y: f64,
+    is_wrong: bool,
     about: String,
 }
 
@@ -109,6 +111,7 @@ impl Scale {
 pub(super) fn draw(
     of_key: &[Operation<'_>],
     (answers, held): (&[Operation<'_>], &[ReplicaValue]),
+    wrong: Option<u64>,
     missing: &Missing,
     faults: &[&FaultEntry],
     (from_ns, to_ns): (u64, u64),
@@ -119,10 +122,12 @@ pub(super) fn draw(
     let in_view =
         |op: &&Operation<'_>| op.start_ns() <= to_ns && op.end_ns().unwrap_or(run_ns) >= scale.from_ns;
     let mut written: Vec<&Operation<'_>> =
-        of_key.iter().filter(|op| writes(op) && op.outcome() != Outcome::Fail).filter(in_view).collect();
+        of_key.iter().filter(|op| is_write(op) && op.outcome() != Outcome::Fail).filter(in_view).collect();
     written.drain(..written.len().saturating_sub(MARKS_MAX));
     let mut nodes: Vec<&str> = answers.iter().map(node).collect();
     nodes.extend(written.iter().map(|op| node(op)));
+    let marked = of_key.iter().find(|op| Some(op.index) == wrong);
+    nodes.extend(marked.map(node));
     nodes.sort_unstable();
     nodes.dedup();
     let (bands, rows) = bands(faults, scale, run_ns);
@@ -134,7 +139,10 @@ pub(super) fn draw(
     let bottom = top + LANE * nodes.len() as f64;
     let asked = of_key.iter().filter(|op| op.invocation.f == REPLICA_READ && op.outcome() == Outcome::Ok);
     let reads: Vec<&Operation<'_>> = asked.filter(in_view).collect();
-    let reads = if reads.is_empty() { answers.iter().collect() } else { reads };
+    let mut reads = if reads.is_empty() { answers.iter().collect() } else { reads };
+    // The wrong one comes last, so that no other covers it.
+    reads.retain(|op| Some(op.index) != wrong);
+    reads.extend(marked);
     KeyPicture {
         width: WIDTH,
         height: bottom + FOOT,
@@ -149,7 +157,7 @@ pub(super) fn draw(
             .map(|op| {
                 let about =
                     format!("{}: {} (index {})", seconds(op.start_ns()), label(op), op.invocation.index);
-                Read { x: scale.x(op.start_ns()), y: y_of(op), about }
+                Read { x: scale.x(op.start_ns()), y: y_of(op), is_wrong: Some(op.index) == wrong, about }
             })
             .collect(),
         ticks: round_times(scale.from_ns, scale.to_ns, TICKS, |ns| scale.x(ns)),
@@ -256,12 +264,11 @@ fn fitted(text: &str, width: f64) -> String {
 #[cfg(test)]
 mod tests {
     use growler_checker::history::{Event, HistoryBuilder};
-    use growler_checker::verdict::Anomaly;
     use serde_json::json;
 
     use super::*;
     use crate::plan::PlanFile;
-    use crate::report::replicas::missing::missing;
+    use crate::report::replicas::missing::tests::found;
     use growler_checker::history::pair;
 
     fn at(history: HistoryBuilder, node: &str, times_ms: [u64; 2], version: &str, clock: u64) -> Vec<Event> {
@@ -290,11 +297,11 @@ mod tests {
         )
         .unwrap();
         let answers = &operations[2..];
-        let missing = missing(&Anomaly::claim("diverged", &[4, 6]), &operations, answers, Some(&plan), 1);
+        let missing = found(&events, &[4, 6]);
         let faults: Vec<_> = plan.faults.iter().collect();
         let span = (2_000_000_000, 10_000_000_000);
         let held = [2, 1].map(|n| ReplicaValue { text: n.to_string(), differs: n == 1 });
-        let picture = draw(&operations, (answers, &held), &missing, &faults, span, 10_000_000_000);
+        let picture = draw(&operations, (answers, &held), None, &missing, &faults, span, 10_000_000_000);
 
         let held: Vec<_> =
             picture.lanes.iter().map(|lane| (&*lane.node, &*lane.held, lane.differs)).collect();

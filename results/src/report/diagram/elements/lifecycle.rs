@@ -2,12 +2,12 @@
 
 use growler_checker::history::{Operation, Outcome};
 use growler_checker::internal::IndexSort;
+use growler_checker::internal::details::{Element, Mismatch, asked, may_affect, precedes, returned};
 use serde::Serialize;
 
-use super::expectation::{Element, Expected, asked, returned};
 use crate::files::contents::Contents;
 use crate::narrative::fault_sentence;
-use crate::report::diagram::quote::{Quote, may_affect, precedes};
+use crate::report::diagram::quote::Quote;
 use crate::text::words::displayed;
 
 const WRITES_MAX: usize = 2;
@@ -22,34 +22,38 @@ pub(super) struct LifecycleEvent {
     class: &'static str,
 }
 
-/// The events in time order. Empty for an element without an operation that decides it.
+/// The events in time order. `cause` is the operation that the read contradicts.
 pub(super) fn steps(
     contents: &Contents<'_>,
-    of_key: &[&Operation<'_>],
-    element: &Element<'_>,
+    element: &Element,
+    cause: &Operation<'_>,
     read: &Operation<'_>,
 ) -> Vec<LifecycleEvent> {
-    let (cause, is_expected, words) = match (element.expected, element.count) {
-        (Expected::Present(op), 0) => {
-            (op, true, ["Last seen", "First missed", "Still missing", "Seen later"])
-        }
-        (Expected::Absent(op), 1) => {
-            (op, false, ["Last seen absent", "First returned", "Still returned", "Absent later"])
+    let (is_expected, words) = match element.mismatch {
+        Some(Mismatch::Missing) => (true, ["Last seen", "First missed", "Still missing", "Seen later"]),
+        Some(Mismatch::Removed) => {
+            (false, ["Last seen absent", "First returned", "Still returned", "Absent later"])
         }
         _ => return Vec::new(),
     };
+    let of_key: Vec<_> = contents.operations.iter().filter(|op| op.key() == read.key()).collect();
+
     // Whether a read that requested the element is correct about it.
     let is_right = |op: &Operation<'_>| {
-        let has = returned(op)?.contains(element.value);
-        asked(op).is_none_or(|asked| asked.contains(element.value)).then_some(has == is_expected)
+        let has = returned(op)?.contains(&element.value);
+        asked(op).is_none_or(|asked| asked.contains(&element.value)).then_some(has == is_expected)
     };
     let between = |from: usize| of_key.iter().copied().filter(move |op| (from..read.call).contains(&op.call));
     let last_right = between(cause.call).rfind(|op| is_right(op) == Some(true));
-    let mut since = between(last_right.unwrap_or(&cause).call).filter(|op| precedes(&cause, op));
+    let mut since = between(last_right.unwrap_or(cause).call).filter(|op| precedes(cause, op));
     let first_wrong = since.find(|op| is_right(op) == Some(false)).unwrap_or(read);
     let right_again = of_key.iter().copied().find(|op| op.call > read.call && is_right(op) == Some(true));
 
-    let writes = element.writes.iter().rev().filter(|op| may_affect(op, read)).take(WRITES_MAX);
+    let writes = of_key
+        .iter()
+        .copied()
+        .filter(|op| matches!(op.f(), "add" | "remove") && *op.argument() == element.value);
+    let writes = writes.rev().filter(|op| may_affect(op, read)).take(WRITES_MAX);
     let mut ops: Vec<_> = writes.map(|op| (op, write_words(op), "right")).collect();
     ops.extend(last_right.map(|op| (op, words[0], "right")));
     ops.push((first_wrong, words[1], "wrong"));

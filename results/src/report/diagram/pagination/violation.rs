@@ -5,7 +5,7 @@ use growler_checker::history::{Operation, Outcome, TRANSACTION};
 use growler_checker::internal::Op;
 use growler_checker::internal::facts::diagnosis::DiagnosisFacts;
 use growler_checker::internal::facts::dynamodb::page::PageRule;
-use growler_checker::internal::facts::dynamodb::{CallFacts, CallRule, DynamodbFacts};
+use growler_checker::internal::facts::dynamodb::{CallFacts, CallRule};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -46,26 +46,34 @@ impl Violation {
 }
 
 /// The read that a finding is about, its pages, and what is wrong with them. None if the pages do not show it.
-pub(super) fn locate(subject: Subject<'_>) -> Option<(&Operation<'_>, Pages, Violation)> {
-    let marked = |read: Op, violation: &dyn Fn(Case<'_>) -> Option<Violation>| {
-        let read = find(subject, read).filter(|read| is_paged(read))?;
-        let pages = Pages::of(read, subject.contents.operations)?;
-        let violation = violation(Case { subject, read, pages: &pages })?;
-        Some((read, pages, violation))
-    };
-    if let Facts::Dynamodb(DynamodbFacts::Call(facts)) = subject.facts {
-        let CallFacts { rule: CallRule::Page(rule), operation, call, .. } = facts else { return None };
-        return marked(*operation, &|case| case.broken(rule, *call));
-    }
+pub(super) type Located<'a> = (&'a Operation<'a>, Pages, Violation);
+
+fn marked<'a>(
+    subject: Subject<'a>,
+    read: Op,
+    violation: &dyn Fn(Case<'_>) -> Option<Violation>,
+) -> Option<Located<'a>> {
+    let read = find(subject, read).filter(|read| is_paged(read))?;
+    let pages = Pages::of(read, subject.contents.operations)?;
+    let violation = violation(Case { subject, read, pages: &pages })?;
+    Some((read, pages, violation))
+}
+
+pub(super) fn of_call<'a>(subject: Subject<'a>, facts: &CallFacts) -> Option<Located<'a>> {
+    let CallRule::Page(rule) = &facts.rule else { return None };
+    marked(subject, facts.operation, &|case| case.broken(rule, facts.call))
+}
+
+pub(super) fn of_diagnosis(subject: Subject<'_>) -> Option<Located<'_>> {
     match &subject.contents.with_facts(subject.check, subject.anomaly)?.diagnosis {
         Facts::Diagnosis(DiagnosisFacts::SkippedItem { read, key }) => {
-            marked(*read, &|case| case.skipped(key.as_str()?))
+            marked(subject, *read, &|case| case.skipped(key.as_str()?))
         }
         Facts::Diagnosis(DiagnosisFacts::SkippedAccount { read, account }) => {
-            marked(*read, &|case| case.skipped(&case.key_of_account(account)?))
+            marked(subject, *read, &|case| case.skipped(&case.key_of_account(account)?))
         }
         // The model saw only the item's values, so its places come from the pages.
-        Facts::Diagnosis(DiagnosisFacts::RepeatedItem { read, key, .. }) => marked(*read, &|case| {
+        Facts::Diagnosis(DiagnosisFacts::RepeatedItem { read, key, .. }) => marked(subject, *read, &|case| {
             let mut places = case.pages.find(key.as_str()?).map(|(place, _)| place);
             case.repeated(places.next()?, places.next()?)
         }),

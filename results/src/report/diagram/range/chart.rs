@@ -5,11 +5,13 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::history::Operation;
+use growler_checker::internal::details::{Bounds, Observation, Range, Series, precedes};
 use serde::Serialize;
 
-use super::bounds::{Bounds, Change, Observation, Range, gap_words};
+use crate::files::contents::Contents;
 use crate::report::axis::rounded;
-use crate::report::diagram::quote::{Quote, call, precedes};
+use crate::report::diagram::quote::{Quote, call};
 use crate::text::words::seconds;
 
 /// How many changes before the response are in view, at least and at most.
@@ -17,8 +19,6 @@ const CHANGES: (usize, usize) = (6, 200);
 const RESPONSES_MAX: usize = 100;
 /// The vertical axis extends at most this many gaps from the wrong value, so that a small gap stays visible.
 const GAPS_MAX: i128 = 8;
-/// Up to this many acknowledged changes are listed. More are summed.
-const LISTED_MAX: usize = 2;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Chart {
@@ -54,70 +54,83 @@ pub(super) struct Term {
     class: &'static str,
 }
 
+/// `1 too low`.
+pub(super) fn gap_words(gap: i128) -> String {
+    format!("{} too {}", gap.abs(), if gap < 0 { "low" } else { "high" })
+}
+
+/// An increment shows the value that it found, not the one that it left.
+pub(super) fn verb(op: &Operation<'_>) -> &'static str {
+    if op.f() == "add" { "found" } else { "returned" }
+}
+
 /// The sum from the base to the range, and the response against it. `noun` is what a change is called.
-pub(super) fn terms(bounds: &Bounds<'_>, seen: &Observation<'_>, noun: &str) -> Vec<Term> {
-    let term = |what: &str, op, amount, class| Term { what: what.to_owned(), op, amount, class };
-    let start = if bounds.base.op().is_some() { "Earlier value" } else { "Initial value" };
-    let mut terms = vec![term(start, bounds.base.op().map(Quote::of), bounds.base.value().to_string(), "")];
-    if bounds.certain.len() > LISTED_MAX {
-        let sum: i128 = bounds.certain.iter().map(|change| change.delta).sum();
-        let what = format!("{} acknowledged {noun}s", bounds.certain.len());
-        terms.push(term(&what, None, format!("{sum:+}"), ""));
-    } else {
-        let what = format!("Acknowledged {noun}");
-        let one =
-            |change: &Change<'_>| term(&what, Some(Quote::of(&change.op)), format!("{:+}", change.delta), "");
-        terms.extend(bounds.certain.iter().map(one));
+pub(super) fn terms(contents: &Contents<'_>, bounds: &Bounds, noun: &str) -> Vec<Term> {
+    let Bounds { certain, possible, .. } = bounds;
+    let term = |what: &str, op: Option<u64>, amount, class| Term {
+        what: what.to_owned(),
+        op: op.and_then(|index| Quote::at(contents, index)),
+        amount,
+        class,
+    };
+    let start = if bounds.base.is_some() { "Earlier value" } else { "Initial value" };
+    let mut terms = vec![term(start, bounds.base, bounds.start.to_string(), "")];
+
+    for &(op, amount) in &certain.listed {
+        terms.push(term(&format!("Acknowledged {noun}"), Some(op), format!("{:+}", amount.0), ""));
     }
-    if let [change] = bounds.possible[..] {
-        let amount = format!("0 or {:+}", change.delta);
-        terms.push(term("May be included", Some(Quote::of(&change.op)), amount, ""));
-    } else if !bounds.possible.is_empty() {
-        let Range { low, high } =
-            bounds.possible.iter().fold(Range::exactly(0), |sum, one| sum.widened(one.delta));
-        let what = format!("{} {noun}s that may be included", bounds.possible.len());
-        terms.push(term(&what, None, format!("{low} to {high:+}"), ""));
+    if certain.count > certain.listed.len() {
+        terms.push(term(
+            &format!("{} acknowledged {noun}s", certain.count),
+            None,
+            format!("{:+}", certain.sum.low),
+            "",
+        ));
     }
-    terms.push(term("Possible", None, bounds.range.to_string(), "range-sum"));
-    let shown = if seen.op.f() == "add" { "Found" } else { "Returned" };
-    terms.push(term(shown, Some(Quote::of(&seen.op)), format!("✗ {}", seen.value), "range-wrong"));
+
+    for &(op, amount) in &possible.listed {
+        terms.push(term("May be included", Some(op), format!("0 or {:+}", amount.0), ""));
+    }
+    if possible.count > possible.listed.len() {
+        let Range { low, high } = possible.sum;
+        terms.push(term(
+            &format!("{} {noun}s that may be included", possible.count),
+            None,
+            format!("{low} to {high:+}"),
+            "",
+        ));
+    }
+
+    let sum = if bounds.is_narrowed { "Possible, given the other responses" } else { "Possible" };
+    terms.push(term(sum, None, bounds.range.to_string(), "range-sum"));
+    let is_add = contents.operation(bounds.read).is_some_and(|op| op.f() == "add");
+    terms.push(term(
+        if is_add { "Found" } else { "Returned" },
+        Some(bounds.read),
+        format!("✗ {}", bounds.observed),
+        "range-wrong",
+    ));
     terms
 }
 
 /// The position at which the view begins: far enough back to show changes of a few times the gap.
-fn beginning(bounds: &Bounds<'_>, seen: &Observation<'_>, changes: &[Change<'_>]) -> usize {
-    let since = bounds.base.op().map_or(0, |base| base.call);
-    let gap = bounds.range.gap(seen.value).abs();
-    let before = changes.iter().rev().filter(|change| change.op.call < seen.op.call);
+fn beginning(series: &Series<'_>, since: usize, until: usize, gap: i128) -> usize {
+    let between = series.amounts().rev().filter(|&(call, _)| since < call && call < until);
     let mut moved = 0;
-    for (count, change) in before.take_while(|change| change.op.call > since).enumerate() {
-        moved += change.delta.abs();
-        if count >= CHANGES.1 || (count >= CHANGES.0 && moved > 3 * gap) {
-            return change.op.call;
+    for (count, (call, amount)) in between.enumerate() {
+        moved += amount.abs();
+        if count >= CHANGES.1 || (count >= CHANGES.0 && moved > 3 * gap.abs()) {
+            return call;
         }
     }
     since
 }
 
-/// The range at the beginning, and after each position up to the end at which it changes.
-fn steps(bounds: &Bounds<'_>, seen: &Observation<'_>, from: usize) -> (Range, Vec<(usize, Range)>) {
-    let mut events = Vec::new();
-    for change in bounds.certain.iter().chain(&bounds.possible) {
-        events.push((change.op.call, false, change.delta));
-        let end = change.op.ret.filter(|&ret| Some(ret) < seen.op.ret && bounds.base.requires(change));
-        events.extend(end.map(|ret| (ret, true, change.delta)));
-    }
-    events.sort_unstable();
-    let mut range = Range::exactly(bounds.base.value());
-    let (mut first, mut steps) = (range, Vec::new());
-    for (position, is_acknowledged, delta) in events {
-        range = if is_acknowledged { range.applied(delta) } else { range.widened(delta) };
-        if position < from {
-            first = range;
-        } else {
-            steps.push((position, range));
-        }
-    }
+/// The band's range at the beginning of the view, and its steps from there on.
+fn steps(band: &[(usize, Range)], start: i128, from: usize) -> (Range, Vec<(usize, Range)>) {
+    let (before, steps) = band.split_at(band.partition_point(|step| step.0 < from));
+    let first = before.last().map_or(Range { low: start, high: start }, |step| step.1);
+
     // Only a very slow response has more steps than this. Each group of them becomes its envelope.
     let group = steps.len().div_ceil(4 * CHANGES.1).max(1);
     let envelope = |group: &[(usize, Range)]| {
@@ -129,24 +142,22 @@ fn steps(bounds: &Bounds<'_>, seen: &Observation<'_>, from: usize) -> (Range, Ve
     (first, steps.chunks(group).map(envelope).collect())
 }
 
-/// Draws a response that is outside its bounds, among the other `observations`.
-pub(super) fn chart(
-    bounds: &Bounds<'_>,
-    seen: &Observation<'_>,
-    changes: &[Change<'_>],
-    observations: &[Observation<'_>],
-    time_of: impl Fn(usize) -> u64,
-) -> Chart {
-    let (from, to) = (beginning(bounds, seen, changes), seen.op.ret.unwrap_or(seen.op.call));
-    let (first, steps) = steps(bounds, seen, from);
+/// Draws a response that is outside its bounds, among the others of its series.
+pub(super) fn chart(contents: &Contents<'_>, bounds: &Bounds, series: &Series<'_>) -> Option<Chart> {
+    let seen = &Observation { op: *contents.operation(bounds.read)?, value: bounds.observed.0, delta: 0 };
+    let base = bounds.base.and_then(|index| contents.operation(index));
+    let gap = bounds.gap();
+    let from = beginning(series, base.map_or(0, |base| base.call), seen.op.call, gap);
+    let to = seen.op.ret.unwrap_or(seen.op.call);
+    let (first, steps) = steps(&series.band(bounds, &seen.op), bounds.start.0, from);
+
     // The band says nothing about responses that overlap its base, or that include the wrong operation's own change.
     let in_view = |other: &&Observation<'_>| {
-        let follows =
-            bounds.base.op().is_none_or(|base| base.call == other.op.call || precedes(base, &other.op));
-        let limit = if seen.delta == 0 { to } else { seen.op.call };
+        let follows = base.is_none_or(|base| base.call == other.op.call || precedes(base, &other.op));
+        let limit = if seen.op.f() == "read" { to } else { seen.op.call };
         follows && other.op.call >= from && other.op.ret < Some(limit)
     };
-    let others: Vec<_> = observations.iter().filter(in_view).collect();
+    let others: Vec<_> = series.observations.iter().filter(in_view).collect();
     let others: Vec<_> =
         others.iter().step_by(others.len().div_ceil(RESPONSES_MAX).max(1)).copied().collect();
 
@@ -156,7 +167,6 @@ pub(super) fn chart(
     ranks.values_mut().enumerate().for_each(|(rank, slot)| *slot = rank + 1);
     let x = |position: usize| rounded(ranks[&position] as f64 / (ranks.len() as f64 + 0.5) * 97.0);
 
-    let gap = bounds.range.gap(seen.value);
     let ranges = steps.iter().map(|step| step.1).chain([first, bounds.range]);
     let values = ranges.flat_map(|range| [range.low, range.high]).chain([seen.value]);
     let reach = gap.abs() * GAPS_MAX;
@@ -177,8 +187,8 @@ pub(super) fn chart(
     };
     let points = outline(|range| range.high).into_iter().chain(outline(|range| range.low).into_iter().rev());
     let mark = |one: &Observation<'_>| {
-        let is_base = bounds.base.op().is_some_and(|base| base.call == one.op.call);
-        let value = if is_base { bounds.base.value() } else { one.value };
+        let is_base = base.is_some_and(|base| base.call == one.op.call);
+        let value = if is_base { bounds.start.0 } else { one.value };
         Mark { from: x(one.op.call), to: x(one.op.ret.unwrap_or(one.op.call)), y: y(value) }
     };
     let mut levels: Vec<(f64, String)> = Vec::new();
@@ -188,16 +198,17 @@ pub(super) fn chart(
         }
     }
     let start = ranks.keys().next().copied().unwrap_or(from);
-    Chart {
+    let time_of = |position: usize| contents.events.get(position).map_or(0, |event| event.time);
+    Some(Chart {
         band: points.map(|(x, y)| format!("{x},{y}")).collect::<Vec<_>>().join(" "),
         responses: others.iter().map(|one| mark(one)).filter(|mark| (0.0..100.0).contains(&mark.y)).collect(),
         wrong: mark(seen),
         top: y(bounds.range.high).max(0.0),
         bottom: y(bounds.range.low).min(100.0),
         edge: y(seen.value - gap),
-        label: format!("{} {} {}: {}", call(&seen.op), seen.verb(), seen.value, gap_words(gap)),
+        label: format!("{} {} {}: {}", call(&seen.op), verb(&seen.op), seen.value, gap_words(gap)),
         range: bounds.range.to_string(),
         levels,
         times: [start, to].map(|at| if time_of(to) > 0 { seconds(time_of(at)) } else { String::new() }),
-    }
+    })
 }

@@ -1,0 +1,94 @@
+//! Completes findings with their [`Details`], so that reports only draw them.
+//!
+//! A check's facts say which response is wrong and which bound it breaks. These modules add what leads there from the
+//! history: the earlier value, the writes since, the neighbouring elements and the other replicas.
+
+mod accounts;
+mod bank;
+mod case;
+mod counter;
+mod culprit;
+mod elements;
+mod replicas;
+mod series;
+
+use std::collections::BTreeMap;
+
+pub use case::{Setting, may_affect, precedes};
+pub use elements::{asked, returned};
+pub use replicas::is_write;
+pub use series::{Observation, Series};
+
+use crate::anomaly::{Anomaly, DIVERGED};
+use crate::finding::details::{Details, Expected};
+use crate::finding::{Facts, Finding};
+use case::Case;
+
+/// How many findings of one name get their expectation at once. Each takes a pass over the history.
+const COMPLETED: usize = 3;
+
+pub(super) fn complete_all(findings: &mut [Finding], setting: Setting<'_, '_>) {
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+    for finding in findings {
+        let count = counts.entry(finding.name().to_owned()).or_default();
+        *count += 1;
+
+        *finding.details =
+            details_of(&finding.check, &finding.anomaly, Some(finding), setting, *count <= COMPLETED);
+        finding.details.initial_balances = None;
+
+        let wrong = finding.details.wrong.filter(|wrong| !finding.anomaly.ops.contains(wrong));
+        if let Some(wrong) = wrong
+            && let Err(at) = finding.anomaly.context.binary_search(&wrong)
+        {
+            finding.anomaly.context.insert(at, wrong);
+        }
+    }
+}
+
+/// The details of an anomaly: those that its finding has, and those that it lacks, as the findings of earlier releases do.
+/// Unless they are wanted in full, only the wrong response is added.
+#[must_use]
+pub fn details_of(
+    check: &str,
+    anomaly: &Anomaly,
+    finding: Option<&Finding>,
+    setting: Setting<'_, '_>,
+    is_in_full: bool,
+) -> Details {
+    let mut details = finding.map(|finding| Details::clone(&finding.details)).unwrap_or_default();
+    let facts = finding.map_or(&Facts::Unstated, |finding| &finding.facts);
+    let diagnosis = finding.map_or(&Facts::Unstated, |finding| &finding.diagnosis);
+    let case = Case { check, anomaly, facts, diagnosis, setting };
+
+    if details.wrong.is_none() {
+        (details.wrong, details.contradicts) = culprit::find(case);
+    }
+    if is_in_full && details.expected.is_none() && details.replicas.is_none() {
+        details.expected = expected(case, &details);
+        details.replicas = replicas::compare(case);
+        if anomaly.kind == DIVERGED && replicas::is_more_credible(case, &details) {
+            std::mem::swap(&mut details.wrong, &mut details.contradicts);
+        }
+    }
+    if let Some(Expected::Total { totals, .. }) = &details.expected {
+        details.wrong = Some(totals.first_wrong.0);
+    }
+    details
+}
+
+/// Makes [`details_of`] derive what a finding expected again, in another setting.
+pub fn forget_expectation(finding: &mut Finding) {
+    finding.details.expected = None;
+    finding.details.replicas = None;
+}
+
+fn expected(case: Case<'_, '_>, details: &Details) -> Option<Expected> {
+    let wrong = case.operation(details.wrong?)?;
+    match case.setting.model {
+        "bank" => bank::expected(case, &wrong, details),
+        "counter" => counter::expected(case, &wrong),
+        "set" | "cart" => elements::compare(case, &wrong).map(Expected::Elements),
+        _ => None,
+    }
+}

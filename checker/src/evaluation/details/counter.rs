@@ -1,0 +1,87 @@
+//! A counter's response against its range, and two increments that found the same value.
+
+use super::case::Case;
+use super::series::{Base, Observation, Series, Sum, integer};
+use crate::collections::index_sort::IndexSort;
+use crate::finding::Facts;
+use crate::finding::details::{Bounds, Expected, Range};
+use crate::finding::facts::diagnosis::DiagnosisFacts;
+use crate::finding::facts::object::ObjectFacts;
+use crate::history::Operation;
+
+pub(super) fn expected<'h>(case: Case<'_, 'h>, wrong: &Operation<'h>) -> Option<Expected> {
+    let series = Series::of_counter(case.setting.operations, case.anomaly.key.as_ref())?;
+    let collision = collision(case, &series);
+
+    let bounds = match (collision, case.diagnosis) {
+        (None, _) => bounds(case, &series, &Observation::of_counter(wrong)?),
+        // The collision shows how increments were lost, and the last response how many.
+        (Some(_), Facts::Diagnosis(DiagnosisFacts::LostIncrement { shortfall: Some(shortfall) })) => {
+            let last = case.cited(shortfall.read).as_ref().and_then(Observation::of_counter);
+            last.and_then(|last| series.violated(&last, initial(case)))
+        }
+        (Some(_), _) => None,
+    };
+    (collision.is_some() || bounds.is_some()).then_some(Expected::Counter { bounds, collision })
+}
+
+/// Only linearizability orders one response after another.
+fn is_ordered(case: Case<'_, '_>) -> bool {
+    case.check == "linearizable"
+}
+
+fn initial<'h>(case: Case<'_, 'h>) -> Option<Base<'h>> {
+    let key = case.anomaly.key.as_ref().map(ToString::to_string).unwrap_or_default();
+    let value = integer(case.initial(&key))?;
+    Some(match case.check {
+        "linearizable" | "bounds" | "final-sum" => Base::Initial(value),
+        _ => Base::Lagging(value),
+    })
+}
+
+fn bounds<'h>(case: Case<'_, 'h>, series: &Series<'h>, seen: &Observation<'h>) -> Option<Box<Bounds>> {
+    match case.facts {
+        Facts::Object(ObjectFacts::CounterOutOfBounds { bound, is_minimum, earlier_read, .. }) => {
+            let base = match earlier_read.and_then(|read| case.cited(read)) {
+                Some(read) => Base::Observed(Observation::of_counter(&read)?),
+                None => initial(case)?,
+            };
+            let sum = Sum::of(&seen.op, base, &series.changes);
+            let bound = integer(bound)?;
+            let range = if *is_minimum {
+                Range { low: bound, ..sum.range }
+            } else {
+                Range { high: bound, ..sum.range }
+            };
+            sum.leading_to(range, seen)
+        }
+        Facts::Object(
+            ObjectFacts::ImpossibleSum { max: possible, .. }
+            | ObjectFacts::WrongFinalSum { expected: possible, .. },
+        ) => {
+            let possible = integer(possible)?;
+            series.violated(seen, initial(case)).filter(|bounds| bounds.range.gap(possible) == 0)
+        }
+        // A search states no bound, and neither did earlier releases.
+        Facts::Object(_) | Facts::Unstated => {
+            let earlier = series.bases_before(&seen.op).filter(|_| is_ordered(case));
+            series.violated(seen, earlier.chain(initial(case)))
+        }
+        _ => None,
+    }
+}
+
+fn collision(case: Case<'_, '_>, series: &Series<'_>) -> Option<[u64; 2]> {
+    let is_monotonic = series.grows() || series.changes.iter().all(|change| change.delta <= 0);
+    if !is_ordered(case) || !is_monotonic {
+        return None;
+    }
+
+    let mut increments: Vec<_> = case.proof().iter().filter_map(Observation::of_counter).collect();
+    increments.retain(|seen| seen.delta != 0);
+    increments.index_sort_by_key(|seen| seen.value);
+    increments
+        .windows(2)
+        .find(|two| two[0].value == two[1].value)
+        .map(|two| [two[0].op.index, two[1].op.index])
+}

@@ -1,0 +1,142 @@
+//! Checks a bank again under the assumption that reads may lag.
+//!
+//! The transfers keep their real-time order, and a read may show any state from before its completion. One read at the end
+//! must be up to date, or a lost transfer would pass for lag.
+
+use std::collections::BTreeSet;
+
+use rustc_hash::FxHashMap;
+
+use super::problem::{BalanceVector, Move, Problem, Sides, gained};
+use super::serial_search::{Witness, search_with_lag};
+use crate::verdict::Budget;
+
+/// A read of an old state, and an acknowledged transfer that it lacks.
+pub(super) struct LaggingRead {
+    pub(super) read: usize,
+    pub(super) missed: Option<Move>,
+}
+
+/// The reads that lag, by invocation, if that explains all reads while the `current` one is up to date.
+pub(super) fn lagging_reads(
+    problem: &Problem<'_>,
+    current: usize,
+    budget: &mut Budget,
+) -> Option<Vec<LaggingRead>> {
+    if !Reach::new(problem, current).allows(None) {
+        return None;
+    }
+
+    // The first reads may lag too, so the current one is the better guide to unknown initial balances.
+    let known = known_origin(problem);
+    let is_guess = known.is_none() && optional_moves(problem, current).next().is_some();
+    let origin = known.unwrap_or_else(|| implied_origin(problem, current));
+    let mut witness = search_with_lag(problem, Some(origin), current, budget);
+    if witness.is_none() && is_guess {
+        witness = search_with_lag(problem, None, current, budget);
+    }
+    Some(place_reads(problem, witness?))
+}
+
+/// The initial balances, if they were given, or read before any transfer began.
+fn known_origin(problem: &Problem<'_>) -> Option<BalanceVector> {
+    let begin = problem.moves.first().map_or(usize::MAX, |first| first.call);
+    let early = problem.reads.first().filter(|read| read.ret < begin);
+    problem.initial.clone().or(early.map(|read| read.balances.clone()))
+}
+
+/// The initial balances, if a read shows just the transfers that it must.
+fn implied_origin(problem: &Problem<'_>, read: usize) -> BalanceVector {
+    let read = &problem.reads[read];
+    let due = problem.moves.iter().filter(|transfer| transfer.is_due(read.operation.call));
+    gained(&read.balances, due.flat_map(Move::reversed))
+}
+
+/// The transfers that a read may show, and need not.
+fn optional_moves<'p>(problem: &'p Problem<'_>, read: usize) -> impl Iterator<Item = &'p Move> {
+    let call = problem.reads[read].operation.call;
+    let ret = problem.reads[read].ret;
+    problem.moves.iter().filter(move |transfer| transfer.call < ret && !transfer.is_due(call))
+}
+
+/// For each account, the least and the most that a fault must add for one read to be up to date. This rules out most
+/// assumptions without a search.
+pub(super) struct Reach(Vec<(i128, i128)>);
+
+impl Reach {
+    pub(super) fn new(problem: &Problem<'_>, read: usize) -> Self {
+        // Unless they are known, the initial balances are those of the first read without any of the transfers that it may show.
+        let first = &problem.reads[0];
+        let known = problem.initial.clone().unwrap_or_else(|| first.balances.clone());
+        let early = problem
+            .moves
+            .iter()
+            .take_while(|transfer| problem.initial.is_none() && transfer.call < first.ret);
+
+        let implied = implied_origin(problem, read);
+        let mut gaps: Vec<_> =
+            implied.iter().zip(&*known).map(|(implied, known)| (implied - known, implied - known)).collect();
+
+        let optional = optional_moves(problem, read).flat_map(|transfer| transfer.sides);
+        for (account, gain) in optional.chain(early.flat_map(Move::reversed)) {
+            gaps[account].0 -= gain.max(0);
+            gaps[account].1 -= gain.min(0);
+        }
+        Self(gaps)
+    }
+
+    pub(super) fn allows(&self, fault: Option<Sides>) -> bool {
+        self.0.iter().enumerate().all(|(account, &(least, most))| {
+            let gain: i128 = fault.iter().flatten().filter(|side| side.0 == account).map(|side| side.1).sum();
+            (least..=most).contains(&gain)
+        })
+    }
+}
+
+/// Gives each read the earliest place in the order that real time allows, and returns those that have none. A place is the
+/// number of transfers before it.
+fn place_reads(problem: &Problem<'_>, witness: Witness) -> Vec<LaggingRead> {
+    let Witness { origin, order } = witness;
+    let places = places_by_balances(origin, &order);
+    let mut latest_calls: Vec<usize> = order.iter().map(|transfer| transfer.call).collect();
+    for at in 1..latest_calls.len() {
+        latest_calls[at] = latest_calls[at].max(latest_calls[at - 1]);
+    }
+
+    // For each completion, the least place of whatever begins after it.
+    let acknowledged = order.iter().zip(1..).filter(|(transfer, _)| transfer.doubt.is_none());
+    let mut floors: BTreeSet<(usize, usize)> =
+        acknowledged.map(|(transfer, place)| (transfer.ret, place)).collect();
+    let mut floor = 0;
+    let mut lagging = Vec::new();
+
+    for (at, read) in problem.reads.iter().enumerate() {
+        let call = read.operation.call;
+        while let Some(&(_, place)) = floors.first().filter(|(ret, _)| *ret < call) {
+            floor = floor.max(place);
+            floors.pop_first();
+        }
+
+        let ceiling = latest_calls.partition_point(|&latest| latest < read.ret);
+        let equal = &places[&read.balances];
+        let (old, new) = equal.split_at(equal.partition_point(|&place| place < floor));
+        if let Some(&place) = new.first().filter(|&&place| place <= ceiling) {
+            floors.insert((read.ret, place));
+        } else if let Some(&place) = old.last() {
+            let missed =
+                order[place..floor].iter().find(|transfer| transfer.is_due(call) && transfer.sides[0].1 != 0);
+            lagging.push(LaggingRead { read: at, missed: missed.copied() });
+        }
+    }
+    lagging
+}
+
+fn places_by_balances(mut balances: BalanceVector, order: &[Move]) -> FxHashMap<BalanceVector, Vec<usize>> {
+    let mut places = FxHashMap::default();
+    places.insert(balances.clone(), vec![0]);
+    for (transfer, place) in order.iter().zip(1..) {
+        balances = gained(&balances, transfer.sides);
+        places.entry(balances.clone()).or_default().push(place);
+    }
+    places
+}

@@ -1,0 +1,192 @@
+//! Looks for one assumption that explains the whole history, where the sweep needed more.
+//!
+//! The sweep trusts each read that fits. A lagging read that fits by chance misleads it, and it then blames transfers for
+//! the reads that follow. So these are tried in turn: that reads lag, that one transfer is faulty, and both.
+
+use super::lag::{LaggingRead, Reach, lagging_reads};
+use super::problem::Problem;
+use super::search::{Limits, Order, search};
+use super::state::State;
+use super::suspects::{ASSUMPTIONS, Suspect, evidence};
+use super::sweep::{CONFIRMING, End, Fault, STALLED, Swept};
+use super::symptom::Symptom;
+use crate::collections::index_sort::IndexSort;
+use crate::finding::cause::{Cause, Persistence, causes};
+use crate::invariants::bank::Transfer;
+use crate::verdict::Budget;
+
+/// How many transfers are tried for each assumption.
+const TRIED: usize = 16;
+
+/// A simpler explanation than the sweep's, if there is one. `attempts` has all transfers, failed ones too.
+pub(super) fn recheck<'h>(
+    problem: &Problem<'h>,
+    attempts: &[Transfer<'h>],
+    swept: &Swept<'h>,
+    budget: &mut Budget,
+) -> Option<Swept<'h>> {
+    let doubtful = doubtful_read(swept)?;
+    let faults = match with_lag(problem, swept.refuted, budget) {
+        Some(lagging) if !swept.faults.iter().any(is_permanent) => lagging,
+        // Few accounts go through the same balances again and again, so enough lag explains nearly anything.
+        Some(lagging) => with_faulty_transfer(problem, attempts, doubtful, budget)
+            .filter(|faults| is_much_simpler(faults, &lagging))
+            .unwrap_or(lagging),
+        None if swept.faults.len() == 1 && matches!(swept.end, End::Explained { .. }) => return None,
+        None => with_faulty_transfer(problem, attempts, doubtful, budget)?,
+    };
+    Some(Swept { faults, end: End::Explained { late: 0, unseen: 0 }, refuted: swept.refuted })
+}
+
+fn is_permanent(fault: &Fault<'_>) -> bool {
+    matches!(fault.symptom, Symptom::Lasting { until: None, .. })
+}
+
+/// Whether one explanation needs fewer faults than another, by more than two orders of the same transfers would differ.
+fn is_much_simpler(one: &[Fault<'_>], other: &[Fault<'_>]) -> bool {
+    one.len() + CONFIRMING.max(one.len() / 2) <= other.len()
+}
+
+/// The read at which the sweep last needed more than lag. None if nothing can be simpler than its explanation.
+fn doubtful_read(swept: &Swept<'_>) -> Option<usize> {
+    let others = swept.faults.iter().filter(|fault| fault.symptom.cause() != Cause::Lag);
+
+    match (swept.end, swept.faults.as_slice()) {
+        (End::Unexplained { read, .. } | End::Stopped(read), _) => Some(read),
+        (_, [only]) if is_permanent(only) && only.read >= CONFIRMING => None,
+        _ => others.max_by_key(|fault| is_permanent(fault)).map(|fault| fault.read),
+    }
+}
+
+fn with_lag<'h>(
+    problem: &Problem<'h>,
+    refuted: Option<usize>,
+    budget: &mut Budget,
+) -> Option<Vec<Fault<'h>>> {
+    // Too few reads follow any of these to show a permanent state.
+    let mut last_reads = (0..problem.reads.len()).rev().take(Persistence::RESPONSES);
+    last_reads.find_map(|current| {
+        Some(faults_of(problem, &lagging_reads(problem, current, budget)?, current, refuted))
+    })
+}
+
+/// `refuted` is a read that no order gets past unless reads lag.
+fn faults_of<'h>(
+    problem: &Problem<'h>,
+    lagging: &[LaggingRead],
+    current: usize,
+    refuted: Option<usize>,
+) -> Vec<Fault<'h>> {
+    let ret = |read: usize| problem.reads[read].ret;
+    let proven = refuted.and_then(|refuted| {
+        lagging.iter().map(|one| one.read).min_by_key(|&read| ret(read).abs_diff(ret(refuted)))
+    });
+
+    let mut faults = Vec::new();
+    for series in lagging.chunk_by(|one, next| next.read - one.read <= CONFIRMING) {
+        for &LaggingRead { read, missed } in series {
+            let persistence = if read < current { Persistence::Temporary } else { Persistence::Unknown };
+            faults.push(Fault::new(
+                read,
+                Symptom::old_state(missed, series[0].read, persistence),
+                Some(read) == proven,
+            ));
+        }
+    }
+    faults
+}
+
+/// A suspect that explains all reads but those that lag.
+struct Fit<'h> {
+    suspect: Suspect<'h>,
+    lagging: Vec<Fault<'h>>,
+}
+
+fn with_faulty_transfer<'h>(
+    problem: &Problem<'h>,
+    attempts: &[Transfer<'h>],
+    doubtful: usize,
+    budget: &mut Budget,
+) -> Option<Vec<Fault<'h>>> {
+    let candidates = candidates(problem, attempts, doubtful)?;
+    let mut fits = fitting(problem, &candidates, false, budget);
+    if fits.is_empty() {
+        fits = fitting(problem, &candidates, true, budget);
+    }
+
+    // A wrong suspect fits too if all reads between it and the right one can be called stale.
+    let fewest = fits.iter().map(|fit| fit.lagging.len()).min()?;
+    fits.retain(|fit| fit.lagging.len() == fewest);
+    let mut suspects: Vec<_> = fits.iter().map(|fit| fit.suspect.clone()).collect();
+    let cause = causes(evidence(&suspects, Persistence::Permanent)).main;
+    let main = suspects.iter().position(|suspect| suspect.assumption == cause)?;
+    suspects.swap(0, main);
+
+    let mut faults = fits.swap_remove(main).lagging;
+    let (read, is_proven) = first_wrong_read(problem, &faults, budget)?;
+    faults.push(Fault::new(read, Symptom::Lasting { suspects, until: None }, is_proven));
+    Some(faults)
+}
+
+/// The faults near a read that could account for the last read, and that enough reads follow.
+fn candidates<'h>(problem: &Problem<'h>, attempts: &[Transfer<'h>], read: usize) -> Option<Vec<Suspect<'h>>> {
+    let confirming = problem.reads.iter().nth_back(Persistence::RESPONSES - 1)?.operation.call;
+    let reach = Reach::new(problem, problem.reads.len() - 1);
+    let mut nearest: Vec<_> =
+        attempts.iter().filter(|transfer| transfer.ended().is_some_and(|end| end < confirming)).collect();
+    nearest
+        .index_sort_by_key(|transfer| transfer.operation.call.abs_diff(problem.reads[read].operation.call));
+
+    let mut candidates = Vec::new();
+    for assumption in ASSUMPTIONS {
+        let suspects = nearest.iter().filter_map(|transfer| Suspect::new(assumption, transfer, false));
+        let possible = suspects
+            .filter(|suspect| problem.sides(&suspect.effect).is_some_and(|sides| reach.allows(Some(sides))));
+        candidates.extend(possible.take(TRIED));
+    }
+    Some(candidates)
+}
+
+fn fitting<'h>(
+    problem: &Problem<'h>,
+    candidates: &[Suspect<'h>],
+    may_lag: bool,
+    budget: &mut Budget,
+) -> Vec<Fit<'h>> {
+    let last = problem.reads.len() - 1;
+    let mut fits = Vec::new();
+
+    for suspect in candidates {
+        if budget.steps == 0 {
+            break;
+        }
+        let assumed = problem.with_fault(&suspect.effect);
+        let lagging = match first_wrong_read(&assumed, &[], budget) {
+            None => Some(Vec::new()),
+            Some((read, is_proven)) if may_lag => lagging_reads(&assumed, last, budget)
+                .map(|lagging| faults_of(&assumed, &lagging, last, is_proven.then_some(read))),
+            Some(_) => None,
+        };
+        fits.extend(lagging.map(|lagging| Fit { suspect: suspect.clone(), lagging }));
+    }
+    fits
+}
+
+/// The read at which a search without the `lagging` ones is stuck, and whether it tried every order.
+fn first_wrong_read(
+    problem: &Problem<'_>,
+    lagging: &[Fault<'_>],
+    budget: &mut Budget,
+) -> Option<(usize, bool)> {
+    let mut kept: Vec<usize> = (0..problem.reads.len()).collect();
+    kept.retain(|read| lagging.binary_search_by_key(read, |fault| fault.read).is_err());
+    let mut rest = problem.clone();
+    rest.reads = kept.iter().map(|&read| problem.reads[read].clone()).collect();
+
+    let limits = Limits { until: usize::MAX, stalled: STALLED.0 };
+    match search(&rest, vec![State::start(&rest)], limits, budget).0 {
+        Order::Found { .. } => None,
+        Order::Impossible(read) => Some((kept[read], true)),
+        Order::GaveUp(read) => Some((kept[read], false)),
+    }
+}

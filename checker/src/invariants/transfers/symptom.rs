@@ -1,0 +1,72 @@
+//! What the searches learn about a wrong read, and the evidence that this is for its cause.
+
+use super::problem::Move;
+use super::suspects::{Suspect, evidence};
+use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, causes};
+
+/// Reads are given by their positions in the problem.
+#[derive(Debug, Clone)]
+pub(super) enum Symptom<'h> {
+    /// Its balances once existed. `first` is the first of a series of such reads. Any of the `suspects` explains it too.
+    OldState {
+        missed: Option<Move>,
+        first: usize,
+        persistence: Persistence,
+        suspects: Vec<Suspect<'h>>,
+    },
+    /// Only this read shows a fault of a transfer.
+    Passing(Vec<Suspect<'h>>),
+    /// The reads from this one on show a fault of a transfer, to the end or `until` another read.
+    Lasting {
+        suspects: Vec<Suspect<'h>>,
+        until: Option<usize>,
+    },
+    Unknown,
+}
+
+impl<'h> Symptom<'h> {
+    pub(super) fn old_state(missed: Option<Move>, first: usize, persistence: Persistence) -> Self {
+        Self::OldState { missed, first, persistence, suspects: Vec::new() }
+    }
+
+    pub(super) fn suspects(&self) -> &[Suspect<'h>] {
+        match self {
+            Self::OldState { suspects, .. } | Self::Passing(suspects) | Self::Lasting { suspects, .. } => {
+                suspects
+            }
+            Self::Unknown => &[],
+        }
+    }
+
+    pub(super) fn evidence(&self) -> Evidence {
+        match self {
+            Self::OldState { persistence, suspects, .. } => Evidence {
+                is_old_state: true,
+                missed: Some(MissedWrite::Update),
+                ..evidence(suspects, *persistence)
+            },
+            Self::Lasting { suspects, until: None } => evidence(suspects, Persistence::Permanent),
+            // A transfer that shows again was never lost. But one too many was applied, whatever became of it later.
+            Self::Lasting { suspects, .. } | Self::Passing(suspects) => {
+                let is_restored = suspects.iter().any(|suspect| suspect.assumption == Cause::LostWrite);
+                evidence(suspects, if is_restored { Persistence::Temporary } else { Persistence::Unknown })
+            }
+            Self::Unknown => evidence(&[], Persistence::Unknown),
+        }
+    }
+
+    pub(super) fn cause(&self) -> Cause {
+        causes(self.evidence()).main
+    }
+
+    /// The index of the transfer that its finding cites.
+    pub(super) fn transfer(&self) -> Option<u64> {
+        if let Self::OldState { missed, .. } = self {
+            return missed.map(|missed| missed.index);
+        }
+
+        let cause = self.cause();
+        let suspect = self.suspects().iter().min_by_key(|suspect| suspect.assumption != cause)?;
+        Some(suspect.effect.operation.index)
+    }
+}

@@ -1,0 +1,69 @@
+//! The details of a stored finding. The checker supplies those that a run did not store.
+
+use growler_checker::anomaly::Anomaly;
+use growler_checker::finding::Facts;
+use growler_checker::history::Outcome;
+use growler_checker::internal::details::{Details, Setting, details_of};
+use growler_checker::internal::facts::bank::BankFacts;
+use serde_json::Value;
+
+use super::contents::Contents;
+
+impl Contents<'_> {
+    /// Unless they are wanted in full, they may have only the wrong response.
+    pub(crate) fn details(&self, check: &str, anomaly: &Anomaly, is_in_full: bool) -> Details {
+        let given = self.results.as_ref().and_then(|results| results.initial.clone());
+        let initial = given.or_else(|| initial_balance(self, self.facts(check, anomaly)));
+        let setting = Setting {
+            operations: self.operations,
+            model: model(self).unwrap_or_default(),
+            promise: promise(self),
+            initial: initial.as_ref(),
+        };
+        details_of(check, anomaly, self.with_facts(check, anomaly), setting, is_in_full)
+    }
+}
+
+/// The bank workload gives every account the same initial balance.
+fn initial_balance(contents: &Contents<'_>, facts: &Facts) -> Option<Value> {
+    use BankFacts::{FinalTotal, TornTransfer, WrongTotal};
+    let Facts::Bank(
+        WrongTotal { read, expected, .. }
+        | TornTransfer { read, expected, .. }
+        | FinalTotal { last: read, expected, .. },
+    ) = facts
+    else {
+        return None;
+    };
+
+    let total = i64::try_from(expected.0).ok()?;
+    let accounts = i64::try_from(contents.operation(read.index()?)?.result()?.as_object()?.len()).ok()?;
+    (contents.test.is_some() && total.checked_rem(accounts)? == 0).then(|| (total / accounts).into())
+}
+
+/// The consistency model. Before results recorded it, only one had the check `transfers`.
+fn promise<'c>(contents: &'c Contents<'_>) -> &'c str {
+    let has_transfers = contents.results.iter().any(|results| results.checks.contains_key("transfers"));
+    if has_transfers && contents.promise().is_empty() { "dynamodb-region" } else { contents.promise() }
+}
+
+/// The model that was checked. If that is not recorded, the first operation of a distinctive shape decides.
+fn model<'c>(contents: &'c Contents<'_>) -> Option<&'c str> {
+    if let Some(results) = contents.results.as_ref().filter(|results| !results.model.is_empty()) {
+        return Some(&results.model);
+    }
+    if let Some(test) = contents.test.as_ref().filter(|test| !test.model.is_empty()) {
+        return Some(&test.model);
+    }
+    if !contents.operations.iter().any(|op| op.f() == "add") {
+        return contents.operations.iter().any(|op| op.f() == "transfer").then_some("bank");
+    }
+    contents.operations.iter().filter(|op| op.outcome() == Outcome::Ok).find_map(|op| {
+        match if op.f() == "add" { op.observed()? } else { op.result()? } {
+            _ if op.f() == "remove" => Some("set"),
+            Value::Number(_) => Some("counter"),
+            Value::Array(_) => Some("set"),
+            _ => None,
+        }
+    })
+}
