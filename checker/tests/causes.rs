@@ -7,6 +7,7 @@
 mod banks;
 mod copies;
 mod eventual;
+mod limits;
 mod objects;
 mod registers;
 mod sentences;

@@ -101,9 +101,13 @@ fn evaluate(model: &str, promise: &str, store: Store) -> Evaluation {
 /// The cause behind a name that is special to one model.
 fn cause(name: &str) -> &str {
     match name {
-        "lost-increment" | "lost-element" | "lost-enqueue" | "replicated-write-lost" => "lost-write",
-        "double-dequeue" => "double-apply",
+        "lost-increment" | "lost-element" | "lost-enqueue" | "lost-record" | "replicated-write-lost" => {
+            "lost-write"
+        }
+        "double-dequeue" | "duplicate-record" | "duplicate-element" => "double-apply",
         "regions-diverged" => "diverged",
+        // Transactions name a stale read after the cycle that it closes.
+        "G-single-key-realtime" | "G-nonadjacent-process" | "causality-violated" => "stale-read",
         other => other,
     }
 }
@@ -119,19 +123,31 @@ fn outcome(evaluation: &Evaluation) -> String {
 }
 
 /// The outcome of a story, if the model can express it.
-fn expected(story: Story, _dialect: Dialect, promise: &str) -> Option<&'static str> {
-    let may_lag = promise == "eventual";
-    Some(match story {
-        Healthy => "pass",
-        LaggingReads if may_lag => "pass",
-        LaggingReads => "stale-read",
-        LagAndLoss if !may_lag => "lost-write, stale-read",
-        Loss | LagAndLoss => "lost-write",
-        FailedWrite => "aborted-read",
-        RepeatedWrite => "double-apply",
-        DamagedValue => "phantom-value",
-        EmptyNode => "diverged",
-        FailedFinalReads => "no pass",
+fn expected(story: Story, model: &str, dialect: Dialect, promise: &str) -> Option<&'static str> {
+    let may_lag = promise == "eventual" || dialect == Dialect::Log;
+    Some(match (story, dialect) {
+        // A drain changes the queue, so it cannot lag, and drains are combined.
+        (LaggingReads | LagAndLoss | EmptyNode, Dialect::Queue) => return None,
+        // The same write may just have been applied late, and a cart merges its copies.
+        (RepeatedWrite, _) if may_lag && (dialect == Dialect::Register || model == "cart") => return None,
+        // Balances with the right total do not show which transfer they came from.
+        (DamagedValue, Dialect::Bank) => "nonlinearizable",
+        // The invented record is polled once, and then gone.
+        (DamagedValue, Dialect::Log) => "lost-write, phantom-value",
+        // A write that did not reach one region is lost there.
+        (EmptyNode, Dialect::Regions) => "lost-write",
+
+        (Healthy, _) => "pass",
+        (LaggingReads, _) if may_lag => "pass",
+        (LaggingReads, _) => "stale-read",
+        (LagAndLoss, _) if !may_lag => "lost-write, stale-read",
+        (Loss | LagAndLoss, _) => "lost-write",
+        (FailedWrite, _) => "aborted-read",
+        (RepeatedWrite, _) => "double-apply",
+        (DamagedValue, _) => "phantom-value",
+        (EmptyNode, _) if may_lag => "diverged",
+        (EmptyNode, _) => "stale-read",
+        (FailedFinalReads, _) => "no pass",
     })
 }
 
@@ -152,7 +168,7 @@ fn every_model_agrees_on_every_story() {
     for model in model::catalogue().iter().map(|model| model.name) {
         let Some((dialect, promises)) = telling(model) else { continue };
         for (promise, story) in promises.iter().flat_map(|promise| stories.map(|story| (promise, story))) {
-            let Some(expected) = expected(story, dialect, promise) else { continue };
+            let Some(expected) = expected(story, model, dialect, promise) else { continue };
             for (seed, clients) in (0..).zip([1, 1, 1, 5, 5, 5]) {
                 let mut store = Store::new(dialect, clients, seed);
                 tell(story, &mut store, 120);

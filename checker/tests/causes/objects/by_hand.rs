@@ -182,3 +182,24 @@ fn a_dirty_read_that_is_rolled_back_has_one_name_and_hides_no_other_fault() {
         }
     }
 }
+
+#[test]
+fn a_falling_token_has_one_name_in_both_lock_models() {
+    for (model, lease) in [("mutex", json!(null)), ("leased-mutex", json!({"lease_ms": 1000}))] {
+        let first = HistoryBuilder::new()
+            .invoke(0, "acquire", lease.clone())
+            .ok(0, 5)
+            .invoke(0, "release", 5)
+            .ok(0, 5);
+        let events = first.invoke(1, "acquire", lease).ok(1, 4).events();
+        let evaluation = evaluated(model, growler_checker::default_promise(model), &events);
+        assert_eq!(names(&evaluation), ["stale-fencing-token"], "{model}");
+    }
+}
+
+#[test]
+fn stale_reads_that_contradict_each_other_are_not_allowed_as_lag() {
+    let adds = HistoryBuilder::new().invoke(0, "add", 1).invoke(1, "add", 2).ok(0, 1).ok(1, 2);
+    let events = adds.read(0, json!([1])).read(0, json!([2])).read(0, json!([1, 2])).events();
+    assert!(!evaluated("set", "linearizable", &events).passes(&["stale-read"]));
+}
