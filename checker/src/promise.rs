@@ -444,6 +444,6 @@ mod tests {
         }
         assert!(canonical("monotonic-atomic-view").unwrap_err().contains("`read-atomic` passes"));
         let mut levels = ALIASES.iter().map(|row| row.0).chain(BETWEEN.iter().flat_map(|row| [row.0, row.1]));
-        assert!(levels.all(|level| crate::transactions::find(level).is_some()));
+        assert!(levels.all(|level| transactions::find(level).is_some()));
     }
 }

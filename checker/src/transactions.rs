@@ -54,6 +54,7 @@ pub use phenomena::{LEVELS, Level, Phenomenon, Within, find};
 use crate::history::History;
 use crate::linearizability::HistoryError;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// Checks that transactions satisfy an isolation level. Its name in verdicts is `isolation`.
@@ -93,11 +94,11 @@ impl Check for Isolation {
         "isolation"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         match ParsedHistory::new(self.objects, history.operations()) {
-            Ok(parsed) => diagnosis::examine(self.level, parsed, budget),
+            Ok(parsed) => diagnosis::examine(self.level, parsed, budget, interim),
             Err(error) => Report::undecided(error.to_string()),
         }
     }

@@ -232,3 +232,38 @@ fn a_read_that_may_lag_behind_a_partition_proves_no_loss() {
         assert_eq!(evaluated("set", &steps).validity(), Validity::Invalid);
     }
 }
+
+#[test]
+fn a_later_write_or_failure_does_not_erase_what_final_reads_showed() {
+    let timeout = |f| write(f, 9).with("type", "info").with("process", 1);
+    let skipped = [write("add", 1), read(json!([])).marked("n1"), timeout("add"), read([1]).marked("n2")];
+    assert!(!evaluated("set eventual", &skipped).passes(&[]));
+
+    let failed =
+        [write("write", 1), read(1), write("write", 2), read(()).marked("n1").failed(), timeout("write")];
+    assert!(evaluated("register", &failed).vacuity().is_some());
+
+    let empty = poll(0, &[]).marked("n2");
+    let log =
+        [append(0), poll(0, &[0]).marked("n1"), poll(1, &[]).marked("n1"), empty.clone(), empty.failed()];
+    assert_eq!(names(&evaluated("log", &log)), ["diverged"]);
+}
+
+#[test]
+fn every_response_that_shows_the_final_state_counts() {
+    let refused = |f, error| write(f, ()).marked("n1").failed().with("error", error);
+    let polls = [poll(0, &[0]), poll(1, &[1]), poll(2, &[])].map(|poll| poll.marked("n1"));
+    for (model, steps) in [
+        ("log", [&[append(0)], &polls[..1], &[append(1)], &polls[1..]].concat()),
+        ("mutex", vec![write("acquire", ()), refused("acquire", "condition-failed")]),
+        ("queue", vec![write("enqueue", 1), call("dequeue", (), 1), refused("dequeue", "empty")]),
+        ("register", vec![write("write", 1), read(1), read(()).late().failed()]),
+    ] {
+        assert!(evaluated(model, &steps).passes(&[]), "{model}");
+    }
+}
+
+#[test]
+fn an_integer_that_is_recorded_as_a_float_is_no_violation() {
+    assert_eq!(evaluated("counter", &[write("add", 1), read(1.0)]).validity(), Validity::Unknown);
+}

@@ -38,6 +38,7 @@ pub mod history;
 pub mod locate;
 mod narrative;
 pub mod plan;
+mod proof;
 mod render;
 pub mod report;
 pub mod repro;

@@ -16,6 +16,7 @@ use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
 use crate::plan::{FaultEntry, PlanFile};
+use crate::proof::shown_proof;
 use crate::text::words::{LABEL_CHARS_MAX, clip, clipped, counted_up, duration, join_and, seconds};
 
 /// Characters of a value or a name in a sentence about a context operation.
@@ -56,10 +57,11 @@ pub(crate) fn tell<'a>(
         operations.binary_search_by_key(index, |op| op.invocation.index).ok().map(|at| operations[at])
     };
     let context = anomaly.context.iter().filter(|index| !anomaly.ops.contains(index));
-    let all = anomaly.ops.iter().map(|i| (i, true)).chain(context.map(|i| (i, false)));
+    let proof = shown_proof(anomaly);
+    let all = proof.iter().map(|i| (i, true)).chain(context.map(|i| (i, false)));
     let mut steps: Vec<_> = all.filter_map(|(i, proof)| Some(Step { op: find(i)?, proof })).collect();
     let shown = steps.iter().filter(|step| step.proof).count().max(STEPS_MAX);
-    let untold = steps.len().saturating_sub(shown);
+    let untold = steps.len().saturating_sub(shown) + anomaly.ops.len() - proof.len();
     steps.truncate(shown);
     steps.index_sort_by_key(|step| step.op.invocation.index);
     let from = steps.iter().map(|s| s.op.start_ns()).min()?;

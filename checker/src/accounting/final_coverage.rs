@@ -23,7 +23,7 @@ const ONE_IN: u64 = 20;
 pub struct FinalCoverage {
     /// Objects with a successful or indeterminate write.
     pub keys: u64,
-    /// Those whose final reads all failed, or stopped before the end.
+    /// Those whose final reads all failed, stopped before the end, or left out a node.
     pub failed: u64,
     /// Those for which none was attempted.
     pub not_attempted: u64,
@@ -41,6 +41,45 @@ type Object<'h> = (Option<&'h Key>, Option<Value>);
 struct LastReads<'h> {
     is_written: bool,
     reads: Vec<Operation<'h>>,
+    /// The marked reads of the latest earlier round that had any.
+    earlier: Vec<Operation<'h>>,
+}
+
+impl LastReads<'_> {
+    fn start_round(&mut self) {
+        self.is_written = true;
+        self.reads.retain(Operation::is_marked_final);
+        if !self.reads.is_empty() {
+            self.earlier = std::mem::take(&mut self.reads);
+        }
+    }
+
+    /// The outcome of the last round, whose final reads begin at `first_final`.
+    fn outcome(&self, state: FinalState<'_>, first_final: Option<usize>) -> ReadOutcome {
+        let is_explicit = self.reads.iter().any(is_explicitly_final);
+        if !is_explicit && outcome(state, &self.reads) == ReadOutcome::Succeeded {
+            return ReadOutcome::Succeeded;
+        }
+
+        // A write does not make up for final reads that failed before it.
+        let Some(first) = first_final else {
+            let has_failed = outcome(state, &self.earlier) == ReadOutcome::Failed;
+            return if has_failed { ReadOutcome::Failed } else { ReadOutcome::NotAttempted };
+        };
+
+        // An append moves only the end of a log, so the records that were polled before it still count.
+        let spans = self.earlier.iter().filter(|read| {
+            read.f() == POLL && read.result().is_some_and(|records| !elements(records).is_empty())
+        });
+        let reads: Vec<Operation<'_>> = spans.chain(&self.reads[first..]).copied().collect();
+        outcome(state, &reads)
+    }
+
+    /// Whether the last round left out a node that the one before had read.
+    fn skips_a_node(&self) -> bool {
+        let nodes: BTreeSet<&str> = self.reads.iter().filter_map(Operation::node).collect();
+        !nodes.is_empty() && self.earlier.iter().filter_map(Operation::node).any(|node| !nodes.contains(node))
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,8 +90,9 @@ enum ReadOutcome {
 }
 
 impl FinalCoverage {
-    /// The coverage of a history by itself. Each write starts a new round of reads.
-    pub(crate) fn of_history(state: FinalState<'_>, history: &History<'_>) -> Self {
+    /// The coverage of a history by itself. Each write starts a new round of reads. If reads `may_lag`, one node
+    /// does not stand for the others.
+    pub(crate) fn of_history(state: FinalState<'_>, may_lag: bool, history: &History<'_>) -> Self {
         let operations = history.operations();
         let quiet = QuietPeriods::new(history.events(), SETTLE);
         let last_write = operations.iter().rfind(|operation| writes(state, operation));
@@ -65,19 +105,17 @@ impl FinalCoverage {
                 if !is_write {
                     last.reads.push(*operation);
                 } else if operation.outcome() != Outcome::Fail {
-                    last.is_written = true;
-                    last.reads.clear();
+                    last.start_round();
                 }
             });
         }
 
-        let coverage = Self::count(state, &objects, |reads| {
-            let first_final = reads.iter().position(|read| is_final(state, read, &quiet, load_end_ns));
-            match first_final {
-                Some(first) => outcome(state, &reads[first..]),
-                None if outcome(state, reads) == ReadOutcome::Succeeded => ReadOutcome::Succeeded,
-                None => ReadOutcome::NotAttempted,
+        let coverage = Self::count(state, &objects, |last| {
+            let first_final = last.reads.iter().position(|read| is_final(state, read, &quiet, load_end_ns));
+            if may_lag && first_final.is_some() && last.skips_a_node() {
+                return ReadOutcome::Failed;
             }
+            last.outcome(state, first_final)
         });
         if matches!(state, FinalState::MarkedRequests) && coverage.not_attempted == coverage.keys {
             return Self::default();
@@ -107,23 +145,23 @@ impl FinalCoverage {
         if !has_reads {
             objects.clear();
         }
-        Self { is_required: true, ..Self::count(state, &objects, |reads| outcome(state, reads)) }
+        Self { is_required: true, ..Self::count(state, &objects, |last| outcome(state, &last.reads)) }
     }
 
     fn count(
         state: FinalState<'_>,
         objects: &FxHashMap<Object<'_>, LastReads<'_>>,
-        outcome: impl Fn(&[Operation<'_>]) -> ReadOutcome,
+        outcome: impl Fn(&LastReads<'_>) -> ReadOutcome,
     ) -> Self {
         // The polls of a stream have no key, and show the changes of every one.
         let polls = objects.get(&(None, None)).filter(|_| matches!(state, FinalState::Stream));
-        let of_stream = polls.map(|polls| outcome(&polls.reads));
+        let of_stream = polls.map(&outcome);
 
         let mut coverage = Self::default();
         let mut unread = Vec::new();
         for (object, last) in objects.iter().filter(|(_, last)| last.is_written) {
             coverage.keys += 1;
-            match of_stream.unwrap_or_else(|| outcome(&last.reads)) {
+            match of_stream.unwrap_or_else(|| outcome(last)) {
                 ReadOutcome::Succeeded => continue,
                 ReadOutcome::Failed => coverage.failed += 1,
                 ReadOutcome::NotAttempted => coverage.not_attempted += 1,
@@ -224,9 +262,13 @@ fn writes(state: FinalState<'_>, operation: &Operation<'_>) -> bool {
     writes
 }
 
+fn is_explicitly_final(read: &Operation<'_>) -> bool {
+    read.is_marked_final() || matches!(read.f(), FINAL_READ | "drain")
+}
+
 /// Whether a read after an object's last write was meant to show its final state.
 fn is_final(state: FinalState<'_>, read: &Operation<'_>, quiet: &QuietPeriods<'_>, load_end_ns: u64) -> bool {
-    if read.is_marked_final() || matches!(read.f(), FINAL_READ | "drain") {
+    if is_explicitly_final(read) {
         return true;
     }
 
@@ -244,7 +286,7 @@ fn outcome(state: FinalState<'_>, reads: &[Operation<'_>]) -> ReadOutcome {
 
     let has_succeeded = match state {
         FinalState::Sweep { reaches_end, .. } => reaches_end(reads),
-        _ => reads.iter().any(|read| read.outcome() == Outcome::Ok),
+        _ => reads.iter().any(|read| read.outcome() == Outcome::Ok || read.condition_failed()),
     };
     if has_succeeded { ReadOutcome::Succeeded } else { ReadOutcome::Failed }
 }

@@ -74,7 +74,17 @@ fn impossible_responses<'o, 'h>(
     history: &'o History<'h>,
 ) -> impl Iterator<Item = (&'o Operation<'h>, &'static str)> {
     let successful = history.operations().iter().filter(|operation| operation.outcome() == Outcome::Ok);
-    successful.filter_map(move |operation| Some((operation, (model.impossible_result)(model, operation)?)))
+    let impossible = successful
+        .filter_map(move |operation| Some((operation, (model.impossible_result)(model, operation)?)));
+    impossible.filter(|(operation, _)| !is_misrecorded(operation))
+}
+
+/// Whether the recorder is the likelier culprit: the result echoes the argument, or is an integer written as a float.
+/// Such an operation is not understood, which prevents a pass too.
+fn is_misrecorded(operation: &Operation<'_>) -> bool {
+    let Some(result) = operation.result().filter(|result| !result.is_null()) else { return false };
+    let is_whole_float = result.is_f64() && result.as_f64().is_some_and(|number| number.fract() == 0.0);
+    is_whole_float || result == operation.argument()
 }
 
 /// Whether the user named the wrong model: no result of `f` fits it, and all fit the model that would be inferred.

@@ -172,6 +172,7 @@ impl<'h> Timeline<'h> {
             Name::Skew => {
                 self.skewed_nodes
                     .extend(value.as_object().into_iter().flatten().map(|(node, _)| node.as_str()));
+                self.skewed_nodes.extend(value.as_array().into_iter().flatten().filter_map(Value::as_str));
                 self.faults.push(fault);
             }
             Name::Corrupt => self.faults.push(Fault { healed: Some(action.completed), ..fault }),

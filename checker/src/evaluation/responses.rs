@@ -33,7 +33,8 @@ impl Responses {
 
         if constrains_final_state(model, promise) {
             let state = built_in(model).map_or(FinalState::MarkedRequests, |model| model.final_state);
-            responses.set_final_reads(FinalCoverage::of_history(state, history));
+            let may_lag = matches!(promise, "eventual" | "sessions" | "causal" | "append-only");
+            responses.set_final_reads(FinalCoverage::of_history(state, may_lag, history));
         }
         responses
     }

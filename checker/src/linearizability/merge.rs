@@ -13,7 +13,7 @@ use crate::finding::facts::object::ObjectFacts;
 use crate::finding::wording::named;
 use crate::finding::{Finding, Op};
 use crate::history::{Key, Moment};
-use crate::verdict::{Facet, Facets, Reach, Report, Validity};
+use crate::verdict::{Dropped, Facet, Facets, Reach, Report, Validity};
 
 #[derive(Debug)]
 pub(crate) struct ObjectReport {
@@ -120,6 +120,7 @@ pub(crate) fn plain_finding(object: &dyn CheckedObject, at: Moment) -> Finding {
 
     let mut finding = Finding::new(NONLINEARIZABLE, object.key(), indexes, facts);
     finding.anomaly.irreducible = false;
+    finding.anomaly.dropped = vec![Dropped::whole(response.index(), Facet::Reads)];
     finding
 }
 

@@ -168,7 +168,9 @@ impl Vocabulary for Queue {
 
 fn finds_empty(read: &Operation<'_>) -> bool {
     let is_last = read.f() == "drain" || (read.f() == "dequeue" && read.result() == Some(&Value::Null));
-    is_last && read.outcome() == Outcome::Ok
+    let is_refused = read.outcome() == Outcome::Fail
+        && read.completion.is_some_and(|end| end.error.as_deref().is_some_and(|error| error == "empty"));
+    is_refused || (is_last && read.outcome() == Outcome::Ok)
 }
 
 /// The same jobs on an unordered queue.

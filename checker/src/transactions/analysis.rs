@@ -53,6 +53,9 @@ pub(crate) fn blame(steps: &[Step]) -> impl Iterator<Item = (u32, u32)> {
     })
 }
 
+/// Hears of the anomalies and cycles so far, before each search that may take long.
+pub(crate) type Observer<'c> = Option<&'c dyn Fn(&Versions, &[DirectAnomaly], &[Cycles])>;
+
 /// The violations of one level.
 pub(crate) struct Analysis {
     pub(crate) versions: Versions,
@@ -69,6 +72,7 @@ impl Analysis {
         parsed: &ParsedHistory<'_>,
         exclusions: Exclusions,
         budget: &Budget,
+        observer: Observer<'_>,
     ) -> Self {
         let mut anomalies = Vec::new();
         let versions = Versions::new(parsed, &mut anomalies);
@@ -76,6 +80,7 @@ impl Analysis {
             level,
             parsed,
             versions: &versions,
+            observer,
             exclusions,
             cycles: Vec::new(),
             unknown: Vec::new(),
@@ -95,6 +100,7 @@ struct Analyzer<'c> {
     level: &'static Level,
     parsed: &'c ParsedHistory<'c>,
     versions: &'c Versions,
+    observer: Observer<'c>,
     exclusions: Exclusions,
     cycles: Vec<Cycles>,
     unknown: Vec<String>,
@@ -111,6 +117,7 @@ impl Analyzer<'_> {
     fn all(&mut self, odd: &[DirectAnomaly], budget: &Budget) {
         let (parsed, versions) = (self.parsed, self.versions);
         self.anomalies(odd);
+        self.notify(odd);
         let happened = versions.happened(parsed);
         let room = 2 * (parsed.reads.len() + parsed.writes.len()) + 3 * parsed.operations.len();
         let mut edges = Edges::with_room(parsed.operations.len() as u32, room);
@@ -138,6 +145,12 @@ impl Analyzer<'_> {
             );
         }
         self.figures(&happened, components.len());
+    }
+
+    fn notify(&self, anomalies: &[DirectAnomaly]) {
+        if let Some(observer) = self.observer {
+            observer(self.versions, anomalies, &self.cycles);
+        }
     }
 
     /// Collects the anomalies that need no cycle.
@@ -176,6 +189,7 @@ impl Analyzer<'_> {
                 self.cycles.push(Cycles { name, cases, is_minimal: true, others: kind.cycles, blamed });
             }
         }
+        self.notify(&[]);
         if self.cycles.len() > before {
             self.may_hide |= may_hide;
         } else if is_open(self.level) {
@@ -251,6 +265,7 @@ impl Analyzer<'_> {
         }
         let is_violated =
             !self.collect(refutations).is_empty() || cycles.iter().any(|&cycle| wanted.includes(cycle));
+        self.notify(&[]);
         if is_violated && !self.may_hide {
             self.infer_rest(&members, &is_open, budget);
         }

@@ -27,11 +27,20 @@ use super::subhistory::Case;
 use super::versions::Versions;
 use crate::dynamodb::diagnosis::Diagnoser;
 use crate::verdict::collector::{Findings, KEPT};
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Report};
 
 /// Checks a complete history.
-pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_>, budget: &Budget) -> Report {
-    let mut analysis = Analysis::new(level, &parsed, Exclusions::default(), budget);
+pub(crate) fn examine(
+    level: &'static Level,
+    mut parsed: ParsedHistory<'_>,
+    budget: &Budget,
+    interim: &Interim<'_>,
+) -> Report {
+    let observer = |versions: &Versions, anomalies: &[DirectAnomaly], cycles: &[Cycles]| {
+        record_refutation(level, Prover { parsed: &parsed, versions }, anomalies, cycles, interim);
+    };
+    let mut analysis = Analysis::new(level, &parsed, Exclusions::default(), budget, Some(&observer));
     let mut reporter = Reporter::new(&analysis);
     if analysis.anomalies.is_empty() && analysis.cycles.is_empty() {
         return reporter.report(&analysis);
@@ -55,7 +64,7 @@ pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_>, budg
 
     if let Some(removal) = &removal {
         parsed.select(Selection::without(&parsed, &removal.reads, &removal.writes));
-        analysis = Analysis::new(level, &parsed, removal.exclusions.clone(), budget);
+        analysis = Analysis::new(level, &parsed, removal.exclusions.clone(), budget, None);
         reporter.anomalies(Prover { parsed: &parsed, versions: &analysis.versions }, &analysis.anomalies);
     }
     reporter.cycles(Prover { parsed: &parsed, versions: &analysis.versions }, &analysis.cycles);
@@ -65,6 +74,22 @@ pub(crate) fn examine(level: &'static Level, mut parsed: ParsedHistory<'_>, budg
         reporter.prefixes(level, &prefixes, removal.exclusions, &analysis.cycles, budget);
     }
     reporter.report(&analysis)
+}
+
+/// Records the first violation of the level, before it is attributed to a cause.
+fn record_refutation(
+    level: &Level,
+    prover: Prover<'_>,
+    anomalies: &[DirectAnomaly],
+    cycles: &[Cycles],
+    interim: &Interim<'_>,
+) {
+    let direct = anomalies.iter().find(|direct| level.is_refuted_by(direct.phenomenon(), Within::Nothing));
+    if let Some(&direct) = direct {
+        interim.refuted(|| direct_finding(prover, &Traces::default(), direct));
+    } else if let Some(cycle) = cycles.first() {
+        interim.refuted(|| cycle_finding(prover, &Traces::default(), cycle));
+    }
 }
 
 /// A register from which an aborted or phantom value was read after a later write had completed. Such values have no place
@@ -107,7 +132,7 @@ pub(crate) fn examine_so_far(
     parsed: &ParsedHistory<'_>,
     budget: &Budget,
 ) -> (Report, Versions) {
-    let analysis = Analysis::new(level, parsed, Exclusions::default(), budget);
+    let analysis = Analysis::new(level, parsed, Exclusions::default(), budget, None);
     let mut reporter = Reporter::new(&analysis);
     let prover = Prover { parsed, versions: &analysis.versions };
     reporter.anomalies(prover, &analysis.anomalies);
@@ -210,7 +235,7 @@ impl Reporter {
     ) {
         exclusions.originals.clone_from(&parsed.originals);
         let Analysis { versions, mut anomalies, cycles, unknown, .. } =
-            Analysis::new(level, parsed, exclusions, budget);
+            Analysis::new(level, parsed, exclusions, budget, None);
         // A prefix has a transaction's later write only while it existed, so no loss explains an intermediate read there.
         anomalies.retain(|direct| {
             matches!(direct, DirectAnomaly::Intermediate { .. })

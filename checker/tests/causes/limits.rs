@@ -60,3 +60,17 @@ fn a_stale_read_of_a_set_with_removes_gets_a_minimal_proof_in_few_steps() {
     assert!(result.stats["certificate_steps"].as_u64().unwrap() < 10_000, "{result:?}");
     assert_eq!(result.stats["certificates_confirmed"], 1);
 }
+
+#[test]
+fn a_cycle_of_transactions_is_reported_before_its_cause() {
+    let mut history = HistoryBuilder::new();
+    for steps in [json!([["append", 0, 1]]), json!([["r", 0, null]])] {
+        history = history.invoke(0, "txn", steps.clone()).ok(0, steps);
+    }
+    let events = history.events();
+    let history = History::new(&events).unwrap();
+
+    let mut first = FirstRefutation::default();
+    Plan::new(&history, &Options::default()).unwrap().run(&history, &mut first);
+    assert_eq!(first.0.unwrap().findings[0].anomaly.ops, [0, 2]);
+}

@@ -188,7 +188,20 @@ fn a_stale_read_is_a_violation_and_json_is_all_there_is_on_standard_output() {
 
 #[test]
 fn a_check_that_runs_out_of_time_is_unknown_and_no_pass() {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cases/phantom_in_repeated_values.jsonl");
+    // A violation counts as soon as it is found, so it comes after much else.
+    let writes = (0..50_000)
+        .fold(growler_checker::history::HistoryBuilder::new(), |history, value| history.write(0, value));
+    let lines: Vec<String> = writes
+        .read(0, -1)
+        .events()
+        .iter()
+        .map(|event| serde_json::to_string(event).unwrap() + "\n")
+        .collect();
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("history.jsonl");
+    std::fs::write(&path, lines.concat()).unwrap();
+
+    let file = path.to_str().unwrap();
     let output = run(&["check", file, "--model", "cas-register", "--time-limit", "0s"]);
     assert_eq!(code(output.status), 2, "{}", stderr(&output));
     assert!(stdout(&output).contains("raise --time-limit"), "{}", stdout(&output));

@@ -93,7 +93,12 @@ fn a_register_as_a_custom_model_gives_the_verdicts_of_the_built_in_one() {
             assert_eq!(code(output.status), 1, "{}", stderr(&output));
             let results: Value = serde_json::from_slice(&output.stdout).unwrap();
             let reasons = results["typed_reasons"].as_array().unwrap();
-            assert!(reasons.iter().all(|reason| reason["verdict"] == "violation"), "{reasons:?}");
+            // A key whose stale reads contradict each other is invalid, and only its names are in doubt.
+            let others = reasons.iter().filter(|reason| reason["verdict"] != "violation");
+            let undecided = results["checks"]["linearizable"]["unknown"].as_array().into_iter().flatten();
+            for why in others.map(|reason| &reason["text"]).chain(undecided) {
+                assert!(why.as_str().unwrap().contains("each stale read fits by itself"), "{why}");
+            }
             anomalies(&results).iter().map(|found| found["key"].to_string()).collect::<BTreeSet<_>>()
         };
         let built_in = invalid_keys("--model", "cas-register");

@@ -192,10 +192,7 @@ fn what_is_allowed_hides_nothing_and_proves_nothing() {
     assert_eq!(code, 0, "nothing but its images is wrong: {results:#}");
     assert!(sensitivity(&results) > sensitivity(&honest) - 0.2, "{results:#}");
     let notes = results["notes"].to_string();
-    assert!(
-        notes.contains("images are wrong on") && notes.contains("reads and conditions are right"),
-        "{notes}"
-    );
+    assert!(notes.contains("images are wrong on") && notes.contains("; reads are right"), "{notes}");
     assert!(notes.contains("stale-image on"), "{notes}");
     // Every read shows the first value: with that allowed, nothing is left that was tested.
     let (code, results) = outcome(Habit::ShowsTheFirst, false, &["--allow", "nonlinearizable"]);

@@ -19,6 +19,7 @@ use crate::files::run::{RunError, RunFolder, real};
 use crate::files::test_file::{Phase, Recovery, TestFile};
 use crate::history::{ReadError, ReadHistory, read_history};
 use crate::plan::{FaultEntry, PlanFile};
+use crate::proof::shown_proof;
 use crate::verdict::{Crash, Results, RunEnd};
 
 /// Why a report cannot be written.
@@ -140,10 +141,10 @@ impl<'h> Contents<'h> {
         self.operations.binary_search_by_key(&index, |op| op.index).ok().map(|at| &self.operations[at])
     }
 
-    /// The operations of an anomaly's proof, found by the indexes of their invocations.
+    /// The shown operations of an anomaly's proof, found by the indexes of their invocations.
     pub(crate) fn proof(&self, anomaly: &Anomaly) -> Vec<&'h Operation<'h>> {
         let position = |index| self.operations.binary_search_by_key(index, |op| op.invocation.index).ok();
-        anomaly.ops.iter().filter_map(position).map(|at| &self.operations[at]).collect()
+        shown_proof(anomaly).iter().filter_map(position).map(|at| &self.operations[at]).collect()
     }
 
     /// The notes about missing files, then those of the verdict.

@@ -21,6 +21,7 @@ use crate::analysis::finding_context::Situation;
 use crate::files::contents::Contents;
 use crate::narrative::api::ApiStory;
 use crate::narrative::{STEPS_MAX, Step, Story, tell};
+use crate::proof::shown_proof;
 use crate::text::visible::visible;
 use crate::text::words::{grouped, join_and};
 use crate::verdict::Results;
@@ -208,7 +209,7 @@ fn brief(contents: &Contents<'_>, check: &str, anomaly: &Anomaly, number: usize,
         }),
         surroundings: situation.as_ref().map(|situation| axis.interval(situation.span.0, situation.span.1)),
         situation: situation.as_ref().map(Situation::summary).unwrap_or_default(),
-        operations: anomaly.ops.clone(),
+        operations: shown_proof(anomaly).to_vec(),
         others: others.map(|(_, other)| other.explanation.clone()).collect(),
         title: meaning::of(&anomaly.kind).split([':', ';']).next().unwrap_or_default(),
         meaning: meaning::of(&anomaly.kind),
@@ -258,7 +259,7 @@ fn picture(subject: Subject<'_>, axis: Axis) -> Option<Picture> {
     let others = anomaly.context.iter().copied().filter(|&index| Some(index) != details.wrong);
     let shown = Anomaly {
         context: details.wrong.into_iter().chain(others).collect(),
-        ..Anomaly::claim(&anomaly.kind, &anomaly.ops)
+        ..Anomaly::claim(&anomaly.kind, shown_proof(anomaly))
     };
 
     let story = tell(&shown, contents.operations, contents.plan.as_ref(), axis.run_ns)?;

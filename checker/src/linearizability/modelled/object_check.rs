@@ -33,8 +33,8 @@ use crate::linearizability::precheck::Unexplained;
 use crate::provenance::causes::{self, Cause, Exclusion};
 use crate::provenance::{self, ObjectKind};
 use crate::specification::register::Symbol;
+use crate::verdict::Dropped;
 use crate::verdict::interim::Interim;
-use crate::verdict::{Dropped, Facet};
 
 /// After this many failed proofs of causes, no more are attempted.
 const FAILED_ATTEMPTS: usize = 100;

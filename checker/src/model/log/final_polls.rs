@@ -9,7 +9,7 @@ use super::misses::first_unread;
 use super::records::{APPEND, Log, Poll, end};
 use crate::collections::index_sort::IndexSort;
 use crate::convergence::final_reads::{QuietPeriods, Reader, round_start};
-use crate::history::{Operation, Outcome};
+use crate::history::Operation;
 
 /// The last round of final polls.
 pub(super) struct FinalPolls<'l, 'h> {
@@ -17,7 +17,7 @@ pub(super) struct FinalPolls<'l, 'h> {
     pub(super) since: usize,
     /// For each record, a node's last read of its offset that has it.
     pub(super) holders: Vec<Option<&'l Poll<'h>>>,
-    /// For each node, the poll that found its end. A node whose last poll failed may have caught up since, and has none.
+    /// For each node, the poll that found its end.
     pub(super) node_ends: Vec<&'l Poll<'h>>,
     /// The event that began a fault during which a node reported its end.
     pub(super) fault: Option<u64>,
@@ -31,11 +31,6 @@ impl<'l, 'h> FinalPolls<'l, 'h> {
         let appends = operations.iter().filter(|operation| operation.f() == APPEND);
         let start = marked.clone().next_back().map_or(usize::MAX, |last| round_start(appends, last.call));
 
-        let mut last_outcomes = BTreeMap::new();
-        for attempt in operations.iter().filter(|operation| operation.is_marked_final()) {
-            last_outcomes.insert(Reader::of(attempt), attempt.outcome());
-        }
-
         let mut finals = Self {
             since: marked.map(|poll| poll.call).find(|&call| call >= start).unwrap_or(usize::MAX),
             holders: vec![None; log.records.len()],
@@ -43,16 +38,14 @@ impl<'l, 'h> FinalPolls<'l, 'h> {
             fault: None,
             ends: Vec::new(),
         };
-        for (reader, polls) in by_reader(log, start) {
+        for polls in by_reader(log, start).into_values() {
             let mut ends = standing_ends(log, &polls);
             finals.fault = finals.fault.or_else(|| quiet.fault_during(ends.last()?.op));
             ends.retain(|poll| quiet.fault_during(poll.op).is_none());
 
             finals.add_holders(log, &polls, &ends);
             finals.ends.extend(ends.iter().filter_map(|&poll| Some((poll.from?, poll))));
-            if last_outcomes.get(&reader) == Some(&Outcome::Ok) {
-                finals.node_ends.extend(ends.iter().rev().min_by_key(|poll| poll.from));
-            }
+            finals.node_ends.extend(ends.iter().rev().min_by_key(|poll| poll.from));
         }
 
         finals.ends.index_sort_by_key(|&(from, _)| from);
