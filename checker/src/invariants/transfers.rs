@@ -160,11 +160,8 @@ impl Transfers {
         if !wrong.is_empty() || !causes.is_empty() {
             causes.report(&wrong, &mut findings);
         }
-        let unread =
-            transfers.iter().filter(|transfer| transfer.ended().is_some_and(|end| Some(end) > last)).count();
-        if unread > 0 && compared > 0 {
-            findings
-                .blind_spot(&format!("acknowledged transfers that no read follows could be lost: {unread}"));
+        if compared > 0 {
+            note_unread(&transfers, last, &mut findings);
         }
 
         let remainder = (findings.count() > 0 && matches!(end, End::Explained { .. })).then(|| {
@@ -258,6 +255,14 @@ fn note_indeterminate(late: usize, unseen: usize, findings: &mut Findings) {
             "an indeterminate transfer may take effect at any time, and so can hide a lost one; in the order that explains \
              the snapshots, {late} take effect after a later read and {unseen} never"
         ));
+    }
+}
+
+/// Notes the transfers that were acknowledged after the `last` read began.
+fn note_unread(transfers: &[Transfer<'_>], last: Option<usize>, findings: &mut Findings) {
+    let unread = transfers.iter().filter(|transfer| transfer.ended() > last).count();
+    if unread > 0 {
+        findings.blind_spot(&format!("acknowledged transfers that no read follows could be lost: {unread}"));
     }
 }
 

@@ -37,6 +37,8 @@ use crate::verdict::{Facet, Validity};
 
 /// How many members of a certificate are tested as the source of the wrong observation.
 const SUSPECTS: usize = 8;
+/// How many successive rollbacks are searched for a stale read before them.
+const NESTED_ROLLBACKS: usize = 3;
 
 /// The kinds of observation that are checked separately, most trusted first.
 const FACETS: [Facet; 3] = [Facet::Reads, Facet::Conditions, Facet::Images];
@@ -119,16 +121,9 @@ fn judge(
                 rest = unproved(at);
                 break 'stages;
             };
-            let earlier = found
-                .last_witness
-                .and_then(|end| progress.stale_read_before(end, (object, &remainder.left), engine));
-            let found = earlier.unwrap_or(found);
-            for &Denied { op, facet } in &found.excluded {
-                // An observation matters only from the operation's return, but a condition also determines its effect.
-                let Operation { call, ret, .. } = object.ops[op];
-                progress.same_until.limit(if facet == Facet::Conditions { Some(call) } else { ret });
-            }
-            progress.denies(found.denied.facet);
+            let found =
+                progress.hidden_stale_read(&found, (object, &remainder.left), engine).unwrap_or(found);
+            progress.exclude(object, &found);
             // Other keys may yet shift the blame for what is wrong only in combination.
             if suspected.is_some() || alone.into_iter().any(is_refuted) {
                 interim.found(&found.finding);
@@ -190,8 +185,15 @@ impl CheckProgress {
         Self { budget, denied: Vec::new(), lags: false, same_until: Unaffected::ALL }
     }
 
-    /// Records that an anomaly blamed this kind of observation.
-    fn denies(&mut self, facet: Facet) {
+    /// Records the observations that an anomaly blamed.
+    fn exclude(&mut self, object: &Object<'_>, found: &Classified) {
+        for &Denied { op, facet } in &found.excluded {
+            // An observation matters only from the operation's return, but a condition also determines its effect.
+            let Operation { call, ret, .. } = object.ops[op];
+            self.same_until.limit(if facet == Facet::Conditions { Some(call) } else { ret });
+        }
+
+        let facet = found.denied.facet;
         self.denied.push(facet);
         // From then on, observations are excluded in bulk.
         if self.denied.iter().filter(|&&denied| denied == facet).count() == MOST {
@@ -281,21 +283,28 @@ impl CheckProgress {
         Some(classify::finding(recorded, &history, &certificate, &cures, sort, self.lags))
     }
 
-    /// A stale read that began by `end`. A write that is undone afterwards is excluded, which would hide that read.
-    fn stale_read_before(
+    /// A stale read that came before a rollback. The undone writes are excluded, which would hide that read.
+    fn hidden_stale_read(
         &mut self,
-        end: Moment,
+        rollback: &Classified,
         (recorded, object): (&Object<'_>, &Object<'_>),
         engine: Engine,
     ) -> Option<Classified> {
+        let mut end = rollback.last_witness?;
         let mut earlier = object.clone();
-        earlier.entries.retain(|entry| entry.call <= end || !entry.says(Facet::Reads));
-        let solution =
-            self.solve(&earlier, &[Facet::Conditions, Facet::Images], engine, self.budget.for_trial());
+        for _ in 0..NESTED_ROLLBACKS {
+            earlier.entries.retain(|entry| entry.call <= end || !entry.says(Facet::Reads));
+            let solution =
+                self.solve(&earlier, &[Facet::Conditions, Facet::Images], engine, self.budget.for_trial());
+            let Answer::Not { at } = solution.answer else { return None };
 
-        let Answer::Not { at } = solution.answer else { return None };
-        let found = self.finding((recorded, &earlier), at, &solution, engine, Facet::Reads)?;
-        (found.finding.name() == STALE_READ).then_some(found)
+            let found = self.finding((recorded, &earlier), at, &solution, engine, Facet::Reads)?;
+            if found.finding.name() == STALE_READ {
+                return Some(found);
+            }
+            end = found.last_witness?;
+        }
+        None
     }
 
     /// The kinds of observation to blame: those that are invalid `alone`; otherwise those in an invalid pair; otherwise

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::finding::Finding;
 use growler_checker::history::{Event, HistoryBuilder};
 use serde_json::{Value, json};
 
@@ -50,7 +51,7 @@ fn events(model: &str, story: &[Step]) -> Vec<Event> {
 /// The names of the findings, and `unknown` if allowing them all gives no pass.
 fn names(model: &str, story: &[Step]) -> BTreeSet<String> {
     let evaluation = evaluated(model, "linearizable", &events(model, story));
-    let mut names: Vec<&str> = evaluation.findings().map(|finding| finding.name()).collect();
+    let mut names: Vec<&str> = evaluation.findings().map(Finding::name).collect();
     if !names.is_empty() && !evaluation.passes(&names) {
         names.push("unknown");
     }

@@ -282,6 +282,14 @@ impl<'h> Scan<'_, 'h> {
         self.observations[at + 1..].iter().take(LOOKAHEAD).any(|later| opposite.most_excess(later) < excess)
     }
 
+    /// Whether the next response to reach the sum that this one missed is further off. That jump may hide a recovery.
+    fn precedes_jump(&self, at: usize, Violation { seen, side, shortfall }: Violation) -> bool {
+        let floor = &self.floors[side];
+        let mut next = self.observations[self.after(at)..].iter().take(LOOKAHEAD);
+        let reaching = next.find(|later| floor.sign * (later.value - seen.value) >= shortfall.amount);
+        reaching.is_some_and(|later| floor.most_excess(later) < floor.least_excess(&seen))
+    }
+
     /// Whether a plain read returned a sum that the counter can have had. `is_selection`: some increments have that sum.
     fn is_old_state(&self, violation: Violation, is_selection: bool, jumps: &[LastingViolation]) -> bool {
         let Violation { seen, side, shortfall } = violation;
@@ -315,7 +323,8 @@ impl<'h> Scan<'_, 'h> {
     ) -> Option<Vec<CounterFault>> {
         let Violation { seen, side, shortfall } = violation;
         // A read may lag behind a counter that has also jumped. The jump then shows at a later response.
-        let persistence = if has_lagged && self.is_overtaken(at, side) {
+        let persistence = if has_lagged && (self.is_overtaken(at, side) || self.precedes_jump(at, violation))
+        {
             Persistence::Temporary
         } else {
             self.persistence(at, violation, before[side])

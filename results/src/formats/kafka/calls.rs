@@ -58,7 +58,7 @@ impl Consumers {
                 return polls(response, offsets).ok_or_else(|| (at, MALFORMED_POLL.to_owned()));
             }
             (ASSIGN, Some(_)) if rewinds => {
-                *offsets = assigned_keys(operation).into_iter().map(|key| (key, 0)).collect()
+                *offsets = assigned_keys(operation).into_iter().map(|key| (key, 0)).collect();
             }
             (ASSIGN, Some(_)) => {
                 let kept = assigned_keys(operation);

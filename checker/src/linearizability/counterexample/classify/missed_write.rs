@@ -210,6 +210,13 @@ impl<'c> Case<'c, '_> {
         let is_indeterminate = self.entry(own).ret.is_none();
         let write = self.entry(overwrites.filter(|_| is_indeterminate).fold(own, usize::max));
 
+        // If a write that began after the response was read, the rollback came only after that.
+        let seer = self.entry(back.seer);
+        let mut read_writes = self.object.entries.iter().filter_map(|entry| self.only_writer(entry.saw()?));
+        if read_writes.any(|writer| seer.precedes(self.entry(writer))) {
+            return None;
+        }
+
         let all_miss = closing.iter().all(|read| {
             let is_later = newer.precedes(read) && Some(read.call) > since;
             is_later
