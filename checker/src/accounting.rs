@@ -5,6 +5,7 @@
 //! check's result, prevents a valid verdict if an operation is not understood, flags a check that examined nothing, and
 //! notes its blind spots.
 
+pub(crate) mod accesses;
 pub(crate) mod final_coverage;
 pub(crate) mod impossible_values;
 mod roles;

@@ -4,6 +4,7 @@
 //! and diagnosed, and only then has them put into words. A panic in any step is a bug in growler; the other checks still run.
 
 pub(crate) mod details;
+mod final_state;
 mod naming;
 mod obstacles;
 mod plan;
@@ -259,16 +260,39 @@ impl Plan {
             all.for_each(|finding| name.clone_into(&mut finding.check));
             progress.found(name, &|| {
                 let mut unverified = Report { unlisted: Vec::new(), ..report.clone() };
-                histories.conclude(&mut unverified);
+                histories.conclude(&mut unverified, |_| {});
                 unverified
             });
             remarks.extend(verification::verify(name, &self.model, history, &mut report, &mut defects));
         }
+        let mut later_defects = Vec::new();
         guarded(&mut defects, &format!("naming the findings of the check {name}"), || {
-            histories.conclude(&mut report);
+            histories.conclude(&mut report, |report| {
+                let mut examine =
+                    |rest: &History<'_>| self.examine_again(check, rest, budget, &mut later_defects);
+                final_state::name_stale_final_reads(history, self.setting(history), report, &mut examine);
+            });
             details::complete_all(&mut report.findings, self.setting(histories.given));
         });
+        defects.append(&mut later_defects);
         Finished { report, remarks, defects }
+    }
+
+    /// The verified and diagnosed findings of a check on a part of the history.
+    fn examine_again(
+        &self,
+        check: &dyn Check,
+        part: &History<'_>,
+        budget: &Budget,
+        defects: &mut Vec<String>,
+    ) -> Report {
+        let mut report = check.examine(part, budget);
+        for finding in &mut report.findings {
+            check.name().clone_into(&mut finding.check);
+        }
+        verification::verify(check.name(), &self.model, part, &mut report, defects);
+        naming::diagnose(part, &mut report, |_| {});
+        report
     }
 }
 
@@ -288,13 +312,13 @@ impl Histories<'_, '_> {
         for finding in &mut report.findings {
             check.clone_into(&mut finding.check);
         }
-        self.conclude(&mut report);
+        self.conclude(&mut report, |_| {});
         report
     }
 
     /// Names the findings after their causes, and puts them into the terms of the given history and into words.
-    fn conclude(&self, report: &mut Report) {
-        naming::diagnose(self.checked, report);
+    fn conclude(&self, report: &mut Report, refine: impl FnOnce(&mut Report)) {
+        naming::diagnose(self.checked, report, refine);
         if let Some(initial) = self.initial {
             initial.restore_report(report);
         }

@@ -254,6 +254,11 @@ pub(crate) fn constrains_final_state(model: &str, promise: &str) -> bool {
     }
 }
 
+/// Whether a promise lets one node lag behind the others.
+pub(crate) fn reads_may_lag(promise: &str) -> bool {
+    matches!(promise, "eventual" | "sessions" | "causal" | "append-only")
+}
+
 /// The checks of a model against a promise, under these terms.
 ///
 /// # Errors

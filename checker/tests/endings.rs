@@ -267,3 +267,38 @@ fn every_response_that_shows_the_final_state_counts() {
 fn an_integer_that_is_recorded_as_a_float_is_no_violation() {
     assert_eq!(evaluated("counter", &[write("add", 1), read(1.0)]).validity(), Validity::Unknown);
 }
+
+#[test]
+
+fn final_dequeues_that_take_every_element_reach_the_end() {
+    let taken = call("dequeue", (), 1).marked("n1");
+    assert!(evaluated("queue", &[write("enqueue", 1), taken.clone()]).passes(&[]));
+    assert!(!evaluated("queue", &[write("enqueue", 1), write("enqueue", 2), taken]).passes(&[]));
+}
+
+#[test]
+fn a_stale_read_proves_a_loss_only_once_the_system_has_settled() {
+    let ending =
+        |last: &[Step]| evaluated("register", &[&[write("write", 1), write("write", 2)], last].concat());
+
+    assert_eq!(names(&ending(&[read(1)])), ["stale-read"]);
+    assert_eq!(names(&ending(&[nemesis("start-partition"), read(1).late()])), ["stale-read"]);
+    assert_eq!(names(&ending(&[read(1).marked("n1"), read(2).marked("n1")])), ["stale-read"]);
+    assert_eq!(names(&ending(&[read(1).late()])), ["lost-write"]);
+
+    let diverged = ending(&[read(1).marked("n1"), read(2).marked("n2")]);
+    assert_eq!(names(&diverged), ["diverged"]);
+    assert!(diverged.passes(&["nonlinearizable"]));
+}
+
+#[test]
+fn a_partial_reset_does_not_end_a_skew_of_unnamed_clocks() {
+    let reset = |node: &str| nemesis("reset-clock").with("argument", [node]);
+    let acquire =
+        |token: u64| call("acquire", json!({"lease_ms": 60_000}), token).with("process", token).late();
+
+    let during = [nemesis("bump-clock"), reset("n1"), acquire(1), reset("n2").late(), acquire(2)];
+    assert!(names(&evaluated("leased-mutex", &during)).is_empty());
+    let after = [nemesis("bump-clock"), reset("n1"), reset("n2"), acquire(1), acquire(2)];
+    assert_eq!(names(&evaluated("leased-mutex", &after)), ["lock-held-twice"]);
+}

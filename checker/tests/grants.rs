@@ -205,7 +205,11 @@ fn values_that_do_not_fit_the_model_get_no_verdict() {
 
 #[test]
 fn a_token_of_the_wrong_type_is_the_systems_anomaly() {
-    let evaluation = evaluated(None, &acquire(held(), 1, 2.5, 200).events());
+    // A fraction may be a token that growler cannot compare.
+    let undecided = evaluated(None, &acquire(held(), 1, 2.5, 200).events());
+    assert!(undecided.findings().next().is_none() && !undecided.passes(&[]));
+
+    let evaluation = evaluated(None, &acquire(held(), 1, true, 200).events());
     assert_eq!(evaluation.findings().next().unwrap().name(), "phantom-value");
 }
 

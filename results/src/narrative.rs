@@ -318,7 +318,7 @@ impl Phrases {
                 balances.index_sort_by(|(a, _), (b, _)| counted_up(a).cmp(&counted_up(b)));
                 balances
                     .into_iter()
-                    .map(|(name, n)| format!("{name}\u{a0}{n}"))
+                    .map(|(name, n)| format!("{name}:\u{a0}{n}"))
                     .collect::<Vec<_>>()
                     .join(", ")
             }

@@ -354,7 +354,7 @@ fn what_proves_a_violation_is_whole() {
     let finding = section(&page, "findings").replace("&quot;", "\"");
     for (total, balances) in [(3993, accounts(93)), (4000, accounts(100))] {
         let each: Vec<_> =
-            balances.as_object().unwrap().iter().map(|(name, n)| format!("{name}\u{a0}{n}")).collect();
+            balances.as_object().unwrap().iter().map(|(name, n)| format!("{name}:\u{a0}{n}")).collect();
         let words = format!("found a total of {total}: {}<", each.join(", "));
         assert!(finding.contains(&words), "{words} in {finding}");
     }

@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use rustc_hash::FxHashMap;
-use serde_json::Value;
 
+use super::accesses::{Object, each_access, load_end_ns};
 use crate::convergence::final_reads::{QuietPeriods, SETTLE};
 use crate::dynamodb::global_table::FINAL_READ;
-use crate::history::{History, Key, Operation, Outcome, POLL, TRANSACTION, elements, key_name};
+use crate::history::{History, Key, Operation, Outcome, POLL, elements, key_name};
 use crate::model::descriptor::FinalState;
 use crate::model::{MODELS, api};
 
@@ -25,6 +25,8 @@ pub struct FinalCoverage {
     pub keys: u64,
     /// Those whose final reads all failed, stopped before the end, or left out a node.
     pub failed: u64,
+    /// Whether any of those left out a node.
+    pub has_skipped_node: bool,
     /// Those for which none was attempted.
     pub not_attempted: u64,
     /// The first object in either group.
@@ -33,13 +35,12 @@ pub struct FinalCoverage {
     pub is_required: bool,
 }
 
-/// A key, and a register or list in the steps of its transactions.
-type Object<'h> = (Option<&'h Key>, Option<Value>);
-
 /// The reads that may show the final state of one object.
 #[derive(Default)]
 struct LastReads<'h> {
     is_written: bool,
+    /// Whether responses have removed all that was written, so that nothing is left to read.
+    is_emptied: bool,
     reads: Vec<Operation<'h>>,
     /// The marked reads of the latest earlier round that had any.
     earlier: Vec<Operation<'h>>,
@@ -56,6 +57,10 @@ impl LastReads<'_> {
 
     /// The outcome of the last round, whose final reads begin at `first_final`.
     fn outcome(&self, state: FinalState<'_>, first_final: Option<usize>) -> ReadOutcome {
+        if self.is_emptied && self.reads.last().is_some_and(|read| read.outcome() == Outcome::Ok) {
+            return ReadOutcome::Succeeded;
+        }
+
         let is_explicit = self.reads.iter().any(is_explicitly_final);
         if !is_explicit && outcome(state, &self.reads) == ReadOutcome::Succeeded {
             return ReadOutcome::Succeeded;
@@ -86,6 +91,7 @@ impl LastReads<'_> {
 enum ReadOutcome {
     NotAttempted,
     Failed,
+    SkippedNode,
     Succeeded,
 }
 
@@ -95,8 +101,7 @@ impl FinalCoverage {
     pub(crate) fn of_history(state: FinalState<'_>, may_lag: bool, history: &History<'_>) -> Self {
         let operations = history.operations();
         let quiet = QuietPeriods::new(history.events(), SETTLE);
-        let last_write = operations.iter().rfind(|operation| writes(state, operation));
-        let load_end_ns = last_write.map_or(0, |write| write.end_ns().unwrap_or(write.start_ns()));
+        let load_end_ns = load_end_ns(state, operations);
 
         let mut objects: FxHashMap<Object<'_>, LastReads<'_>> = FxHashMap::default();
         for operation in operations {
@@ -110,10 +115,16 @@ impl FinalCoverage {
             });
         }
 
+        if let FinalState::Sweep { is_emptied, .. } = state {
+            for (key, operations) in history.by_key() {
+                objects.entry((key, None)).or_default().is_emptied = is_emptied(&operations);
+            }
+        }
+
         let coverage = Self::count(state, &objects, |last| {
             let first_final = last.reads.iter().position(|read| is_final(state, read, &quiet, load_end_ns));
             if may_lag && first_final.is_some() && last.skips_a_node() {
-                return ReadOutcome::Failed;
+                return ReadOutcome::SkippedNode;
             }
             last.outcome(state, first_final)
         });
@@ -164,6 +175,10 @@ impl FinalCoverage {
             match of_stream.unwrap_or_else(|| outcome(last)) {
                 ReadOutcome::Succeeded => continue,
                 ReadOutcome::Failed => coverage.failed += 1,
+                ReadOutcome::SkippedNode => {
+                    coverage.failed += 1;
+                    coverage.has_skipped_node = true;
+                }
                 ReadOutcome::NotAttempted => coverage.not_attempted += 1,
             }
             unread.push(object);
@@ -193,6 +208,9 @@ impl fmt::Display for FinalCoverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let of = format!("of {} keys that were written", self.keys);
         match (self.failed, self.not_attempted) {
+            (failed, others) if self.has_skipped_node => {
+                write!(f, "the final reads of {} {of} do not cover every node", failed + others)?;
+            }
             (failed, 0) => write!(f, "no final read of {failed} {of} succeeded")?,
             (0, others) => write!(f, "no final read of {others} {of} was attempted")?,
             (failed, others) => {
@@ -220,46 +238,6 @@ fn final_state_of_workload(operations: &[Operation<'_>]) -> FinalState<'static> 
         }
         _ => FinalState::Reads(READS),
     }
-}
-
-/// Visits the objects that an operation accesses, with whether it writes each.
-fn each_access<'h>(
-    state: FinalState<'_>,
-    operation: &Operation<'h>,
-    mut visit: impl FnMut(Object<'h>, bool),
-) {
-    let f = operation.f();
-    let is_read = match state {
-        _ if operation.is_on_index() => return,
-        _ if operation.is_replica_read() => true,
-        FinalState::Transactions => return each_step(operation, visit),
-        FinalState::Reads(_) if f == TRANSACTION => return each_step(operation, visit),
-        FinalState::Reads(reads) | FinalState::Sweep { reads, .. } => reads.contains(&f),
-        FinalState::Stream if f == POLL => return visit((None, None), false),
-        FinalState::Stream => false,
-        FinalState::MarkedRequests => operation.is_marked_final(),
-    };
-    visit((operation.key(), None), !is_read);
-}
-
-fn each_step<'h>(transaction: &Operation<'h>, mut visit: impl FnMut(Object<'h>, bool)) {
-    let mut step = |act: &str, part| visit((transaction.key(), Some(part)), !matches!(act, "r" | "read"));
-
-    // Unpacking the steps of a long history would multiply its memory.
-    if let Some(packed) = transaction.lazy_argument().steps() {
-        return packed.for_each(|packed| step(packed.act, packed.key.to_value()));
-    }
-    for parts in elements(transaction.argument()) {
-        if let [Value::String(act), part, ..] = elements(parts) {
-            step(act, part.clone());
-        }
-    }
-}
-
-fn writes(state: FinalState<'_>, operation: &Operation<'_>) -> bool {
-    let mut writes = false;
-    each_access(state, operation, |_, is_write| writes |= is_write);
-    writes
 }
 
 fn is_explicitly_final(read: &Operation<'_>) -> bool {

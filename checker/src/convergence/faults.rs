@@ -120,12 +120,12 @@ impl Effects {
 #[must_use]
 pub fn faults(events: &[Event]) -> Vec<Fault<'_>> {
     let actions = actions(events);
-    let mut timeline = Timeline::default();
+    let mut timeline = Timeline::of(&actions);
     for &action in &actions {
         if number(&action.event.value).is_some() {
             timeline.apply_numbered(action);
         } else {
-            timeline.apply_named(action, &actions);
+            timeline.apply_named(action);
         }
     }
     timeline.faults
@@ -142,9 +142,29 @@ struct Timeline<'h> {
     faults: Vec<Fault<'h>>,
     /// The nodes whose clocks are wrong, as far as the events name them. Jepsen resets only some nodes at a time.
     skewed_nodes: BTreeSet<&'h str>,
+    /// The faults before this place are healed.
+    first_active: usize,
+    /// The names of all actions of the history.
+    names: Vec<Name<'h>>,
+    /// All nodes whose clocks the history resets. A skew that names no node may have reached any of them.
+    reset_nodes: BTreeSet<&'h str>,
 }
 
 impl<'h> Timeline<'h> {
+    fn of(actions: &[Action<'h>]) -> Self {
+        let mut timeline = Self::default();
+        for action in actions {
+            let name = Name::of(&action.event.f);
+            if name == Name::Stop("clock") {
+                timeline.reset_nodes.extend(named_nodes(&action.event.value));
+            }
+            if !timeline.names.contains(&name) {
+                timeline.names.push(name);
+            }
+        }
+        timeline
+    }
+
     fn apply_numbered(&mut self, action: Action<'h>) {
         match self.faults.iter_mut().rfind(|fault| number(fault.value) == number(&action.event.value)) {
             Some(fault) => fault.healed = Some(action.completed),
@@ -152,7 +172,7 @@ impl<'h> Timeline<'h> {
         }
     }
 
-    fn apply_named(&mut self, action: Action<'h>, all: &[Action<'_>]) {
+    fn apply_named(&mut self, action: Action<'h>) {
         let name = Name::of(&action.event.f);
         let value = &*action.event.value;
         if name == Name::Stop("clock") && !self.reset_clocks(value) {
@@ -167,12 +187,11 @@ impl<'h> Timeline<'h> {
 
         let fault = Fault::begun_by(action);
         match name {
-            Name::Start(subject) if only_restarts(subject, value, all) => {}
+            Name::Start(subject) if only_restarts(subject, value, &self.names) => {}
             Name::Start(_) | Name::Kill(_) | Name::Pause(_) | Name::Other(_) => self.faults.push(fault),
             Name::Skew => {
-                self.skewed_nodes
-                    .extend(value.as_object().into_iter().flatten().map(|(node, _)| node.as_str()));
-                self.skewed_nodes.extend(value.as_array().into_iter().flatten().filter_map(Value::as_str));
+                let nodes = named_nodes(value);
+                self.skewed_nodes.extend(if nodes.is_empty() { &self.reset_nodes } else { &nodes });
                 self.faults.push(fault);
             }
             Name::Corrupt => self.faults.push(Fault { healed: Some(action.completed), ..fault }),
@@ -191,7 +210,7 @@ impl<'h> Timeline<'h> {
 
     /// The places of the active faults that an action ends.
     fn ended_by(&self, name: Name<'_>, value: &Value) -> Vec<usize> {
-        let mut ended: Vec<usize> = (0..self.faults.len())
+        let mut ended: Vec<usize> = (self.first_active..self.faults.len())
             .filter(|&at| self.faults[at].healed.is_none() && name.ends(Name::of(self.faults[at].kind)))
             .collect();
 
@@ -230,15 +249,22 @@ impl<'h> Timeline<'h> {
                 self.skewed_nodes.clear();
             }
         }
+        self.first_active +=
+            self.faults[self.first_active..].iter().take_while(|fault| fault.healed.is_some()).count();
     }
 }
 
 /// Whether a `start` that ends no kill only starts nodes that are running, as at the end of a test, and is no fault.
-fn only_restarts(subject: &str, value: &Value, all: &[Action<'_>]) -> bool {
+fn only_restarts(subject: &str, value: &Value, names: &[Name<'_>]) -> bool {
     let names_nodes = subject.is_empty() && (value == "all" || value.get("targets").is_some());
-    !occurs(Name::Stop(subject), all) && (names_nodes || occurs(Name::Kill(subject), all))
+    !names.contains(&Name::Stop(subject)) && (names_nodes || names.contains(&Name::Kill(subject)))
 }
 
-fn occurs(name: Name<'_>, all: &[Action<'_>]) -> bool {
-    all.iter().any(|action| Name::of(&action.event.f) == name)
+/// The elements of a list, or the keys of an object.
+fn named_nodes(value: &Value) -> BTreeSet<&str> {
+    match value {
+        Value::Array(nodes) => nodes.iter().filter_map(Value::as_str).collect(),
+        Value::Object(by_node) => by_node.keys().map(String::as_str).collect(),
+        _ => BTreeSet::new(),
+    }
 }

@@ -1,4 +1,4 @@
-//! Which reads show the final state of a key. Every check whose reads may be stale uses this one rule.
+//! Which reads show the final state of a key. Every check uses this one rule.
 //!
 //! A write to the key starts a new round of reads. In the last round, the reads that the test marked (`"via": "final"`, or
 //! Jepsen's `:final? true`) are settled. Without marks, those are that began at least [`SETTLE`] after the write and the
@@ -81,7 +81,16 @@ impl<'h> QuietPeriods<'h> {
             }
         }
 
-        let settled = self.settled_reads(&reads, &writes);
+        self.final_reads_among(reads, &writes)
+    }
+
+    /// The same, given the successful reads of an object and its writes that did not fail.
+    pub(crate) fn final_reads_among<'o, 'e>(
+        &self,
+        mut reads: Vec<&'o Operation<'e>>,
+        writes: &[&'o Operation<'e>],
+    ) -> FinalReads<'o, 'e> {
+        let settled = self.settled_reads(&reads, writes);
         if settled.is_empty() {
             let written = writes.iter().map(|write| write.ret.unwrap_or(write.call)).max();
             reads.retain(|read| Some(read.call) > written);

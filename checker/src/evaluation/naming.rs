@@ -9,11 +9,13 @@ use crate::finding::Finding;
 use crate::history::History;
 use crate::verdict::Report;
 
-pub(super) fn diagnose(history: &History<'_>, report: &mut Report) {
+/// `refine` may rename and add findings after the diagnosis of their API calls.
+pub(super) fn diagnose(history: &History<'_>, report: &mut Report, refine: impl FnOnce(&mut Report)) {
     let listed = report.findings.len();
     report.findings.append(&mut report.unlisted);
     let before = counts(&report.findings);
     diagnose_findings(history, &mut report.findings);
+    refine(report);
     recount(report, &before, listed);
 }
 

@@ -30,11 +30,14 @@ pub enum Obstacle<'e> {
 /// Whether a finding lacks its cause, and the user accepts a name that it might get.
 fn may_be_permitted(finding: &Finding, permits: &dyn Fn(&str) -> bool) -> bool {
     let mut names = anomaly::catalogue().iter().map(|kind| kind.name);
-    // A check may also narrow a name to one of another family, such as a session guarantee.
-    finding.undiagnosed && names.any(|name| permits(name) && is_about_responses(name))
+    finding.undiagnosed && names.any(|name| permits(name) && may_narrow_to(finding.name(), name))
 }
 
-fn is_about_responses(name: &str) -> bool {
+fn may_narrow_to(general: &str, name: &str) -> bool {
+    if general == anomaly::NONLINEARIZABLE {
+        return anomaly::admits(general, name);
+    }
+    // Other checks may narrow a name to one of another family, such as a session guarantee.
     Severity::of(name) != Severity::Service
 }
 

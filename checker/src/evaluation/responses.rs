@@ -5,7 +5,7 @@ use crate::finding::{Note, NoteKind};
 use crate::history::{Event, History, Outcome};
 use crate::model::built_in;
 use crate::model::descriptor::FinalState;
-use crate::promise::constrains_final_state;
+use crate::promise::{constrains_final_state, reads_may_lag};
 
 /// The error of an operation whose client reported success, with a result that no history can hold.
 pub const DISCARDED_RESULT: &str = "client-unusable-result";
@@ -33,8 +33,8 @@ impl Responses {
 
         if constrains_final_state(model, promise) {
             let state = built_in(model).map_or(FinalState::MarkedRequests, |model| model.final_state);
-            let may_lag = matches!(promise, "eventual" | "sessions" | "causal" | "append-only");
-            responses.set_final_reads(FinalCoverage::of_history(state, may_lag, history));
+
+            responses.set_final_reads(FinalCoverage::of_history(state, reads_may_lag(promise), history));
         }
         responses
     }

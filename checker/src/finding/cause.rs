@@ -2,7 +2,9 @@
 //!
 //! A model collects [`Evidence`], and [`causes`] decides. It is the table in `docs/checks/core-checks.md#names`.
 
-use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE, NONLINEARIZABLE, RESURRECTED, STALE_READ};
+use crate::anomaly::{
+    ABORTED_READ, DIVERGED, DOUBLE_APPLY, LOST_WRITE, NONLINEARIZABLE, RESURRECTED, STALE_READ,
+};
 
 /// What a history shows about responses that lack a write, or have one too many.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -130,4 +132,10 @@ pub(crate) fn causes(evidence: Evidence) -> Causes {
     let mut fitting = table.into_iter().filter_map(|(cause, fits)| fits.then_some(cause));
     let main = fitting.next().unwrap_or(Cause::Unexplained);
     Causes { main, also_fits: fitting.collect() }
+}
+
+/// The name for a settled final read that would otherwise be stale. Its state is permanent, so lag no longer fits.
+pub(crate) fn name_in_final_state(do_nodes_disagree: bool, also_fits: &[String]) -> &str {
+    let mut lasting = also_fits.iter().map(String::as_str).filter(|&name| name != STALE_READ);
+    if do_nodes_disagree { DIVERGED } else { lasting.next().unwrap_or(LOST_WRITE) }
 }

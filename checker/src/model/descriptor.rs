@@ -135,7 +135,12 @@ pub(crate) enum FinalState<'f> {
     /// The read steps of transactions return it.
     Transactions,
     /// It takes several requests, which are combined. `reaches_end` tells whether these have read all of it.
-    Sweep { reads: &'f [&'f str], reaches_end: fn(&[Operation<'_>]) -> bool },
+    /// `is_emptied` tells whether an object's operations have removed all that they wrote.
+    Sweep {
+        reads: &'f [&'f str],
+        reaches_end: fn(&[Operation<'_>]) -> bool,
+        is_emptied: fn(&[Operation<'_>]) -> bool,
+    },
     /// A poll returns the changes of all objects.
     Stream,
     /// No function is known to return it. The requests that the test marks as final probe it.

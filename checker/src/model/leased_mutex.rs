@@ -43,7 +43,7 @@ const LEASE: Shape = Shape {
 };
 const TOKEN: Shape = Shape {
     expected: "an integer fencing token, a string, or null",
-    fits: |_, value| value.is_null() || value.is_string() || token(value).is_some(),
+    fits: |_, value| value.is_null() || value.is_string() || value.is_number(),
 };
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {

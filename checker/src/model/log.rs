@@ -53,7 +53,7 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     replicated: None,
     provenance: None,
     staleness: Staleness::Undefined("only the final polls of a log must be up to date"),
-    final_state: FinalState::Sweep { reads: &[POLL], reaches_end },
+    final_state: FinalState::Sweep { reads: &[POLL], reaches_end, is_emptied: |_| false },
     impossible_result: Descriptor::misshapen_result,
     why_vacuous: |_| None,
     test_needs: "appends, and polls that return records",

@@ -63,8 +63,11 @@ const DRAINED: Shape = Shape {
 };
 
 /// Drains are combined, never compared: each takes what the others left.
-pub(super) const FINAL_STATE: FinalState<'static> =
-    FinalState::Sweep { reads: &["dequeue", "drain"], reaches_end: |reads| reads.iter().any(finds_empty) };
+pub(super) const FINAL_STATE: FinalState<'static> = FinalState::Sweep {
+    reads: &["dequeue", "drain"],
+    reaches_end: |reads| reads.iter().any(finds_empty),
+    is_emptied,
+};
 
 pub(super) const FUNCTIONS: &[Function] = &[
     Function { name: "enqueue", access: Access::BlindWrite, argument: ANY, result: ANY },
@@ -171,6 +174,14 @@ fn finds_empty(read: &Operation<'_>) -> bool {
     let is_refused = read.outcome() == Outcome::Fail
         && read.completion.is_some_and(|end| end.error.as_deref().is_some_and(|error| error == "empty"));
     is_refused || (is_last && read.outcome() == Outcome::Ok)
+}
+
+/// Whether as many elements were dequeued as may have been enqueued.
+fn is_emptied(operations: &[Operation<'_>]) -> bool {
+    let enqueues = operations.iter().filter(|op| op.f() == "enqueue" && op.outcome() != Outcome::Fail);
+    let dequeues =
+        operations.iter().filter(|op| op.f() == "dequeue" && op.outcome() == Outcome::Ok && !finds_empty(op));
+    enqueues.count() == dequeues.count()
 }
 
 /// The same jobs on an unordered queue.

@@ -23,12 +23,14 @@ enum Story {
     RepeatedWrite,
     DamagedValue,
     EmptyNode,
+    LagAndEmptyNode,
+    LossReadOnce,
     FailedFinalReads,
 }
 
 use Story::{
-    DamagedValue, EmptyNode, FailedFinalReads, FailedWrite, Healthy, LagAndLoss, LaggingReads, Loss,
-    RepeatedWrite,
+    DamagedValue, EmptyNode, FailedFinalReads, FailedWrite, Healthy, LagAndEmptyNode, LagAndLoss,
+    LaggingReads, Loss, LossReadOnce, RepeatedWrite,
 };
 
 /// How a model tells the stories, and the consistency models to check. A new model must be added here.
@@ -56,11 +58,11 @@ fn telling(model: &str) -> Option<(Dialect, &'static [&'static str])> {
 
 /// Runs the load with the story's fault at its end, where no later write hides it, and then reads every node.
 fn tell(story: Story, store: &mut Store, requests: usize) {
-    let lagging = if matches!(story, LaggingReads | LagAndLoss) { 0.3 } else { 0.0 };
+    let lagging = if matches!(story, LaggingReads | LagAndLoss | LagAndEmptyNode) { 0.3 } else { 0.0 };
     store.traffic(requests, 0.5, lagging);
 
     match story {
-        Loss | LagAndLoss => {
+        Loss | LagAndLoss | LossReadOnce => {
             store.write(PLANTED, EventType::Ok);
             store.state.pop();
         }
@@ -76,7 +78,12 @@ fn tell(story: Story, store: &mut Store, requests: usize) {
             store.read();
             store.state.pop();
         }
-        Healthy | LaggingReads | EmptyNode | FailedFinalReads => store.write(PLANTED, EventType::Ok),
+        Healthy | LaggingReads | EmptyNode | LagAndEmptyNode | FailedFinalReads => {
+            store.write(PLANTED, EventType::Ok)
+        }
+    }
+    if story == LossReadOnce {
+        return store.final_read(NODES[0], EventType::Ok);
     }
     if story != FailedFinalReads {
         store.traffic(6, 0.0, lagging);
@@ -84,7 +91,7 @@ fn tell(story: Story, store: &mut Store, requests: usize) {
 
     let end = if story == FailedFinalReads { EventType::Fail } else { EventType::Ok };
     store.final_read(NODES[0], end);
-    if story == EmptyNode {
+    if matches!(story, EmptyNode | LagAndEmptyNode) {
         store.state.clear();
     }
     store.final_read(NODES[1], end);
@@ -127,7 +134,7 @@ fn expected(story: Story, model: &str, dialect: Dialect, promise: &str) -> Optio
     let may_lag = promise == "eventual" || dialect == Dialect::Log;
     Some(match (story, dialect) {
         // A drain changes the queue, so it cannot lag, and drains are combined.
-        (LaggingReads | LagAndLoss | EmptyNode, Dialect::Queue) => return None,
+        (LaggingReads | LagAndLoss | EmptyNode | LagAndEmptyNode, Dialect::Queue) => return None,
         // The same write may just have been applied late, and a cart merges its copies.
         (RepeatedWrite, _) if may_lag && (dialect == Dialect::Register || model == "cart") => return None,
         // Balances with the right total do not show which transfer they came from.
@@ -136,17 +143,18 @@ fn expected(story: Story, model: &str, dialect: Dialect, promise: &str) -> Optio
         (DamagedValue, Dialect::Log) => "lost-write, phantom-value",
         // A write that did not reach one region is lost there.
         (EmptyNode, Dialect::Regions) => "lost-write",
+        (LagAndEmptyNode, Dialect::Regions) => "lost-write, stale-read",
 
         (Healthy, _) => "pass",
         (LaggingReads, _) if may_lag => "pass",
         (LaggingReads, _) => "stale-read",
         (LagAndLoss, _) if !may_lag => "lost-write, stale-read",
-        (Loss | LagAndLoss, _) => "lost-write",
+        (Loss | LagAndLoss | LossReadOnce, _) => "lost-write",
         (FailedWrite, _) => "aborted-read",
         (RepeatedWrite, _) => "double-apply",
         (DamagedValue, _) => "phantom-value",
-        (EmptyNode, _) if may_lag => "diverged",
-        (EmptyNode, _) => "stale-read",
+        (LagAndEmptyNode, _) if !may_lag => "diverged, stale-read",
+        (EmptyNode | LagAndEmptyNode, _) => "diverged",
         (FailedFinalReads, _) => "no pass",
     })
 }
@@ -162,6 +170,8 @@ fn every_model_agrees_on_every_story() {
         RepeatedWrite,
         DamagedValue,
         EmptyNode,
+        LagAndEmptyNode,
+        LossReadOnce,
         FailedFinalReads,
     ];
     let mut wrong = BTreeSet::new();

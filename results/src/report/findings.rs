@@ -95,6 +95,8 @@ struct Finding {
     situation: String,
     /// The indexes of its proof.
     operations: Vec<u64>,
+    /// The operation with the wrong response.
+    wrong: Option<u64>,
     /// The `growler repro` command for it.
     command: Option<String>,
     /// The headline of a counterexample that its diagram shows in full.
@@ -210,6 +212,7 @@ fn brief(contents: &Contents<'_>, check: &str, anomaly: &Anomaly, number: usize,
         surroundings: situation.as_ref().map(|situation| axis.interval(situation.span.0, situation.span.1)),
         situation: situation.as_ref().map(Situation::summary).unwrap_or_default(),
         operations: shown_proof(anomaly).to_vec(),
+        wrong: contents.details(check, anomaly, false).wrong,
         others: others.map(|(_, other)| other.explanation.clone()).collect(),
         title: meaning::of(&anomaly.kind).split([':', ';']).next().unwrap_or_default(),
         meaning: meaning::of(&anomaly.kind),

@@ -44,6 +44,7 @@ impl Ending {
 
     pub(super) fn coverage(&self) -> FinalCoverage {
         FinalCoverage {
+            has_skipped_node: false,
             keys: self.keys,
             failed: self.unanswered,
             not_attempted: self.unasked,

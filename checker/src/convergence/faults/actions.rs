@@ -5,6 +5,7 @@
 
 use std::mem::discriminant;
 
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use crate::history::{Event, EventType, Process};
@@ -34,10 +35,11 @@ pub(super) fn actions(events: &[Event]) -> Vec<Action<'_>> {
 
 /// Joins each event with the next one, if that can be its completion.
 fn pair<'h>(singles: &[Action<'h>]) -> Vec<Action<'h>> {
+    let shared = shared_values(singles);
     let mut paired = Vec::new();
     let mut rest = singles.iter().peekable();
     while let Some(first) = rest.next() {
-        let last = rest.next_if(|next| may_complete(first.event, next.event, singles)).unwrap_or(first);
+        let last = rest.next_if(|next| may_complete(first.event, next.event, &shared)).unwrap_or(first);
         paired.push(Action { completed: last.completed, ..*first });
     }
     paired
@@ -50,11 +52,11 @@ fn is_written_twice(paired: &[Action<'_>]) -> bool {
     pairs > singles
 }
 
-fn may_complete(first: &Event, second: &Event, all: &[Action<'_>]) -> bool {
+fn may_complete(first: &Event, second: &Event, shared: &FxHashSet<&Value>) -> bool {
     if first.f != second.f || second.kind == EventType::Invoke {
         return false;
     }
-    first.kind == EventType::Invoke || !(is_growlers(second) || have_different_targets(first, second, all))
+    first.kind == EventType::Invoke || !(is_growlers(second) || have_different_targets(first, second, shared))
 }
 
 fn is_growlers(event: &Event) -> bool {
@@ -62,17 +64,25 @@ fn is_growlers(event: &Event) -> bool {
 }
 
 /// Whether they are like `kill n1` and `kill n2`, and not like a request and its result.
-fn have_different_targets(first: &Event, second: &Event, all: &[Action<'_>]) -> bool {
+fn have_different_targets(first: &Event, second: &Event, shared: &FxHashSet<&Value>) -> bool {
     match (&*first.value, &*second.value) {
         (one, other) if one == other || discriminant(one) != discriminant(other) => false,
         (Value::Object(one), Value::Object(other)) => {
             one.values().next().map(discriminant) == other.values().next().map(discriminant)
         }
-        _ => has_counterpart(first, all) && has_counterpart(second, all),
+        _ => shared.contains(&*first.value) && shared.contains(&*second.value),
     }
 }
 
-/// Whether an event of another name has the same value.
-fn has_counterpart(event: &Event, all: &[Action<'_>]) -> bool {
-    all.iter().any(|other| other.event.f != event.f && *other.event.value == *event.value)
+/// The values that events of different names have.
+fn shared_values<'h>(all: &[Action<'h>]) -> FxHashSet<&'h Value> {
+    let mut first_names = FxHashMap::default();
+    let mut shared = FxHashSet::default();
+    for &Action { event, .. } in all {
+        let value: &Value = &event.value;
+        if *first_names.entry(value).or_insert(event.f.as_str()) != event.f.as_str() {
+            shared.insert(value);
+        }
+    }
+    shared
 }

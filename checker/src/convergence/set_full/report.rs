@@ -172,7 +172,8 @@ impl Audit {
                     last_seen,
                     read: read.into(),
                 };
-                let diverged = finding(DIVERGED, facts).named_after_mildest(&[DIVERGED, LOST_ELEMENT]);
+                let diverged =
+                    Finding { also_fits: vec![LOST_ELEMENT.to_owned()], ..finding(DIVERGED, facts) };
                 self.findings.add(diverged.caused_by(read.index));
             }
         }
@@ -246,8 +247,9 @@ impl Audit {
             ));
         }
         if stable + lost + totals.lost_in_replicas == 0 {
-            self.findings
-                .undecided("no element has a final read, so lost elements cannot be detected".to_owned());
+            self.findings.undecided(
+                "no element has a successful final read, so lost elements cannot be detected".to_owned(),
+            );
         }
         self.findings.report()
     }

@@ -94,9 +94,16 @@ impl<'h> Bank<'_, 'h> {
     }
 
     fn balances(self, read: &Operation<'h>, reading: &Reading) -> Option<Expected> {
-        let bounds = reading
-            .balances
+        // An account of the suspected transfer shows best what went wrong.
+        let suspect = self.details.suspects.first().and_then(|suspect| self.case.cited(suspect.op));
+        let touched: Vec<String> = suspect
             .iter()
+            .filter_map(Transfer::attempted)
+            .flat_map(|transfer| [transfer.from, transfer.to])
+            .collect();
+        let preferred = reading.balances.iter().filter(|balance| touched.contains(&balance.account));
+        let bounds = preferred
+            .chain(&reading.balances)
             .find_map(|balance| self.bounds(read, &balance.account, Some(balance.expected.clone()?.into())));
 
         // The context has the last read that the check found right.

@@ -65,6 +65,8 @@ facts! {
         LaggingRead { read: Op, proof: Proof },
         /// This many `reads` show an `older` write again, which was indeterminate or retried.
         RepeatedWrite { miss: Miss, older: Op, reads: usize },
+        /// A settled final read lacks what `missed` wrote or saw. `other` is a final read that disagrees with it.
+        StaleFinalRead { read: Op, missed: Option<Op>, other: Option<Op> },
     }
 
     /// A read that does not show a write. `value` is the element or the value written. An `earlier_read` showed it, if no
@@ -318,6 +320,19 @@ impl ObjectFacts {
                 text,
                 "A read was stale: these results have an order only if reads may return an earlier state",
             ),
+            Self::StaleFinalRead { read, other: Some(other), .. } => format!(
+                "The final reads disagree: {}, but {}. The system had settled, so this is more than lag.",
+                text.clause(*other),
+                text.clause(*read)
+            ),
+            Self::StaleFinalRead { read, missed, other: None } => {
+                let before =
+                    missed.map(|missed| format!("{}, but then ", text.clause(missed))).unwrap_or_default();
+                format!(
+                    "A write is missing from the final state: {before}{}. The system had settled, so this is more than lag.",
+                    text.clause(*read)
+                )
+            }
             Self::Custom { why, proof } => format!("{why}: {}.", proof.clauses(text)),
             _ => return None,
         })

@@ -65,13 +65,17 @@ impl<'r> Register<'r> {
         // When the first of the later writes that survived had completed.
         let mut overwritten: Option<u32> = None;
         for &write in self.writes.iter().rev() {
-            if let Some(missing) = self.disappearance(write, overwritten) {
-                found.push(missing);
+            let missing = self.disappearance(write, overwritten);
+            found.extend(missing);
+            // A write that only stale reads missed has still overwritten the earlier ones.
+            if missing.is_some_and(|missing| missing.is_lost() || missing.evidence.missed.is_none()) {
                 continue;
             }
 
             let acknowledged = self.parsed.acknowledged(self.parsed.writes[write as usize].by);
-            if let Some(read) = acknowledged.and_then(|end| self.doubtful_miss(write, end)) {
+            if let Some(read) =
+                acknowledged.filter(|_| missing.is_none()).and_then(|end| self.doubtful_miss(write, end))
+            {
                 doubts.insert(write, read);
             }
             if let Some(end) = acknowledged.or(self.sightings.of(write).until) {

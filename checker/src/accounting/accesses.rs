@@ -1,0 +1,55 @@
+//! Which objects an operation reads and writes, in any data model.
+
+use serde_json::Value;
+
+use crate::history::{Key, Operation, POLL, TRANSACTION, elements};
+use crate::model::descriptor::FinalState;
+
+/// A key, and a register or list in the steps of its transactions.
+pub(crate) type Object<'h> = (Option<&'h Key>, Option<Value>);
+
+/// Visits the objects that an operation accesses, with whether it writes each.
+pub(crate) fn each_access<'h>(
+    state: FinalState<'_>,
+    operation: &Operation<'h>,
+    mut visit: impl FnMut(Object<'h>, bool),
+) {
+    let f = operation.f();
+    let is_read = match state {
+        _ if operation.is_on_index() => return,
+        _ if operation.is_replica_read() => true,
+        FinalState::Transactions => return each_step(operation, visit),
+        FinalState::Reads(_) if f == TRANSACTION => return each_step(operation, visit),
+        FinalState::Reads(reads) | FinalState::Sweep { reads, .. } => reads.contains(&f),
+        FinalState::Stream if f == POLL => return visit((None, None), false),
+        FinalState::Stream => false,
+        FinalState::MarkedRequests => operation.is_marked_final(),
+    };
+    visit((operation.key(), None), !is_read);
+}
+
+fn each_step<'h>(transaction: &Operation<'h>, mut visit: impl FnMut(Object<'h>, bool)) {
+    let mut step = |act: &str, part| visit((transaction.key(), Some(part)), !matches!(act, "r" | "read"));
+
+    // Unpacking the steps of a long history would multiply its memory.
+    if let Some(packed) = transaction.lazy_argument().steps() {
+        return packed.for_each(|packed| step(packed.act, packed.key.to_value()));
+    }
+    for parts in elements(transaction.argument()) {
+        if let [Value::String(act), part, ..] = elements(parts) {
+            step(act, part.clone());
+        }
+    }
+}
+
+pub(crate) fn writes(state: FinalState<'_>, operation: &Operation<'_>) -> bool {
+    let mut writes = false;
+    each_access(state, operation, |_, is_write| writes |= is_write);
+    writes
+}
+
+/// When the last write of any object ended.
+pub(crate) fn load_end_ns(state: FinalState<'_>, operations: &[Operation<'_>]) -> u64 {
+    let last_write = operations.iter().rfind(|operation| writes(state, operation));
+    last_write.map_or(0, |write| write.end_ns().unwrap_or(write.start_ns()))
+}
