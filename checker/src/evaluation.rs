@@ -31,6 +31,7 @@ use crate::anomaly::admits;
 use crate::finding::{Finding, Note, Verification};
 use crate::history::History;
 use crate::initial::Begun;
+use crate::verdict::cases::Cases;
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
 
@@ -59,6 +60,7 @@ pub struct Evaluation {
     /// The names of the history's checks, the main one first.
     planned: Vec<&'static str>,
     responses: Responses,
+    cases: Option<Cases>,
     /// Each check's report by name.
     #[doc(hidden)]
     pub reports: BTreeMap<String, Report>,
@@ -121,6 +123,12 @@ impl Evaluation {
     }
 }
 
+/// The outcome of each case, if the check `api` finished on a history with cases.
+#[must_use]
+pub fn cases_of(evaluation: &Evaluation) -> Option<&Cases> {
+    evaluation.cases.as_ref()
+}
+
 /// Adds what a run knows better than its history: how many operations were `ok`, and which reads were final.
 #[must_use]
 pub fn with_run(mut evaluation: Evaluation, ok: u64, final_reads: Option<FinalCoverage>) -> Evaluation {
@@ -153,6 +161,8 @@ pub trait Progress: Send {
 pub struct Finished {
     /// Its report, with sentences.
     pub report: Report,
+    /// The outcome of each case, if it checked cases.
+    pub cases: Option<Cases>,
     /// Remarks on its verification.
     pub remarks: Vec<Note>,
     /// Bugs in growler that showed.
@@ -161,13 +171,14 @@ pub struct Finished {
 
 impl From<Report> for Finished {
     fn from(report: Report) -> Self {
-        Self { report, remarks: Vec::new(), defects: Vec::new() }
+        Self { report, cases: None, remarks: Vec::new(), defects: Vec::new() }
     }
 }
 
 impl Progress for Evaluation {
     fn finished(&mut self, check: &'static str, outcome: Finished) {
         self.reports.insert(check.to_owned(), outcome.report);
+        self.cases = outcome.cases.or(self.cases.take());
         self.remarks.extend(outcome.remarks);
         self.defects.extend(outcome.defects);
     }
@@ -248,12 +259,12 @@ impl Plan {
         let history = histories.checked;
 
         let mut defects = Vec::new();
-        let mut report = guarded(&mut defects, &format!("the check {name}"), || {
-            let mut report = histories.examine(check, budget, progress);
+        let (mut report, cases) = guarded(&mut defects, &format!("the check {name}"), || {
+            let (mut report, cases) = histories.examine(check, budget, progress);
             account_for(name, &self.model, understood, &mut report);
-            report
+            (report, cases)
         })
-        .unwrap_or_else(|| Report::undecided("it did not finish"));
+        .unwrap_or_else(|| (Report::undecided("it did not finish"), None));
         let mut remarks = Vec::new();
         if !report.findings.is_empty() {
             let all = report.findings.iter_mut().chain(&mut report.unlisted);
@@ -275,7 +286,7 @@ impl Plan {
             details::complete_all(&mut report.findings, self.setting(histories.given));
         });
         defects.append(&mut later_defects);
-        Finished { report, remarks, defects }
+        Finished { report, cases, remarks, defects }
     }
 
     /// The verified and diagnosed findings of a check on a part of the history.
@@ -298,13 +309,21 @@ impl Plan {
 
 impl Histories<'_, '_> {
     /// Runs a check, and passes its violations on as soon as it finds them.
-    fn examine(&self, check: &dyn Check, budget: &Budget, progress: &mut dyn Progress) -> Report {
+    fn examine(
+        &self,
+        check: &dyn Check,
+        budget: &Budget,
+        progress: &mut dyn Progress,
+    ) -> (Report, Option<Cases>) {
         let progress = Mutex::new(progress);
         let publish = |findings: &[Finding]| {
             let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
             progress.refuted(check.name(), &|| self.interim_report(check.name(), findings));
         };
-        check.examine_with(self.checked, budget, &Interim::new(&publish))
+        let interim = Interim::new(&publish);
+        let report = check.examine_with(self.checked, budget, &interim);
+
+        (report, interim.cases.into_inner())
     }
 
     fn interim_report(&self, check: &str, findings: &[Finding]) -> Report {

@@ -57,7 +57,9 @@ pub mod internal {
     /// The reference model of DynamoDB.
     pub mod api {
         pub use crate::api::*;
+        pub use crate::evaluation::cases_of;
         pub use crate::model::api::{FINAL_READS, outcome};
+        pub use crate::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus, Cases};
     }
     pub use crate::accounting::final_coverage::FinalCoverage;
     pub use crate::accounting::impossible_values::without_impossible_values;

@@ -4,6 +4,7 @@
 //! unknown. An invalid one carries [`Anomaly`]s: each has a name, the operations that prove it, and an explanation.
 
 mod annotations;
+pub(crate) mod cases;
 pub(crate) mod collector;
 mod facets;
 pub(crate) mod interim;

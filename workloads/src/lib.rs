@@ -32,6 +32,7 @@
 #[doc(hidden)]
 pub mod audit;
 mod builtin;
+mod case_plan;
 mod compat;
 mod descriptor;
 mod deviation;
@@ -62,7 +63,8 @@ pub use {builtin::register::neighbours, observer::Observer, shared_table::Shared
 #[doc(hidden)]
 pub mod internal {
     pub use crate::builtin::WORKLOADS;
-    pub use crate::builtin::api::REMOTE_SESSIONS;
+    pub use crate::builtin::api::{REMOTE_SESSIONS, is_case, sweep_ids, with_cases};
+    pub use crate::case_plan::{CasePlan, KnownFailure};
     pub use crate::descriptor::cost::{Contribution, Cost, Load, Spending, spending};
     pub use crate::descriptor::{Descriptor, TableKind, Unrecorded};
     pub use crate::deviation::{

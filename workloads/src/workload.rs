@@ -22,6 +22,7 @@ use growler_checker::promise::{EVENTUAL, Terms};
 use growler_checker::verdict::Check;
 use serde_json::Value;
 
+use crate::case_plan::CasePlan;
 use crate::dynamodb::{Answer, Client, Outcome, Versioning};
 pub use crate::set_up::error::SetUpError;
 use crate::tables::{TABLE_WAIT, Tables};
@@ -359,6 +360,16 @@ pub trait Generator: Send {
         false
     }
 
+    /// How many cases it must still run, even after [`Generator::finish`]. The final phase lasts while this number falls.
+    fn owed_cases(&self) -> usize {
+        0
+    }
+
+    /// Whether it has nothing more to send before [`Generator::finish`], so that the load can end early.
+    fn is_exhausted(&self) -> bool {
+        false
+    }
+
     /// Ends the load: from now on only final reads come, and then `Done`.
     fn finish(&mut self);
 }
@@ -410,6 +421,8 @@ pub struct Options {
     pub ttl_wait: Duration,
     /// Whether the endpoint is on another machine, where tables may be slow to create and cost money.
     pub is_remote: bool,
+    /// Which cases `api` runs.
+    pub(crate) cases: CasePlan,
 }
 
 impl Default for Options {
@@ -425,6 +438,7 @@ impl Default for Options {
             // Some servers sweep once a minute, and may miss an item once.
             ttl_wait: Duration::from_secs(150),
             is_remote: false,
+            cases: CasePlan::default(),
         }
     }
 }

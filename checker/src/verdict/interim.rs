@@ -1,7 +1,8 @@
 //! What a check has found while it is still running, so that no time limit can take a violation away.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
+use super::cases::Cases;
 use crate::finding::Finding;
 
 /// Receives the findings of a running check, from any thread. The check's own result does not depend on it.
@@ -11,6 +12,8 @@ use crate::finding::Finding;
 pub struct Interim<'a> {
     findings: Mutex<Vec<Finding>>,
     publish: Option<Publish<'a>>,
+    /// The outcomes of the history's cases, if it has any.
+    pub(crate) cases: OnceLock<Cases>,
 }
 
 type Publish<'a> = &'a (dyn Fn(&[Finding]) + Sync);
@@ -18,7 +21,7 @@ type Publish<'a> = &'a (dyn Fn(&[Finding]) + Sync);
 impl<'a> Interim<'a> {
     /// `publish` gets the findings whenever they change.
     pub(crate) fn new(publish: Publish<'a>) -> Self {
-        Self { findings: Mutex::default(), publish: Some(publish) }
+        Self { publish: Some(publish), ..Self::default() }
     }
 
     /// Records a refutation before its proof is shrunk and its cause named.

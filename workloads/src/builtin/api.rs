@@ -28,9 +28,11 @@ use self::concurrent::{CLIENTS_PER_ITEM, ConcurrentGenerator, REQUESTS_PER_ITEM}
 use self::execution::Execution;
 use self::generator::{ApiGenerator, invocation_of, session_key};
 use super::stream::consumer::Consumer;
+use crate::case_plan::CasePlan;
 use crate::descriptor::prelude::*;
 use crate::set_up::error::concerns_access;
 use crate::tables::describe;
+use crate::workload::Options;
 
 /// The tables of `api`, and the clients that share them out. A remote endpoint gets fewer, since each takes long to create.
 const LOCAL: (usize, usize) = (12, 6);
@@ -122,6 +124,23 @@ pub(crate) static API_CONCURRENT: Descriptor = Descriptor {
     audit: None,
     external: None,
 };
+
+/// The same options, with this plan for the workload `api`.
+#[must_use]
+pub fn with_cases(options: Options, cases: CasePlan) -> Options {
+    Options { cases, ..options }
+}
+
+/// The ids of the sweep's cases, in running order.
+pub fn sweep_ids() -> impl Iterator<Item = &'static str> {
+    std::iter::empty()
+}
+
+/// Whether a case of the sweep, or a random one, has this id.
+#[must_use]
+pub fn is_case(id: &str) -> bool {
+    sweep_ids().any(|known| known == id)
+}
 
 struct Generated {
     workload: &'static str,

@@ -1,0 +1,59 @@
+//! The outcome of each case of the workload `api`. A baseline compares these, and never the grouped findings.
+
+use serde::{Deserialize, Serialize};
+
+use crate::finding::Finding;
+
+/// The cases of one history.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Cases {
+    /// The number of cases in the sweep of the release that wrote the history.
+    pub sweep_size: usize,
+    /// Sorted by id. A case that the run did not reach is absent.
+    pub outcomes: Vec<CaseOutcome>,
+}
+
+/// How one case ended.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct CaseOutcome {
+    /// A path of dimensions, such as `condition/eq/S/N/filter`, or `random/NUMBER`.
+    pub id: String,
+    /// Whether it is outside the sweep.
+    pub is_random: bool,
+    /// Its result.
+    pub status: CaseStatus,
+}
+
+/// The result of a case.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CaseStatus {
+    /// Every step got a right response.
+    Passed,
+    /// It began, but a fault, a cap or the end of the run kept it from finishing.
+    Undecided,
+    /// The run was told to leave it out.
+    Skipped,
+    /// It needs a stream or an index that the server's tables lack.
+    Unsupported,
+    /// Its first violation, or else its first warning.
+    Failed(Box<CaseFailure>),
+}
+
+/// A wrong response in a case. `step`, `name` and `result` are the same in every run on an unchanged server.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct CaseFailure {
+    /// The step that got it, from 1.
+    pub step: usize,
+    /// The anomaly or warning.
+    pub name: String,
+    /// Whether it violates the promise that was checked.
+    pub is_violation: bool,
+    /// The wrong result, in one short line without table names, key prefixes or the order of a Scan.
+    pub result: String,
+    /// The `ops` of the report's finding that counts it. Empty if it is only in a note.
+    pub group: Vec<u64>,
+    /// A finding for this case alone, with its sentence.
+    #[serde(skip)]
+    pub finding: Option<Finding>,
+}

@@ -1,0 +1,29 @@
+//! What a baseline and the command line tell the workload `api` about its cases.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Which cases run, and which of their failures are shrunk. By default the sweep runs, and then random cases.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct CasePlan {
+    /// These run first, beyond the end of the load if need be, but never beyond a cap.
+    pub recorded: BTreeSet<String>,
+    /// A case that fails in this way again is not shrunk.
+    pub known: BTreeMap<String, KnownFailure>,
+    /// These never run.
+    pub skipped: BTreeSet<String>,
+    /// Only this case runs, even if it is skipped, and then the load ends.
+    pub only: Option<String>,
+    /// Whether a baseline will record the run. It then leaves a part of each cap unused, for later runs.
+    pub is_recording: bool,
+}
+
+/// How a case failed before, as in the checker's `CaseFailure`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KnownFailure {
+    /// The step, from 1.
+    pub step: usize,
+    /// The anomaly or warning.
+    pub name: String,
+    /// The normalised wrong result.
+    pub result: String,
+}
