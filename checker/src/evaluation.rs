@@ -19,7 +19,7 @@ use std::sync::{Mutex, PoisonError};
 
 use serde_json::Value;
 
-pub use obstacles::{Obstacle, obstacles};
+pub use obstacles::{Obstacle, obstacles, obstacles_with_baseline};
 pub use plan::{EvaluationError, Options, Plan};
 pub use responses::DISCARDED_RESULT;
 use responses::Responses;

@@ -69,6 +69,38 @@ pub struct Finding {
     /// What the independent verifier said.
     #[serde(default)]
     pub verification: Verification,
+    /// How it compares with the run's baseline, if that has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub baseline: Option<BaselineStatus>,
+}
+
+/// How a finding compares with a baseline. Only a new one fails the run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum BaselineStatus {
+    /// The baseline rules it out.
+    New,
+    /// It is new, and the run is an update of the baseline.
+    Accepted,
+    /// Its cases are random, or the baseline lacks them.
+    Unrecorded,
+    /// The baseline records it.
+    Known,
+}
+
+impl BaselineStatus {
+    /// Its name in files and reports.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::New => "new",
+            Self::Accepted => "accepted",
+            Self::Unrecorded => "unrecorded",
+            Self::Known => "known",
+        }
+    }
 }
 
 /// The result of verifying a finding's proof.
@@ -113,6 +145,7 @@ impl Finding {
             cause: None,
             api_calls: Vec::new(),
             verification: Verification::NotRun,
+            baseline: None,
         }
     }
 
@@ -170,6 +203,12 @@ impl Finding {
     /// The names by which `--allow` and `--expect` match it, without their parents: its own first.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         std::iter::once(self.name()).chain(self.general_names.iter().map(String::as_str))
+    }
+
+    /// Whether a baseline keeps it from failing the run.
+    #[must_use]
+    pub fn passes_baseline(&self) -> bool {
+        self.baseline.is_some_and(|status| status != BaselineStatus::New)
     }
 
     /// Calls `visit` with each operation that its facts cite.

@@ -71,7 +71,9 @@ pub mod internal {
     pub use crate::collections::index_sort::IndexSort;
     pub use crate::convergence::faults::{Fault, faults};
     pub use crate::dynamodb::diagnosis::diagnose_findings;
-    pub use crate::evaluation::{DISCARDED_RESULT, Finished, Obstacle, Plan, Progress, obstacles, with_run};
+    pub use crate::evaluation::{
+        DISCARDED_RESULT, Finished, Obstacle, Plan, Progress, obstacles, obstacles_with_baseline, with_run,
+    };
     pub use crate::finding::{Op, facts};
     pub use crate::history::json_line::numbers::{as_given, unmarked};
     pub use crate::history::payload::CustomCall;

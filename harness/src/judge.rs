@@ -7,6 +7,7 @@
 //! Nothing here decides the verdict: [`growler_results::verdict::judge`] does. Nothing here may touch the system under
 //! test, or know whether there still is one.
 
+pub(crate) mod baseline;
 mod checks;
 pub(crate) mod model_command;
 pub(crate) mod sensitivity;

@@ -8,6 +8,7 @@
 
 mod arguments;
 mod aws;
+mod baseline;
 mod bounds;
 mod client;
 mod cluster;
@@ -30,6 +31,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use growler_nemesis::{Plan, Recipe};
+use growler_results::internal::Gate;
 use growler_workloads::workload::Description;
 
 use crate::linked::Linked;
@@ -37,6 +39,7 @@ use crate::linked::model::CustomModel;
 
 pub(crate) use arguments::{Arguments, TABLES, stored, stored_text};
 pub(crate) use aws::AwsOptions;
+pub(crate) use baseline::{API, BaselineOptions, case_plan, sweep_of};
 pub(crate) use bounds::Bounds;
 pub(crate) use client::{ClientCommand, UserClient};
 pub(crate) use cluster::{
@@ -69,6 +72,8 @@ pub(crate) struct TestSpec {
     pub(crate) external_model: Option<CustomModel>,
     /// What it is held to.
     pub(crate) promise: String,
+    /// What is known to be wrong.
+    pub(crate) baseline: Option<Gate>,
     /// What is broken.
     pub(crate) faults: Faults,
     /// How much is done.

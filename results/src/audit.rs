@@ -4,8 +4,10 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::finding::BaselineStatus;
 use serde::{Deserialize, Serialize};
 
+use crate::baseline::{Changes, Record};
 use crate::verdict::Verdict;
 
 mod report;
@@ -15,10 +17,16 @@ mod report;
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Audit {
+    /// How each run differs from the baseline.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<Changes>,
+    /// The command that reruns one failing case of `api`: a new one, if there is any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rerun: Option<String>,
     /// The verdict and the guarantees.
     #[serde(flatten)]
     pub table: AuditFile,
-    /// All anomalies, grouped by cause, most severe first.
+    /// All anomalies, grouped by cause: those with something new first, then the most severe.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<CauseGroup>,
     /// The notes and warnings of each workload's run.
@@ -48,11 +56,16 @@ pub struct Audit {
     /// Each run's share of the time and the caps, and the deadlines of its waits, as sentences.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub limits: Vec<String>,
+    /// The results of each workload, as the baseline for `--expect-file`. Earlier releases wrote none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub baseline: Option<BTreeMap<String, Record>>,
 }
 
 impl From<AuditFile> for Audit {
     fn from(table: AuditFile) -> Self {
         Self {
+            changes: Vec::new(),
+            rerun: None,
             table,
             causes: Vec::new(),
             notes: BTreeMap::new(),
@@ -64,6 +77,7 @@ impl From<AuditFile> for Audit {
             unlisted: Vec::new(),
             features: BTreeMap::new(),
             limits: Vec::new(),
+            baseline: None,
         }
     }
 }
@@ -109,7 +123,7 @@ pub struct Asked {
     /// The anomalies that contradict it, from any workload, with their counts.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub anomalies: BTreeMap<String, u64>,
-    /// Whether `--expect-file` covers everything that breaks it or leaves it undecided.
+    /// Whether the baseline or `--expect-file` covers everything that breaks it or leaves it undecided.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub known: bool,
     /// Why it is not kept.
@@ -155,7 +169,7 @@ pub struct CauseGroup {
     pub breaks: Vec<String>,
     /// The guarantees that it leaves undecided, by workload.
     pub undecided: Vec<String>,
-    /// Whether `--expect-file` covers it.
+    /// Whether the baseline or `--expect-file` covers it.
     pub known: bool,
     /// Its anomalies by name and workload, the clearest first.
     pub findings: Vec<FindingCount>,
@@ -168,6 +182,9 @@ pub struct CauseGroup {
 pub struct FindingCount {
     /// Their name.
     pub anomaly: String,
+    /// How they compare with the baseline or `--expect-file`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<BaselineStatus>,
     /// The workload.
     pub workload: String,
     /// How many the run's `results.json` lists.

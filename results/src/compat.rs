@@ -127,6 +127,7 @@ impl From<&Judgement> for VerdictInput {
             run: judgement.run.clone(),
             run_notes: judgement.run.iter().flat_map(RunEnd::released_notes).collect(),
             inconclusive: Vec::new(),
+            baseline: None,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The run directory: where each file is, and how it is written and read back.
 
+pub(crate) mod baseline_file;
 pub(crate) mod contents;
 mod details;
 pub mod exchanges;

@@ -29,6 +29,7 @@
 mod analysis;
 mod app;
 pub mod audit;
+mod baseline;
 pub mod comparison;
 mod compat;
 mod files;
@@ -76,6 +77,8 @@ pub mod internal {
         AppFile, AppFinding, AppFolder, Baseline, CommandResult, Coverage, DeviationRecord, ExchangeRecord,
         FindingStatus, Tally, failed_tests,
     };
+    pub use crate::baseline::{Change, Changes, Digest, Failure, Gate, Record, case_outcomes};
+    pub use crate::files::baseline_file::BaselineFile;
     pub use crate::files::node_log::capture_time;
     pub use crate::formats::broadcast::broadcast_as_set;
     pub use crate::repro::suite::SuiteRepro;

@@ -35,6 +35,7 @@ use minijinja::{Environment, Value, context};
 use serde::Serialize;
 
 use crate::analysis::availability::{availability, disturbances};
+use crate::baseline::{self, Digest};
 use crate::files::contents::{Contents, ReportError, open};
 use crate::files::run::{RunFolder, replace_file};
 use crate::files::test_file::Timings;
@@ -158,6 +159,8 @@ fn render(
         data => Value::from_safe_string(script_safe(&data)?),
         shown => Serde(shown),
         overview => Serde(overview::overview(contents, folder, measured.as_deref())),
+        baseline => Serde(contents.results.as_ref().and_then(|results| Digest::of(results.baseline.as_slice()))),
+        rerun => contents.results.as_ref().and_then(|results| results.rerun.clone()),
         objectives => Serde(contents.results.as_ref().map(|results| &results.objectives)),
         objective_charts => Serde(objectives::charts(contents, axis)),
         performance => measured.as_deref().map(performance::table),
@@ -175,7 +178,11 @@ fn render(
         node_logs => Serde(cause::node_logs(contents)),
         notes => contents.all_notes(),
     };
-    render_template("index.html", &[&TEMPLATES[..], &diagram::TEMPLATES].concat(), page)
+    render_template(
+        "index.html",
+        &[&TEMPLATES[..], &diagram::TEMPLATES, &[baseline::TEMPLATE]].concat(),
+        page,
+    )
 }
 
 /// Renders the first of `templates`, which may include the others. Names must end in `.html`, which turns on escaping.

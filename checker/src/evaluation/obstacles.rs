@@ -43,13 +43,23 @@ fn may_narrow_to(general: &str, name: &str) -> bool {
 
 /// Everything that keeps an evaluation from passing. `permits` tells whether the user accepts the anomaly of a name.
 pub fn obstacles<'e>(evaluation: &'e Evaluation, permits: &dyn Fn(&str) -> bool) -> Vec<Obstacle<'e>> {
+    obstacles_with_baseline(evaluation, permits, &|_| false)
+}
+
+/// The same, once a baseline has marked the findings. `is_known` tells whether it records the anomaly of a name.
+pub fn obstacles_with_baseline<'e>(
+    evaluation: &'e Evaluation,
+    permits: &dyn Fn(&str) -> bool,
+    is_known: &dyn Fn(&str) -> bool,
+) -> Vec<Obstacle<'e>> {
     let mut obstacles = Vec::new();
     obstacles.extend(evaluation.defects.iter().map(|defect| Obstacle::Defect(defect)));
 
     for (check, report) in &evaluation.reports {
         let standing = report.findings.iter().filter(|finding| finding.verification != Verification::Refuted);
-        for finding in standing.filter(|finding| !finding.names().any(permits)) {
-            let is_open = may_be_permitted(finding, permits);
+        for finding in standing.filter(|finding| !finding.names().any(permits) && !finding.passes_baseline())
+        {
+            let is_open = may_be_permitted(finding, permits) || may_be_permitted(finding, is_known);
             obstacles.push(if is_open {
                 Obstacle::UndiagnosedFinding(finding)
             } else {
@@ -67,7 +77,7 @@ pub fn obstacles<'e>(evaluation: &'e Evaluation, permits: &dyn Fn(&str) -> bool)
             obstacles.push(Obstacle::Undecided { check, is_partial: status != CheckStatus::Undecided, why });
         }
 
-        let undiagnosed = report.undiagnosed.iter().filter(|(name, _)| !permits(name));
+        let undiagnosed = report.undiagnosed.iter().filter(|(name, _)| !permits(name) && !is_known(name));
         obstacles.extend(undiagnosed.map(|(name, &count)| Obstacle::Undiagnosed { name, count }));
     }
 

@@ -4,6 +4,7 @@
 //! decides which of them a finding breaks. [`evaluate`] decides how each run counts and records that in the suite, so the
 //! audit and its suite have one verdict.
 
+mod baseline;
 mod budget;
 mod expectation;
 mod outcome;
@@ -16,22 +17,26 @@ use std::path::Path;
 
 use growler_checker::finding::NoteKind;
 use growler_results::audit::{Answer, Asked, Audit, AuditFile};
+use growler_results::internal::BaselineFile;
 use growler_results::suite::SuiteFile;
 use growler_results::verdict::Verdict;
 use growler_workloads::audit::Guarantee;
 
+pub(crate) use baseline::forget_unoffered;
 use outcome::Outcome;
 pub(crate) use plan::{Overlap, Plan};
 pub(crate) use run_options::RunOptions;
 pub(crate) use selection::Selection;
 
 /// Evaluates the finished suite in `directory`, and revises its verdict. Findings that the `earlier` audit covers do not fail it.
+/// If the runs were `given` a baseline, they have decided that themselves.
 pub(crate) fn evaluate(
     suite: &mut SuiteFile,
     target: String,
     directory: &Path,
     selection: &Selection,
     earlier: Option<&Audit>,
+    given: Option<&BaselineFile>,
 ) -> Audit {
     let read = |guarantee: &'static Guarantee| {
         let row = suite.rows.iter().find(|row| row.name == guarantee.workload);
@@ -40,7 +45,7 @@ pub(crate) fn evaluate(
     let outcomes: Vec<_> = selection.guarantees().into_iter().map(read).collect();
     let mut findings = outcome::findings(&outcomes);
     let unlisted = earlier.map(|earlier| expectation::unlisted(selection, earlier)).unwrap_or_default();
-    if let Some(earlier) = earlier {
+    if let Some(earlier) = earlier.filter(|_| given.is_none()) {
         expectation::mark_known(&mut findings, earlier, &unlisted);
     }
     let mut rows = Vec::new();
@@ -57,9 +62,9 @@ pub(crate) fn evaluate(
             matches!(verdict, Verdict::Unknown | Verdict::Vacuous | Verdict::Environment | Verdict::Usage);
         // CI gates from before the optional guarantees existed must keep passing.
         if verdict == Verdict::Pass || (is_undecided && selection.is_optional(&row.workload)) {
-            verdict = expectation::enforce(&mut row, selection, earlier);
+            verdict = expectation::enforce(&mut row, selection, earlier, outcome.changes());
         }
-        record(suite, &row, verdict);
+        record(suite, &row, verdict, given.is_some());
         rows.push(row);
     }
     let (verdict, reasons) = conclude(suite, &rows);
@@ -79,6 +84,12 @@ pub(crate) fn evaluate(
         }
     }
     audit.features = outcomes.iter().flat_map(Outcome::features).collect();
+    let gated = outcomes
+        .iter()
+        .filter(|one| one.limitation().is_none() && !unlisted.contains(&one.guarantee.workload));
+    audit.changes = gated.filter_map(Outcome::changes).cloned().collect();
+    audit.rerun = outcomes.iter().find_map(|outcome| outcome.results.as_ref()?.rerun.clone());
+    audit.baseline = Some(baseline::records(&outcomes, given));
     audit.unlisted = unlisted.into_iter().map(str::to_owned).collect();
     audit.reasons = reasons;
     audit.skipped = selection.skipped();
@@ -86,12 +97,17 @@ pub(crate) fn evaluate(
 }
 
 /// Records in the suite how the run of a guarantee counts.
-fn record(suite: &mut SuiteFile, result: &Asked, verdict: Verdict) {
+fn record(suite: &mut SuiteFile, result: &Asked, verdict: Verdict, has_baseline: bool) {
     for row in suite.rows.iter_mut().filter(|row| row.name == result.workload) {
         // A run that was never started counts as nothing: the suite reports the interruption.
         for run in row.runs.iter_mut().filter(|run| run.verdict.is_some()) {
-            let own = std::mem::replace(&mut run.reasons, result.reasons.clone());
-            run.reasons.extend(own.into_iter().filter(|reason| !result.reasons.contains(reason)));
+            // A run that fails its baseline says best why.
+            let mut later = result.reasons.clone();
+            if !has_baseline || run.verdict != Some(verdict) {
+                std::mem::swap(&mut run.reasons, &mut later);
+            }
+            later.retain(|reason| !run.reasons.contains(reason));
+            run.reasons.extend(later);
             run.counts_as = Some(verdict);
             row.verdict = Some(verdict);
         }

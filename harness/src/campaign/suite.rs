@@ -16,6 +16,7 @@
 //! only if its environment failed.
 
 mod arguments;
+mod baseline;
 pub(super) mod child;
 mod dry_run;
 mod file;
@@ -44,7 +45,7 @@ pub(crate) use reports::Reports;
 pub(crate) use run::run;
 
 use self::matrix::FlatOptions;
-use crate::spec::{Arguments, TestSpec};
+use crate::spec::{Arguments, BaselineOptions, TestSpec};
 
 const BYTES_MAX: u64 = 1 << 20;
 
@@ -55,6 +56,7 @@ pub(crate) struct Overrides {
     pub(crate) parallel: Option<usize>,
     /// Options of every row, by their long names.
     pub(crate) options: FlatOptions,
+    pub(crate) known: BaselineOptions,
 }
 
 /// A suite that is ready to run: every row of it has been checked.
@@ -68,6 +70,8 @@ pub(crate) struct Ready {
     pub(crate) label: fn(&Results) -> Option<&'static str>,
     /// A row that mostly waits. Its runs start at once, and do not count towards `parallel`.
     pub(crate) beside: Option<usize>,
+    /// A row that may crash a shared server. Its runs start when all others have ended.
+    pub(crate) last: Option<usize>,
 }
 
 impl Ready {
@@ -100,7 +104,7 @@ pub fn rows_of_suite(text: &str) -> anyhow::Result<usize> {
     Ok(matrix::rows(&file, "suite", text, file.seeds.0.len(), &FlatOptions::new())?.len())
 }
 
-/// Reads a suite's file, and [`parse`]s it.
+/// Reads a suite's file, and parses it.
 pub(crate) fn read(path: &Path, overrides: Overrides) -> anyhow::Result<Ready> {
     let name = path.display().to_string();
     let mut text = String::new();
@@ -110,22 +114,18 @@ pub(crate) fn read(path: &Path, overrides: Overrides) -> anyhow::Result<Ready> {
     parse_with(&name, &text, overrides)
 }
 
-/// Parses a suite's file, and checks every row. `seeds` and `parallel` override the file's. The error is the first mistake,
-/// with its line.
-pub(crate) fn parse(
-    name: &str,
-    text: &str,
-    seeds: Option<Seeds>,
-    parallel: Option<usize>,
-) -> anyhow::Result<Ready> {
+#[cfg(test)]
+fn parse(name: &str, text: &str, seeds: Option<Seeds>, parallel: Option<usize>) -> anyhow::Result<Ready> {
     parse_with(name, text, Overrides { seeds, parallel, ..Overrides::default() })
 }
 
-fn parse_with(name: &str, text: &str, overrides: Overrides) -> anyhow::Result<Ready> {
-    let Overrides { seeds, parallel, options } = overrides;
+/// Parses a suite's file, and checks every row. The error is the first mistake, with its line.
+pub(crate) fn parse_with(name: &str, text: &str, overrides: Overrides) -> anyhow::Result<Ready> {
+    let Overrides { seeds, parallel, options, known } = overrides;
     let file = file::File::parse(name, text)?;
     let seeds = seeds.unwrap_or_else(|| file.seeds.clone()).0;
-    let rows = matrix::rows(&file, name, text, seeds.len(), &options)?;
+    let mut rows = matrix::rows(&file, name, text, seeds.len(), &options)?;
+    baseline::apply(&known, &mut rows)?;
     let mut arguments = Vec::new();
     for row in &rows {
         let checked = arguments::checked(row, &seeds);
@@ -143,7 +143,7 @@ fn parse_with(name: &str, text: &str, overrides: Overrides) -> anyhow::Result<Re
         map: file.map,
         ..SuiteFile::default()
     };
-    Ok(Ready { suite, arguments, label: |_| None, beside: None })
+    Ok(Ready { suite, arguments, label: |_| None, beside: None, last: None })
 }
 
 #[cfg(test)]

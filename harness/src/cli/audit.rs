@@ -15,7 +15,7 @@ use crate::campaign::audit::{self, Overlap, Plan, RunOptions, Selection};
 use crate::campaign::suite;
 use crate::error::{Blame, CommandError};
 use crate::run::outlook_of_all;
-use crate::spec::{ClusterFile, duration};
+use crate::spec::{BaselineOptions, ClusterFile, duration};
 use crate::terminal;
 
 /// Options of `growler audit`.
@@ -58,8 +58,11 @@ pub(crate) struct AuditCommand {
     #[arg(long)]
     dry_run: bool,
 
+    #[command(flatten)]
+    known: BaselineOptions,
+
     /// The audit.json of an earlier audit: its anomalies and the guarantees it lacks do not fail this one, and what it kept must still be offered
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["baseline", "baseline_update"])]
     expect_file: Option<PathBuf>,
 
     /// Output directory
@@ -81,6 +84,10 @@ impl AuditCommand {
     pub(crate) fn run(mut self) -> Result<Verdict, CommandError> {
         self.selection.check().usage()?;
         let earlier = self.expect_file.as_deref().map(earlier).transpose().usage()?;
+        if earlier.as_ref().is_some_and(|earlier| earlier.baseline.is_some()) {
+            self.known.baseline.clone_from(&self.expect_file);
+        }
+        let given = self.known.read().usage()?;
         let cluster = self.cluster.as_deref().map(|path| ClusterFile::read(path, &[])).transpose().usage()?;
         let has_client = self.client.is_some() || crate::linked::INSTALLED.get().is_some();
         if has_client || cluster.as_ref().is_some_and(|cluster| cluster.client.is_some()) {
@@ -97,7 +104,8 @@ impl AuditCommand {
         self.add_own_options(plan.peak());
         let left_out = plan.leave_out(&mut self.selection, &self.options, self.seed, earlier.as_ref());
         self.selection.check().usage()?;
-        let plan = Plan::new(self.selection.guarantees(), self.time, overlap);
+        let plan =
+            Plan::new(self.selection.guarantees(), self.time, overlap).with_baseline(self.known.clone());
         let (suite, mut limits, shortfall) = plan.suite(&self.options, self.seed).usage()?;
         limits.extend(left_out.iter().map(|(name, why)| format!("{name} is left out: {why}")));
         let mut preview = limits.clone();
@@ -120,11 +128,28 @@ impl AuditCommand {
             None => self.endpoint.join(", "),
         };
         let directory = reports.folder.path().to_owned();
-        let mut audit =
-            audit::evaluate(&mut reports.suite, target, &directory, &self.selection, earlier.as_ref());
+        let mut audit = audit::evaluate(
+            &mut reports.suite,
+            target,
+            &directory,
+            &self.selection,
+            earlier.as_ref(),
+            given.as_ref(),
+        );
         audit.limits = limits;
         audit.left_out = left_out;
+        if let Some((path, given)) =
+            self.known.baseline.as_ref().zip(given).filter(|_| self.known.baseline_update)
+        {
+            reports.errors.extend(audit::forget_unoffered(path, &given, &audit).err().map(|e| e.to_string()));
+        }
         reports.audit = Some(audit);
+        self.publish(reports)
+    }
+
+    /// Writes the audit's files, and prints its verdict.
+    fn publish(&self, mut reports: suite::Reports) -> Result<Verdict, CommandError> {
+        let directory = reports.folder.path().to_owned();
         let verdict = reports.publish();
         let audit = reports.audit.context("the audit has no result").internal()?;
         if self.json {

@@ -34,7 +34,7 @@ use tracing::info;
 
 use crate::error::{Blame, CommandError};
 use crate::judge::model_command::{self, ModelCommand};
-use crate::judge::{Checks, recorded_terms};
+use crate::judge::{Checks, baseline, recorded_terms};
 use crate::linked::{self, model::CustomModel};
 use crate::memory::{MemoryLimit, suit_pages_to};
 use crate::spec::{Bounds, What, check_anomalies};
@@ -155,15 +155,23 @@ impl CheckCommand {
         }
         input.run_notes = run.map(RecordedRun::notes).unwrap_or_default();
         input.expectations = command.expectations(run.map(|run| &run.test));
+        // A baseline records what was found under the run's own models.
+        let keeps_models = command.model.is_none() && command.promise.is_none();
+        input.baseline = run.filter(|_| keeps_models).and_then(|run| run.test.baseline.clone());
+        input
+            .inconclusive
+            .extend(run.and_then(|run| baseline::unfinished_case(&run.test, &input.evaluation)));
         let is_undecided = input.evaluation.reports.values().any(|report| report.valid == Validity::Unknown);
         if is_undecided && (history.is_none() || memory.reason().is_some()) {
             input.expectations.relax();
         }
+        let evaluation = run.map(|_| input.evaluation.clone());
         let mut results = assessment.decide(input, &growler_checker::anomaly::admits);
         if history.is_none() {
             results.valid = results.valid.max(Validity::Unknown);
         }
-        if let Some(run) = run {
+        if let Some((run, evaluation)) = run.zip(evaluation) {
+            results.rerun = baseline::rerun_command(&run.test, &results, &evaluation);
             results = results.of_run(run.folder.path().display().to_string(), run.test.seed);
         }
         command.write_page(history, &mut results, memory)?;

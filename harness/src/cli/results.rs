@@ -4,6 +4,7 @@ use growler_checker::finding::Finding;
 use growler_checker::internal::CheckStatus;
 use growler_checker::sensitivity::is_judged;
 use growler_checker::verdict::CheckResult;
+use growler_results::internal::Digest;
 use growler_results::objective::{self, Status};
 use growler_results::performance::headlines;
 use growler_results::verdict::{PLACES_MIN, Results, Verdict, by_kind, failure_lines, on_keys, within};
@@ -22,7 +23,10 @@ pub(crate) fn print(results: &Results, checked_as: Option<String>) {
 /// The lines that follow the verdict.
 pub(crate) fn lines(results: &Results, checked_as: Option<String>, verbose: bool) -> Vec<String> {
     let s = &results.stats;
-    let mut lines = findings(results);
+    let mut lines: Vec<String> =
+        Digest::of(results.baseline.as_slice()).iter().flat_map(Digest::lines).collect();
+    lines.extend(if results.baseline.is_some() { new_findings(results) } else { findings(results) });
+    lines.extend(results.rerun.iter().map(|command| format!("  rerun one case: {command}")));
     lines.extend(results.other_reasons().iter().map(|reason| format!("  {reason}")));
     lines.extend(results.notes.iter().map(|note| format!("  note: {note}")));
     lines.extend(checked_as);
@@ -73,11 +77,17 @@ fn findings(results: &Results) -> Vec<String> {
     lines
 }
 
+/// The first findings that a baseline does not cover. The others are in the report.
+fn new_findings(results: &Results) -> Vec<String> {
+    let new = results.findings.iter().filter(|finding| !finding.passes_baseline());
+    new.take(SHOWN).flat_map(|finding| describe(results, finding)).collect()
+}
+
 fn describe(results: &Results, finding: &Finding) -> Vec<String> {
     let Finding { anomaly, count, also_fits, .. } = finding;
     let key = anomaly.key.as_ref().map_or(String::new(), |key| format!(" on {key}"));
-    let allowed = if results.allowed.contains(&anomaly.kind) { " (allowed)" } else { "" };
-    let mut lines = vec![format!("  {}{key}{allowed}: {}", anomaly.kind, anomaly.explanation)];
+    let label = results.label(anomaly).map(|label| format!(" ({label})")).unwrap_or_default();
+    let mut lines = vec![format!("  {}{key}{label}: {}", anomaly.kind, anomaly.explanation)];
     lines.extend((*count > 1).then(|| format!("    This cause explains {count} wrong responses.")));
     lines.extend(
         (!also_fits.is_empty()).then(|| format!("    The history also fits {}.", also_fits.join(" or "))),
@@ -94,7 +104,8 @@ fn outcome(results: &Results, check: &CheckResult) -> String {
     };
     let is_known =
         !check.anomalies.is_empty() && check.anomalies.iter().all(|a| results.allowed.contains(&a.kind));
-    format!("{word}{}{}", on_keys(check), if is_known { ", as allowed" } else { "" })
+    let excuse = if results.baseline.is_some() { ", without failing the gate" } else { ", as allowed" };
+    format!("{word}{}{}", on_keys(check), if is_known { excuse } else { "" })
 }
 
 /// A line for each objective. Why one is undecided is among the reasons.

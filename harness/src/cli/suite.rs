@@ -10,6 +10,7 @@ use growler_results::verdict::Verdict;
 
 use crate::campaign::suite::{self, Overrides, Reports, Seeds};
 use crate::error::{Blame, CommandError};
+use crate::spec::BaselineOptions;
 use crate::terminal;
 
 /// Options of `growler suite`.
@@ -43,6 +44,9 @@ pub(crate) struct SuiteCommand {
     #[arg(long, requires = "endpoint")]
     allow_remote: bool,
 
+    #[command(flatten)]
+    known: BaselineOptions,
+
     /// Check the file, and print its runs and their estimated cost without running them
     #[arg(long, conflicts_with = "resume")]
     dry_run: bool,
@@ -61,7 +65,12 @@ impl SuiteCommand {
         if self.parallel == Some(0) {
             return Err(anyhow!("--parallel 0: at least one run at a time is needed")).usage();
         }
-        let mut overrides = Overrides { seeds: self.seeds, parallel: self.parallel, ..Overrides::default() };
+        let mut overrides = Overrides {
+            seeds: self.seeds,
+            parallel: self.parallel,
+            known: self.known,
+            ..Overrides::default()
+        };
         if !self.endpoint.is_empty() {
             overrides.options.insert("endpoint".to_owned(), self.endpoint.into());
         }

@@ -27,6 +27,9 @@ See docs/guides/watching-staging.md.";
 #[command(mut_arg("max_read_units", |arg| arg.hide(true)))]
 #[command(mut_arg("client", |arg| arg.hide(true)))]
 #[command(mut_arg("expect", |arg| arg.hide(true)))]
+#[command(mut_arg("baseline", |arg| arg.hide(true)))]
+#[command(mut_arg("baseline_update", |arg| arg.hide(true)))]
+#[command(mut_arg("case", |arg| arg.hide(true)))]
 pub(crate) struct WatchCommand {
     #[command(flatten)]
     watch: WatchOptions,

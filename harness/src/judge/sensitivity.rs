@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use growler_checker::anomaly::{FRACTURED_READ, LOST_UPDATE, LOST_WRITE, STALE_READ};
+use growler_checker::finding::Finding;
 use growler_checker::history::History;
 use growler_checker::sensitivity::{AMID_WRITES, Sensitivity, SensitivityPlan};
 use growler_checker::transactions::{self, Isolation, Level, Phenomenon, Within};
@@ -20,9 +21,10 @@ use growler_results::verdict::{Results, Verdict};
 
 use super::time_budget::stopped_after;
 
-/// Whether the answer matters: the run passes so far, and no anomaly had to show.
+/// Whether the answer matters: the run passes so far without the help of a baseline, and no anomaly had to show.
 pub(crate) fn matters(input: &VerdictInput) -> bool {
-    let passed = Results::decide(input, &growler_checker::anomaly::admits).verdict == Verdict::Pass;
+    let results = Results::decide(input, &growler_checker::anomaly::admits);
+    let passed = results.verdict == Verdict::Pass && !results.findings.iter().any(Finding::passes_baseline);
     passed && input.expectations.expect.is_empty() && !is_skipped_for_tests(input)
 }
 

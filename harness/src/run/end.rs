@@ -22,7 +22,7 @@ use super::driver::Criteria;
 use super::load::readers;
 use super::{FINAL_READS, Run, SET_UP, fail_fast};
 use crate::clock::nanoseconds;
-use crate::judge::{Checks, Pace, sensitivity};
+use crate::judge::{Checks, Pace, baseline, sensitivity};
 use crate::spec::{TestSpec, needs};
 
 /// What a run came to.
@@ -59,7 +59,8 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
         expectations: run.test.expectations(),
         run: Some(end(&mut run, history, &evaluation)),
         run_notes: take_notes(&mut run),
-        inconclusive: Vec::new(),
+        inconclusive: baseline::unfinished_case(&run.test, &evaluation).into_iter().collect(),
+        baseline: run.test.baseline.clone(),
         evaluation,
     };
     if model_failure(&run).is_some() {
@@ -77,9 +78,23 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
     }
     let ended = input.run.as_ref().map(|end| (&run.test, end));
     let assessment = Assessment::new(&run.spec.options.slo, history.operations(), ended, Some(&plan(&run)));
+    update_baseline(&mut run, &mut input, &assessment);
     let results = write_down(&mut run, input, &assessment, history);
     run.progress.finish();
     Finished { results, folder: run.folder.path().to_owned() }
+}
+
+/// Carries out `--baseline-update`. If that fails, so does the run.
+fn update_baseline(run: &mut Run, input: &mut VerdictInput, assessment: &Assessment) {
+    let gate = run.test.baseline.clone().filter(|gate| gate.update && model_failure(run).is_none());
+    let Some((mut gate, path)) = gate.zip(run.spec.options.known.baseline.as_ref()) else { return };
+
+    let results = assessment.decide(input.clone(), &growler_checker::anomaly::admits);
+    if let Err(error) = baseline::update(path, &mut gate, &results) {
+        input.run.iter_mut().for_each(|end| end.environment.push(error.to_string()));
+    }
+    run.test.baseline = Some(gate.clone());
+    input.baseline = Some(gate);
 }
 
 /// The history as it was recorded. It stays until the process ends, which a check that is out of time may outlive.
@@ -230,6 +245,11 @@ async fn measure_sensitivity(
 
 /// What the run covered, against what it had to. What came before the load counts for nothing.
 fn coverage(run: &Run, history: &History<'_>, evaluation: &Evaluation) -> Coverage {
+    // A single case only has to finish.
+    if run.spec.options.case.is_some() {
+        return Coverage::default();
+    }
+
     let (events, operations) = (history.events(), history.operations());
     let set_up = run.test.timings.phases.iter().find(|phase| phase.name == SET_UP);
     let before = set_up.map_or(events.len(), |phase| events.partition_point(|e| e.time < phase.end_ns));
@@ -384,6 +404,7 @@ fn keep(run: &mut Run, input: &VerdictInput, assessment: &Assessment) -> Results
     let mut results = assessment
         .decide(input.clone(), &growler_checker::anomaly::admits)
         .of_run(folder.path().display().to_string(), run.spec.seeds.root());
+    results.rerun = baseline::rerun_command(&run.test, &results, &input.evaluation);
     results.limitation = run.notes.limitation;
     model_failure(run).into_iter().for_each(|why| results.add(Verdict::Environment, why));
     let kept = [

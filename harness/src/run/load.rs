@@ -8,6 +8,7 @@
 
 pub(crate) mod arrivals;
 pub(crate) mod burst;
+mod cases;
 mod extra_clients;
 pub(crate) mod members;
 pub(crate) mod noise;
@@ -163,14 +164,17 @@ impl Load {
         self.source.lock().rerouting = Rerouting::around(lost, self.nodes.len());
     }
 
-    /// From now on only final reads come, as fast as the workers can send them.
+    /// From now on only final reads come, as fast as the workers can send them. Cases that are owed keep to the rate.
     pub fn begin_final_reads(&self) {
-        if let Some(arrivals) = &self.arrivals {
-            arrivals.lock().end();
-        }
         let mut source = self.source.lock();
         source.is_ending = true;
         source.generator.finish();
+
+        match &self.arrivals {
+            Some(arrivals) if source.generator.owed_cases() > 0 => arrivals.lock().shed(self.clock.elapsed()),
+            Some(arrivals) => arrivals.lock().end(),
+            None => (),
+        }
     }
 
     pub(crate) fn nodes(&self) -> &[Name] {

@@ -87,13 +87,13 @@ impl Run {
         halting.spawn(following);
 
         let began = self.begin_phase("warm-up", "");
-        let going = self.until(warm_up_end, scene, &control).await;
+        let going = self.until(warm_up_end, scene, &load, &control).await;
         self.end_phase("warm-up", began);
 
         let began = self.begin_phase("main", "");
         due.send_replace(Some(main_end));
         let nemesis = tokio::spawn(nemesis.run(control.faults_end()));
-        let main = async { going && self.until(main_end, scene, &control).await };
+        let main = async { going && self.until(main_end, scene, &load, &control).await };
         let (mut going, pacing) = scheduler_lag::measure(&load, main).await;
         self.note_pacing(pacing, scene);
         control.tell_workers(if going { Mode::Hold } else { Mode::Stop });
@@ -160,7 +160,7 @@ impl Run {
         let beyond = if alarmed { Duration::ZERO } else { READING.saturating_add(wait) };
         let (sparing, within) = (self.spare_endpoints(control), self.spec.recovery.saturating_add(beyond));
         tokio::select! {
-            () = self.final_reads(workers, within) => (),
+            () = self.final_reads(load, workers, within) => (),
             () = sparing => (),
         }
         self.note_catch_up(lagging, began);
@@ -168,10 +168,10 @@ impl Run {
     }
 
     /// Lets the load run until then. False if the run must end early.
-    async fn until(&mut self, end: Duration, scene: &Scene<'_>, control: &Control) -> bool {
+    async fn until(&mut self, end: Duration, scene: &Scene<'_>, load: &Load, control: &Control) -> bool {
         loop {
             let left = end.saturating_sub(self.clock.elapsed());
-            if left.is_zero() {
+            if left.is_zero() || load.is_exhausted() {
                 return true;
             }
             tokio::select! {
@@ -400,11 +400,11 @@ impl Run {
         self.notes.warnings.extend(lost.iter().map(note));
     }
 
-    async fn final_reads(&mut self, workers: &mut JoinSet<()>, within: Duration) {
+    async fn final_reads(&mut self, load: &Load, workers: &mut JoinSet<()>, within: Duration) {
         tokio::select! {
             () = drain(workers) => (),
             () = self.interrupt.wait() => (),
-            () = tokio::time::sleep(within) => {
+            () = load.stalls_for(within) => {
                 self.notes.warnings.push(format!("final reads did not finish within {within:?}"));
             }
         }

@@ -5,12 +5,13 @@ use std::time::Duration;
 use growler_checker::anomaly::{STALE_IMAGE, admits};
 use growler_nemesis::Plan;
 use growler_nemesis::internal::Property;
+use growler_workloads::internal::with_cases;
 use growler_workloads::tables::Tables;
 use growler_workloads::workload::{Mode, Options, Shape};
 
 use crate::clock::RunClock;
 use crate::judge::terms;
-use crate::spec::{Endpoints, TestSpec};
+use crate::spec::{Endpoints, TestSpec, case_plan};
 
 /// The shape of the load, which writes to these tables.
 pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
@@ -40,7 +41,7 @@ pub(crate) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options 
     options.table_wait = spec.deadlines.tables;
     options.ttl_wait = spec.deadlines.ttl;
     options.is_remote = is_remote(spec);
-    options
+    with_cases(options, case_plan(spec.baseline.as_ref(), spec.options.case.clone()))
 }
 
 /// Whether an endpoint is on another machine.

@@ -165,6 +165,7 @@ impl Arguments {
         }
         // The run may come from anybody, so it does not say where to write.
         arguments.remove("out");
+        arguments.remove("baseline-update");
         arguments.set("seed", &test.seed);
         // The default model depends on the kinds of fault.
         if !test.promise.is_empty() {

@@ -13,6 +13,7 @@ use growler_store::node::Style;
 use serde::Serialize;
 
 use super::aws::AwsOptions;
+use super::baseline::BaselineOptions;
 use super::bounds::Bounds;
 use super::values::{
     KeyPopularity, a_share, as_optional_path, as_path, as_table, as_text, as_texts, duration, key_value,
@@ -29,7 +30,8 @@ const OUTPUT: &str = "Output";
 
 /// The options that, when a replay overrides them, displace the recorded options that are declared to conflict with them,
 /// and these.
-pub(super) const DISPLACES: [(&str, &[&str]); 6] = [
+pub(super) const DISPLACES: [(&str, &[&str]); 7] = [
+    ("case", &[]),
     ("endpoint", &["bug", "streams-endpoint"]),
     ("cluster", &["wait", "table", "cacert", "bug", "streams-endpoint"]),
     ("store", &["var", "wait", "table", "cacert", "profile", "region", "streams-endpoint"]),
@@ -148,6 +150,11 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = LOAD)]
     pub(crate) workload: String,
 
+    /// Run only this case of `--workload api`, without faults
+    #[arg(long, value_name = "ID", conflicts_with_all = ["baseline", "plan"])]
+    #[arg(help_heading = LOAD, hide_short_help = true)]
+    pub(crate) case: Option<String>,
+
     /// The program that defines the data model of `--workload custom`: see docs/guides/custom-clients.md#custom-models
     #[arg(long, value_name = "COMMAND")]
     #[arg(help_heading = LOAD, hide_short_help = true)]
@@ -249,6 +256,10 @@ pub(crate) struct TestOptions {
     #[arg(long, value_name = "NAME")]
     #[arg(help_heading = VERDICT, value_parser = growler_checker::promise::canonical)]
     pub(crate) promise: Option<String>,
+
+    #[command(flatten, next_help_heading = VERDICT)]
+    #[serde(flatten)]
+    pub(crate) known: BaselineOptions,
 
     /// Report this known anomaly without failing
     #[arg(long, value_name = "NAME")]

@@ -59,6 +59,7 @@ impl TestSpec {
 
 fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<TestSpec> {
     check_values(options)?;
+    check_cases(options)?;
     let mut file =
         options.cluster.as_deref().map(|path| ClusterFile::read(path, &options.var)).transpose()?;
     let client = UserClient::of(options, file.as_ref(), linked)?;
@@ -98,6 +99,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     options.bounds.check(workload.model, &promise, workload.lags)?;
     let window = options.fault_window.unwrap_or_else(|| fault_window(&target, options.timeout));
     Ok(TestSpec {
+        baseline: options.known.gate(workload.name)?,
         deadlines: options.waits.resolve(&target, options.recovery, options.bounds.max_staleness),
         restores: Restores::resolve(options, workload, &target)?,
         target,
@@ -178,6 +180,21 @@ fn each_once<'k>(named: impl Iterator<Item = &'k str>) -> anyhow::Result<Vec<Str
         }
     }
     Ok(kinds)
+}
+
+fn check_cases(options: &TestOptions) -> anyhow::Result<()> {
+    if options.known.baseline.is_some() && options.fail_fast {
+        bail!("--fail-fast would stop at a known violation, so it cannot be combined with --baseline");
+    }
+    if options.known.baseline.is_some() && !options.expect.is_empty() {
+        bail!("--expect cannot be combined with --baseline, under which a fix passes");
+    }
+
+    let Some(case) = &options.case else { return Ok(()) };
+    if options.faults.iter().any(|kind| kind != "none") {
+        bail!("--case runs without faults: omit --faults");
+    }
+    super::baseline::check_case(case, &options.workload)
 }
 
 fn check_values(options: &TestOptions) -> anyhow::Result<()> {
@@ -283,7 +300,7 @@ fn find_faults(
     workload: &Description,
     target: &Target,
 ) -> anyhow::Result<Vec<String>> {
-    if options.faults.is_empty() {
+    if options.faults.is_empty() && options.case.is_none() {
         let usual = match workload.regions() {
             Some(_) => REGION_FAULTS,
             None if workload.needs_archive() => RESTORE_FAULTS,

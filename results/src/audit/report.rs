@@ -2,19 +2,22 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::finding::BaselineStatus;
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 
-use super::{Answer, Asked, Audit, CauseGroup};
+use super::{Answer, Asked, Audit, CauseGroup, FindingCount};
+use crate::baseline::{self, Digest};
 use crate::files::contents::ReportError;
 use crate::files::test_file::rerun_line;
+use crate::render::summary::baseline_section;
 use crate::report::{STYLE, render_template};
 use crate::suite::page::SUITE_STYLE;
 use crate::suite::{SuiteFile, summary};
 use crate::text::visible::visible;
 use crate::text::words::{self, clip, count, counted, grouped};
 
-const TEMPLATES: [(&str, &str); 1] = [("audit.html", include_str!("audit.html"))];
+const TEMPLATES: [(&str, &str); 2] = [("audit.html", include_str!("audit.html")), baseline::TEMPLATE];
 
 /// Limits that keep the text on one screen: the causes, the wrong requests of one, the characters of a line, and those of a reason.
 const CAUSES_MAX: usize = 5;
@@ -51,7 +54,7 @@ impl Asked {
     pub fn grounds(&self) -> String {
         let evidence = match self.answer {
             Answer::Broken if !self.anomalies.is_empty() => {
-                tally(self.anomalies.iter().map(|(name, n)| (name, *n)))
+                tally(self.anomalies.iter().map(|(name, n)| (name.clone(), *n)))
             }
             Answer::Kept => {
                 let sensitivity = self.sensitivity.map(|share| format!(", sensitivity {share:.2}"));
@@ -65,12 +68,27 @@ impl Asked {
 }
 
 /// `lost-write (3), stale-read (1)`, in order of first appearance.
-fn tally<'a>(counts: impl Iterator<Item = (&'a String, u64)>) -> String {
-    let sum = |(name, counts): (&String, Vec<u64>)| format!("{name} ({})", counts.iter().sum::<u64>());
+fn tally(counts: impl Iterator<Item = (String, u64)>) -> String {
+    let sum = |(name, counts): (String, Vec<u64>)| format!("{name} ({})", counts.iter().sum::<u64>());
     grouped(counts).into_iter().map(sum).collect::<Vec<_>>().join(", ")
 }
 
+impl FindingCount {
+    /// `new wrong-item`, or without a baseline only the name.
+    fn title(&self) -> String {
+        self.status
+            .map_or_else(|| self.anomaly.clone(), |status| format!("{} {}", status.name(), self.anomaly))
+    }
+}
+
 impl CauseGroup {
+    /// How it compares with a baseline. A known cause stays known beside unrecorded cases.
+    fn label(&self) -> Option<&'static str> {
+        let statuses = self.findings.iter().filter_map(|finding| finding.status);
+        let status = if self.known { statuses.max().or(Some(BaselineStatus::Known)) } else { statuses.min() };
+        status.map(BaselineStatus::name)
+    }
+
     fn broken(&self) -> String {
         if self.breaks.is_empty() { "no listed guarantee".to_owned() } else { self.breaks.join(", ") }
     }
@@ -80,7 +98,7 @@ impl CauseGroup {
         let findings =
             self.findings.iter().filter(|finding| !finding.features.is_empty() && !finding.side_effect);
         findings
-            .map(|one| (format!("{}: {}", one.anomaly, one.features.join(", ")), one.example.clone()))
+            .map(|one| (format!("{}: {}", one.title(), one.features.join(", ")), one.example.clone()))
             .collect()
     }
 
@@ -88,7 +106,7 @@ impl CauseGroup {
     fn facts(&self) -> Vec<(&'static str, String)> {
         let anomalies = |side_effect| {
             let findings = self.findings.iter().filter(|finding| finding.side_effect == side_effect);
-            tally(findings.map(|finding| (&finding.anomaly, finding.count)))
+            tally(findings.map(|finding| (finding.title(), finding.count)))
         };
         let facts = [
             ("anomalies", anomalies(false)),
@@ -114,7 +132,8 @@ impl Audit {
         let names = ["workload", "result", "guarantee", "evidence"].map(str::to_owned);
         let rows: Vec<_> = self.table.promises.iter().map(cells).collect();
         let lines: Vec<_> = self.preamble().into_iter().chain(self.exercised()).collect();
-        summary::with_table(suite, &lines, &names, &rows)
+        let lead = baseline_section(&self.changes, self.rerun.as_deref());
+        summary::with_table(suite, &lead, &lines, &names, &rows)
     }
 
     fn number(&self, answer: Answer) -> usize {
@@ -150,7 +169,8 @@ impl Audit {
     /// severe causes. Examples and notes are in the reports, except for what was left behind.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        let mut lines: Vec<_> = self.preamble().iter().map(|line| format!("  {line}")).collect();
+        let mut lines: Vec<_> = Digest::of(&self.changes).iter().flat_map(Digest::lines).collect();
+        lines.extend(self.preamble().iter().map(|line| format!("  {line}")));
         let width = self.table.promises.iter().map(|row| row.workload.len()).max().unwrap_or(0);
         let mut said = BTreeMap::new();
         for row in &self.table.promises {
@@ -173,8 +193,8 @@ impl Audit {
         lines.push(counts.join(", "));
         lines.extend(self.exercised().map(|line| clip(&line, LINE_CHARS_MAX)));
         for (number, group) in (1..).zip(self.causes.iter().take(CAUSES_MAX)) {
-            let known = if group.known { " (known)" } else { "" };
-            let line = format!("cause {number}{known}: {}; breaks {}", group.summary, group.broken());
+            let label = group.label().map(|label| format!(" ({label})")).unwrap_or_default();
+            let line = format!("cause {number}{label}: {}; breaks {}", group.summary, group.broken());
             lines.push(clip(&line, LINE_CHARS_MAX));
             let requests = group.requests();
             lines.extend(
@@ -198,6 +218,7 @@ impl Audit {
         ];
         let rest: Vec<_> = rest.into_iter().flatten().collect();
         lines.extend((!rest.is_empty()).then(|| format!("only in the report: {}", rest.join(", "))));
+        lines.extend(self.rerun.iter().map(|command| format!("rerun one case: {command}")));
         lines.extend(self.left_behind.values().flatten().cloned());
         lines.iter().map(|line| visible(line).to_string()).collect()
     }
@@ -220,7 +241,7 @@ impl Audit {
             let found_by =
                 |row: &&Asked| group.findings.iter().any(|finding| finding.workload == row.workload);
             let runs: Vec<_> = table.promises.iter().filter(found_by).cloned().collect();
-            Value::from(Serde((group.clone(), group.facts(), runs, group.requests())))
+            Value::from(Serde((group.clone(), group.facts(), runs, group.requests(), group.label())))
         };
         let page = context! {
             style => Value::from_safe_string(format!("{STYLE}\n{SUITE_STYLE}")),
@@ -228,6 +249,8 @@ impl Audit {
             started => words::moment(&table.started),
             verdict => table.verdict.name(),
             sign => table.verdict.sign(),
+            baseline => Value::from(Serde(Digest::of(&self.changes))),
+            rerun => self.rerun.clone(),
             preamble => self.preamble(),
             exercised => self.exercised(),
             features => Value::from(Serde(Vec::from_iter(self.features.clone()))),

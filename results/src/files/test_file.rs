@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 pub use super::outside_cpu::{BusyPeriod, OutsideCpu};
+use crate::baseline::Gate;
 use crate::history::timestamp;
 use crate::series::percentile;
 use crate::text::secrets::redacted;
@@ -74,6 +75,9 @@ pub struct TestFile {
     /// The Rust program whose own client carried out the operations.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program: Option<Program>,
+    /// What `--baseline` held for the workload.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub baseline: Option<Gate>,
 }
 
 /// A time in which all or most requests to an endpoint, or to all endpoints, failed.

@@ -13,6 +13,7 @@ use growler_checker::finding::Severity;
 use growler_checker::verdict::{CheckResult, Validity};
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
+use crate::baseline::Digest;
 use crate::files::contents::{ReportError, results_of};
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
@@ -44,6 +45,7 @@ pub fn render(results: &Results, test: &TestFile) -> Result<String, ReportError>
     for (name, value) in properties(results, test) {
         suite.add_property(Property::new(name, visible(&value).as_ref()));
     }
+    suite.add_test_cases(baseline_case(results, subject));
     let expectations = test.expectations();
     let cut_short = results.applies(Verdict::Interrupted);
     let mut has_failure = false;
@@ -80,6 +82,23 @@ pub fn render(results: &Results, test: &TestFile) -> Result<String, ReportError>
     }
 
     xml("growler", suite)
+}
+
+/// The first case of a run with a baseline. It fails if something new fails the run.
+fn baseline_case(results: &Results, subject: &str) -> Option<TestCase> {
+    let changes = results.baseline.as_ref()?;
+    let digest = Digest::of(results.baseline.as_slice())?;
+    let mut lines = digest.lines();
+    lines.extend(results.rerun.iter().map(|command| format!("rerun one case: {command}")));
+
+    let mut case = TestCase::new(format!("baseline × {subject}"), TestCaseStatus::success());
+    case.set_classname(format!("growler.{subject}"));
+    if changes.is_worse() && results.verdict == Verdict::Violation {
+        case.status = failed(NonSuccessKind::Failure, "new", &digest.headline, &lines);
+    } else {
+        case.set_system_out(text(&lines));
+    }
+    Some(case)
 }
 
 /// A JUnit file with one test suite.
@@ -187,7 +206,11 @@ fn explanations(results: &Results, check: &CheckResult) -> Vec<String> {
         .worth_telling(check)
         .iter()
         .take(LISTED_MAX)
-        .map(|a| format!("{}: {}", a.kind, a.explanation))
+        .map(|anomaly| {
+            let label = results.label(anomaly).filter(|_| results.baseline.is_some());
+            let label = label.map(|label| format!(" ({label})")).unwrap_or_default();
+            format!("{}{label}: {}", anomaly.kind, anomaly.explanation)
+        })
         .collect();
     if let more @ 1.. = total_of(check) - lines.len() as u64 {
         lines.push(format!("and {more} more"));

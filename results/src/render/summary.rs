@@ -12,6 +12,7 @@ use growler_checker::internal::CheckStatus;
 use growler_checker::verdict::Anomaly;
 
 use crate::analysis::performance::headlines;
+use crate::baseline::{Changes, Digest};
 use crate::files::contents::{Contents, ReportError, open, results_of};
 use crate::files::run::{RunError, RunFolder};
 use crate::files::test_file::check_line;
@@ -65,7 +66,8 @@ fn render(contents: &Contents<'_>, folder: &str) -> String {
     heading(&mut text, contents, results);
     table(&mut text, contents, results);
     let found = results.all_worth_telling();
-    if let Some((_, anomaly)) = found.into_iter().find(|(_, anomaly)| !anomaly.ops.is_empty()) {
+    let mut news = found.into_iter().filter(|(_, anomaly)| !results.passes_baseline(anomaly));
+    if let Some((_, anomaly)) = news.find(|(_, anomaly)| !anomaly.ops.is_empty()) {
         counterexample(&mut text, contents, results, anomaly);
     }
     text.push_str("\n### Run it again\n\n");
@@ -92,6 +94,7 @@ fn heading(text: &mut String, contents: &Contents<'_>, results: &Results) {
     if !meaning.is_empty() {
         let _ = writeln!(text, "{meaning}\n");
     }
+    text.push_str(&baseline_section(results.baseline.as_slice(), results.rerun.as_deref()));
     for reason in results.reasons.iter().take(LINES_MAX) {
         let _ = writeln!(text, "- {}", escaped(reason));
     }
@@ -101,6 +104,20 @@ fn heading(text: &mut String, contents: &Contents<'_>, results: &Results) {
     if !results.reasons.is_empty() || !results.notes.is_empty() {
         text.push('\n');
     }
+}
+
+/// What differs from a baseline, and the command that reruns one case. Empty without a baseline.
+pub(crate) fn baseline_section(changes: &[Changes], rerun: Option<&str>) -> String {
+    let Some(digest) = Digest::of(changes) else { return String::new() };
+
+    let mut text = format!("**{}**\n\n", escaped(&digest.headline));
+    for line in digest.details() {
+        let _ = writeln!(text, "- {}", escaped(&line));
+    }
+    if let Some(command) = rerun {
+        let _ = write!(text, "\nTo rerun one case:\n\n{}", code_block("sh", command));
+    }
+    text + "\n"
 }
 
 /// Each verdict's emoji, and an explanation of those other than pass and violation.

@@ -112,8 +112,10 @@ struct Finding {
     meaning: &'static str,
     /// Why it is forbidden.
     forbidden: String,
-    /// Whether it is no failure, because it was allowed or expected.
+    /// Whether it is no failure, because it was allowed or expected, or passes the baseline.
     allowed: bool,
+    /// `allowed`, or how it compares with the baseline.
+    label: Option<&'static str>,
     /// The cycle of precedences in the counterexample, as sentences.
     circle: Vec<String>,
     steps: Vec<StepRow>,
@@ -175,13 +177,19 @@ pub(super) fn findings(
                 finding.picture = picture(subject, axis);
             }
         }
-        (anomaly.kind.as_str(), finding)
+        ((anomaly.kind.as_str(), finding.label), finding)
     });
-    let group = |(kind, told): (&str, Vec<Finding>)| {
-        let (count, listed) = counts(contents, kind);
-        Group { count, listed, told }
-    };
-    Findings { groups: grouped(all).into_iter().map(group).collect(), detailed_max: DETAILED_MAX, unlisted }
+    let parts = grouped(all);
+    let kinds: Vec<&str> = parts.iter().map(|((kind, _), _)| *kind).collect();
+
+    let mut groups = Vec::new();
+    for ((kind, _), told) in parts {
+        // A baseline may divide the findings of one name into new and known ones.
+        let is_divided = kinds.iter().filter(|other| **other == kind).count() > 1;
+        let (count, listed) = if is_divided { (told.len(), told.len()) } else { counts(contents, kind) };
+        groups.push(Group { count, listed, told });
+    }
+    Findings { groups, detailed_max: DETAILED_MAX, unlisted }
 }
 
 /// How many findings have this name, and how many of them `results.json` lists.
@@ -217,7 +225,11 @@ fn brief(contents: &Contents<'_>, check: &str, anomaly: &Anomaly, number: usize,
         title: meaning::of(&anomaly.kind).split([':', ';']).next().unwrap_or_default(),
         meaning: meaning::of(&anomaly.kind),
         forbidden: meaning::forbidden(check, contents.promise()),
-        allowed: contents.results.iter().any(|results| results.allowed.contains(&anomaly.kind)),
+        allowed: contents
+            .results
+            .iter()
+            .any(|results| results.allowed.contains(&anomaly.kind) || results.passes_baseline(anomaly)),
+        label: contents.results.as_ref().and_then(|results| results.label(anomaly)),
         ..Finding::default()
     }
 }

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::findings::anomalies;
 use super::meaning::{is_of_the_promise, is_sequential};
+use crate::baseline::Changes;
 use crate::files::contents::Contents;
 use crate::files::test_file::check_line;
 use crate::plan::PlanFile;
@@ -81,7 +82,15 @@ fn lead(contents: &Contents<'_>, verdict: Option<Verdict>) -> String {
     } else {
         format!("The consistency model “{promise}”")
     };
+    let changes = contents.results.as_ref().and_then(|results| results.baseline.as_ref());
     match verdict {
+        Some(Verdict::Pass) if changes.is_some_and(|changes| changes.written) => {
+            "The baseline now records this run.".to_owned()
+        }
+        Some(Verdict::Pass) if changes.is_some() => "Nothing is worse than in the baseline.".to_owned(),
+        Some(Verdict::Violation) if changes.is_some_and(Changes::is_worse) => {
+            "The run found failures that the baseline does not have.".to_owned()
+        }
         Some(Verdict::Pass) => passed(contents, &promised),
         Some(Verdict::Violation) => violated(contents, &promised),
         Some(Verdict::Unknown) => "A check could not decide whether the history is valid.".to_owned(),
@@ -201,5 +210,7 @@ fn commands(contents: &Contents<'_>, folder: &str) -> Vec<Command> {
     });
     let check = check_line(contents.test.as_ref(), folder)
         .map(|line| Command { about: "Check this history again, without running anything", line });
-    again.into_iter().chain(check).collect()
+    let case = contents.results.as_ref().and_then(|results| results.rerun.clone());
+    let case = case.map(|line| Command { about: "Rerun one failing case", line });
+    again.into_iter().chain(case).chain(check).collect()
 }

@@ -19,12 +19,13 @@ const NOTES_MAX: usize = 100;
 #[must_use]
 pub fn render(suite: &SuiteFile) -> String {
     let (names, rows) = table::cells(suite);
-    with_table(suite, &suite.reasons, &names, &rows)
+    with_table(suite, "", &suite.reasons, &names, &rows)
 }
 
-/// The summary with these reasons and this table, which has one row for each of the suite's.
+/// The summary with this `lead` in Markdown, these reasons and this table, which has one row for each of the suite's.
 pub(crate) fn with_table(
     suite: &SuiteFile,
+    lead: &str,
     reasons: &[String],
     names: &[String],
     rows: &[Vec<String>],
@@ -34,6 +35,7 @@ pub(crate) fn with_table(
     let verdict = suite.verdict.map_or("no verdict", Verdict::name);
     // Formatting into a string cannot fail.
     let _ = writeln!(text, "## {sign} {verdict} — {}\n", escaped(&suite.title()));
+    text.push_str(lead);
     for reason in reasons {
         let _ = writeln!(text, "- {}", escaped(reason));
     }

@@ -26,9 +26,9 @@ impl Expectations {
         matches(&self.expect, anomaly, admits)
     }
 
-    /// Whether a finding is allowed or expected. The other causes that fit it do not count.
+    /// Whether a finding is allowed or expected, or passes the baseline. The other causes that fit it do not count.
     pub(crate) fn permit_finding(&self, finding: &Finding, admits: Admits<'_>) -> bool {
-        finding.names().any(|name| self.permit(name, admits))
+        finding.passes_baseline() || finding.names().any(|name| self.permit(name, admits))
     }
 
     /// Whether a finding is a violation: it is not permitted, and no verifier rejected its counterexample.

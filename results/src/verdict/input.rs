@@ -12,6 +12,7 @@ use growler_checker::verdict::{Anomaly, Validity};
 use super::{
     Crash, Ending, Expectations, FailureReason, OpCounts, RecoveryMiss, RunEnd, WHOLE, violation_notes,
 };
+use crate::baseline::Gate;
 use crate::text::words::seconds;
 use crate::verdict::figures;
 
@@ -26,6 +27,8 @@ pub struct VerdictInput {
     pub failures: Vec<FailureReason>,
     /// `--allow` and `--expect`.
     pub expectations: Expectations,
+    /// `--baseline`.
+    pub baseline: Option<Gate>,
     /// How the run ended. `None` for a bare history.
     pub run: Option<RunEnd>,
     /// The run's notes. `RunEnd::notes` holds only their text, and is not read.

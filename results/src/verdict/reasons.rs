@@ -3,6 +3,8 @@
 //! The checker's [`obstacles`] decide about the checks and the history, as they do for the library. This module words them,
 //! and adds what only a run has. The rules, in the order in which their reasons are listed:
 //!
+//! - With a baseline, a case that got worse is a violation. The anomalies that pass the baseline count as allowed, and a
+//!   recorded case that was not decided counts as an undecided check.
 //! - An anomaly that is neither allowed nor expected is a violation, including `not-recovered` and `node-crashed`. So is the
 //!   absence of every expected anomaly. An anomaly whose counterexample a verifier rejected is a defect of growler, not a
 //!   violation.
@@ -22,14 +24,15 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use growler_checker::Evaluation;
 use growler_checker::finding::Finding;
-use growler_checker::internal::{Obstacle, Report, obstacles};
+use growler_checker::internal::{Obstacle, Report, obstacles_with_baseline};
 use growler_checker::verdict::Validity;
 use serde::{Deserialize, Serialize};
 
 use super::expectations::Admits;
 use super::sensitivity::shortfalls;
 use super::{RunEnd, Verdict, VerdictInput, findings, violation_notes};
-use crate::text::words::{count, join_and};
+use crate::baseline::Changes;
+use crate::text::words::{count, counted, join_and};
 
 /// One reason why a verdict is not `pass`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,14 +59,18 @@ pub(super) fn reasons(
     input: &VerdictInput,
     evaluation: &Evaluation,
     found: &[&Finding],
+    changes: Option<&Changes>,
     admits: Admits<'_>,
 ) -> Vec<Reason> {
     let expectations = &input.expectations;
     let reports = &evaluation.reports;
-    let obstacles = obstacles(evaluation, &|name| expectations.permit(name, admits));
+    let obstacles = obstacles_with_baseline(evaluation, &|name| expectations.permit(name, admits), &|name| {
+        input.baseline.as_ref().is_some_and(|gate| gate.accepts(name))
+    });
     let (mut gaps, others): (Vec<_>, Vec<_>) =
         obstacles.iter().filter_map(reason).partition(|reason| reason.verdict == Verdict::Vacuous);
-    let mut reasons = violations(&obstacles, reports, found);
+    let mut reasons = changes.map(regressions).unwrap_or_default();
+    reasons.extend(violations(&obstacles, reports, found));
 
     let names = reports.values().flat_map(|report| &report.findings).flat_map(Finding::names);
     let has_expected = names.chain(nameless(reports)).any(|name| expectations.expects(name, admits));
@@ -82,11 +89,51 @@ pub(super) fn reasons(
     let is_refused = input.run.as_ref().is_some_and(|run| !run.usage.is_empty());
     let in_vain = is_refused || is_interrupted || (input.stats.ops == 0 && !reasons.is_empty());
     if !refuted && !in_vain {
-        gaps.extend(gaps_of_run(input, admits).into_iter().map(|why| Reason::new(Verdict::Vacuous, why)));
+        let has_known = found.iter().any(|finding| finding.passes_baseline());
+        reasons.extend(changes.and_then(gap_of_baseline));
+        gaps.extend(
+            gaps_of_run(input, has_known, admits).into_iter().map(|why| Reason::new(Verdict::Vacuous, why)),
+        );
         reasons.extend(gaps);
     }
     reasons.extend(input.inconclusive.iter().map(|why| Reason::new(Verdict::Vacuous, why)));
     reasons
+}
+
+/// The cases that got worse. They fail the gate however their findings are grouped.
+fn regressions(changes: &Changes) -> Vec<Reason> {
+    let mut reasons = Vec::new();
+    let mut failing = changes.failing_cases();
+    if let Some(first) = failing.next() {
+        let text = match failing.count() {
+            0 => format!("new: {first}"),
+            more => format!("new: {first} (and {})", counted(more, "more case")),
+        };
+        reasons.push(Reason { verdict: Verdict::Violation, anomaly: Some(first.name.clone()), text });
+    }
+
+    if let Some(first) = changes.unsupported.first().filter(|_| !changes.update) {
+        let cases = counted(changes.unsupported.len(), "recorded case");
+        let text = format!("new: the server no longer supports {cases}, such as {first}");
+        reasons.push(Reason::new(Verdict::Violation, text));
+    }
+    reasons
+}
+
+/// Why the comparison of the cases proves too little, if it does.
+fn gap_of_baseline(changes: &Changes) -> Option<Reason> {
+    if changes.sweep > 0 && !changes.recorded && !changes.update {
+        let text =
+            format!("the baseline has no case of {}: record them with --baseline-update", changes.workload);
+        return Some(Reason::new(Verdict::Vacuous, text));
+    }
+
+    let first = changes.undecided.first()?;
+    let cases = counted(changes.undecided.len(), "recorded case");
+    Some(Reason::new(
+        Verdict::Unknown,
+        format!("a cap or failed requests left {cases} undecided, such as {first}"),
+    ))
 }
 
 /// An obstacle in words. None for a finding: those are grouped by [`violations`].
@@ -157,16 +204,23 @@ fn violations(
     for finding in shown.iter().filter(|finding| seen.insert(finding.name())) {
         let name = finding.name();
         let listed = shown.iter().filter(|other| other.name() == name).count();
-        let total = findings::total(name, listed, reports.values().map(|report| &report.stats));
+        // The checks' totals include the findings of this name that are known.
+        let has_known = found.iter().any(|other| other.name() == name && other.passes_baseline());
+        let total = findings::total(
+            name,
+            listed,
+            reports.values().filter(|_| !has_known).map(|report| &report.stats),
+        );
         let more = if total > 1 { format!(" (and {} more)", count(total - 1)) } else { String::new() };
-        let text = format!("{name}: {}{more}", finding.anomaly.explanation);
+        let new = if finding.baseline.is_some() { "new: " } else { "" };
+        let text = format!("{new}{name}: {}{more}", finding.anomaly.explanation);
         reasons.push(Reason { verdict: Verdict::Violation, anomaly: Some(name.to_owned()), text });
     }
     reasons
 }
 
 /// The requirements of coverage that a run missed.
-fn gaps_of_run(input: &VerdictInput, admits: Admits<'_>) -> Vec<String> {
+fn gaps_of_run(input: &VerdictInput, has_known: bool, admits: Admits<'_>) -> Vec<String> {
     let mut gaps = Vec::new();
     let ok = input.stats.ok;
     let Some(run) = &input.run else { return gaps };
@@ -187,6 +241,11 @@ fn gaps_of_run(input: &VerdictInput, admits: Admits<'_>) -> Vec<String> {
             gaps.push(format!("no operation was invoked while the fault {fault} was active"));
         }
     }
+    // The rest asks whether the run could have found a defect. It found one, which lowers these figures by chance.
+    if has_known {
+        return gaps;
+    }
+
     gaps.extend(coverage.contention_shortfall());
     let permits = |name: &str| input.expectations.permit(name, admits);
     gaps.extend(shortfalls(&coverage.sensitivity, coverage.min_sensitivity, permits));

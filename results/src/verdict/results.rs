@@ -16,6 +16,7 @@ use super::{
     Exposure, FailedRequests, FailureReason, OpCounts, Reason, Verdict, VerdictInput, by_kind, findings,
     violation_notes,
 };
+use crate::baseline::{Changes, Record};
 use crate::text::words::grouped;
 use crate::verdict::figures::{Evaluation, Performance};
 
@@ -23,8 +24,14 @@ use crate::verdict::figures::{Evaluation, Performance};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Results {
-    /// The verdict, after `--allow` and `--expect`.
+    /// The verdict, after `--allow`, `--expect` and `--baseline`.
     pub verdict: Verdict,
+    /// How the run differs from its baseline.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub baseline: Option<Changes>,
+    /// The command that reruns one failing case of `api`: a new one, if there is any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rerun: Option<String>,
     /// Other verdicts that apply, and that `verdict` outranks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also: Vec<Verdict>,
@@ -60,7 +67,7 @@ pub struct Results {
     /// The seed, for runs only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
-    /// The names of the anomalies that were found, but are allowed or expected.
+    /// The names of the anomalies that were found, but are allowed or expected, or pass the baseline.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub allowed: Vec<String>,
     /// The result of each check, by name.
@@ -97,6 +104,9 @@ pub struct Results {
     /// The result for each `--slo`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub objectives: Vec<Evaluation>,
+    /// What a baseline records of it, for runs only.
+    #[serde(default, skip_serializing_if = "Record::is_empty")]
+    pub observed: Record,
 }
 
 /// Why a workload could not run although nothing is wrong with the server or the options.
@@ -141,7 +151,11 @@ impl Results {
     #[must_use]
     pub fn decide(input: &VerdictInput, admits: Admits<'_>) -> Self {
         let mut evaluation = input.whole_evaluation();
+        let permits = |name: &str| input.expectations.permit(name, admits);
+        let observed = if input.run.is_some() { Record::of(&evaluation) } else { Record::default() };
         evaluation.reports.values_mut().for_each(findings::shorten);
+        let changes = input.baseline.as_ref().map(|gate| gate.compare(&mut evaluation, &observed, &permits));
+
         let reports = &evaluation.reports;
 
         let is_permitted = |finding: &&Finding| input.expectations.permit_finding(finding, admits);
@@ -150,7 +164,7 @@ impl Results {
         });
         let found =
             findings::ranked(distinct.into_iter(), |finding| &finding.anomaly, is_permitted, Severity::of);
-        let reasons = reasons(input, &evaluation, &found, admits);
+        let reasons = reasons(input, &evaluation, &found, changes.as_ref(), admits);
         let verdict = reasons.iter().fold(Verdict::Pass, |sum, reason| sum.combine(reason.verdict));
         let applies =
             |other: &Verdict| *other != verdict && reasons.iter().any(|reason| reason.verdict == *other);
@@ -159,17 +173,19 @@ impl Results {
         let names =
             |found: &[&Finding]| found.iter().map(|one| one.name().to_owned()).collect::<BTreeSet<_>>();
         let mut notes = input.notes();
+        notes.extend(violation_notes::hidden_by_known(reports).map(Note::remark));
         notes.extend(violation_notes::permitted(reports, &permitted).map(Note::remark));
         let details = input.run.as_ref().map(|run| run.coverage.sensitivity.clone()).unwrap_or_default();
         let shares: BTreeMap<String, f64> =
             by_kind(&details).into_iter().map(|(kind, tally)| (kind.to_owned(), tally.share())).collect();
         let intervals =
             by_kind(&details).into_iter().map(|(kind, t)| (kind.to_owned(), t.interval())).collect();
-        let permits = |name: &str| input.expectations.permit(name, admits);
         let kinds = by_kind(&details).into_keys().filter(|kind| permits(shows_as(kind)));
         let sensitivity_allowed = kinds.map(str::to_owned).collect();
         Self {
             verdict,
+            baseline: changes,
+            rerun: None,
             also: Verdict::ALL.into_iter().filter(applies).collect(),
             valid: reports.values().map(|report| report.valid).max().unwrap_or(Validity::Valid),
             reasons: reasons.iter().map(|reason| reason.text.clone()).collect(),
@@ -195,6 +211,7 @@ impl Results {
             sensitivity_details: details,
             performance: None,
             objectives: Vec::new(),
+            observed,
         }
     }
 
@@ -225,9 +242,25 @@ impl Results {
         findings::ranked(
             check.anomalies.iter(),
             |one| one,
-            |one| self.allowed.contains(&one.kind),
+            |one| self.allowed.contains(&one.kind) || self.passes_baseline(one),
             Severity::of,
         )
+    }
+
+    fn stored(&self, anomaly: &Anomaly) -> Option<&Finding> {
+        self.baseline.as_ref().and_then(|_| self.findings.iter().find(|finding| finding.anomaly == *anomaly))
+    }
+
+    pub(crate) fn passes_baseline(&self, anomaly: &Anomaly) -> bool {
+        self.stored(anomaly).is_some_and(Finding::passes_baseline)
+    }
+
+    /// What reports call an anomaly beside its name: `allowed`, or how it compares with the baseline.
+    #[must_use]
+    pub fn label(&self, anomaly: &Anomaly) -> Option<&'static str> {
+        let is_allowed = self.allowed.contains(&anomaly.kind);
+        let marked = self.stored(anomaly).filter(|finding| finding.passes_baseline() || !is_allowed);
+        marked.and_then(|finding| Some(finding.baseline?.name())).or(is_allowed.then_some("allowed"))
     }
 
     /// The anomalies of all checks, each with its check's name, in the same order.
@@ -286,6 +319,9 @@ impl Results {
                 self.findings.iter().find(|whole| whole.check == check && whole.anomaly == finding.anomaly)
             {
                 finding.clone_from(whole);
+            } else if self.baseline.is_some() {
+                let namesake = self.findings.iter().find(|other| other.name() == finding.name());
+                finding.baseline = namesake.and_then(|other| other.baseline);
             }
         }
         found

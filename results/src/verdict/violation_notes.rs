@@ -72,7 +72,7 @@ fn stat(check: &Report, name: &str) -> Option<u64> {
 /// The number of allowed or expected findings of each name.
 pub(super) fn permitted(reports: &BTreeMap<String, Report>, permitted: &[&Finding]) -> Option<String> {
     let mut found: BTreeMap<&str, (usize, BTreeSet<_>)> = BTreeMap::new();
-    for finding in permitted {
+    for finding in permitted.iter().filter(|finding| !finding.passes_baseline()) {
         let (listed, keys) = found.entry(finding.name()).or_default();
         *listed += 1;
         keys.extend(&finding.anomaly.key);
@@ -86,6 +86,14 @@ pub(super) fn permitted(reports: &BTreeMap<String, Report>, permitted: &[&Findin
     };
     let all: Vec<String> = found.into_iter().map(describe).collect();
     (!all.is_empty()).then(|| format!("allowed or expected: {}", join_and(&all, "and")))
+}
+
+/// What the anomalies that pass a baseline kept from being checked.
+pub(super) fn hidden_by_known(reports: &BTreeMap<String, Report>) -> impl Iterator<Item = String> {
+    reports
+        .values()
+        .filter(|report| report.findings.iter().any(Finding::passes_baseline))
+        .flat_map(too_little_left)
 }
 
 /// The reasons, if allowed anomalies excluded most reads or writes, so that too few were checked.

@@ -1,19 +1,29 @@
 //! `--expect-file` and `--require`: which findings an earlier audit covers, and which guarantees must be decided.
+//!
+//! Findings are matched here only with the `audit.json` of a release without baselines.
 
 use std::collections::BTreeSet;
 
 use growler_checker::anomaly::admits;
 use growler_checker::anomaly::dynamodb::{ATTRIBUTE_NOT_REMOVED, is_specific};
+use growler_checker::finding::BaselineStatus;
 use growler_checker::internal::api::Feature;
 use growler_results::audit::{Answer, Asked, Audit, FindingCount};
+use growler_results::internal::Changes;
 use growler_results::verdict::Verdict;
 use growler_workloads::audit::Cause;
 
 use super::outcome::Finding;
-use super::selection::{API, Selection};
+use super::selection::Selection;
+use crate::spec::API;
 
 /// The verdict for a row that would otherwise pass. If it had to be decided and is not, its first reason says so.
-pub(super) fn enforce(row: &mut Asked, selection: &Selection, earlier: Option<&Audit>) -> Verdict {
+pub(super) fn enforce(
+    row: &mut Asked,
+    selection: &Selection,
+    earlier: Option<&Audit>,
+    changes: Option<&Changes>,
+) -> Verdict {
     let verdict = match row.answer {
         Answer::Kept | Answer::Broken => return Verdict::Pass,
         Answer::NotOffered => Verdict::Violation,
@@ -23,6 +33,8 @@ pub(super) fn enforce(row: &mut Asked, selection: &Selection, earlier: Option<&A
         "required by --require"
     } else if earlier.is_some_and(|earlier| was_kept(&row.workload, earlier)) && !row.known {
         "kept in --expect-file"
+    } else if changes.is_some_and(|changes| changes.recorded && !changes.update) && !row.known {
+        "tested in the baseline"
     } else {
         return Verdict::Pass;
     };
@@ -53,19 +65,23 @@ pub(super) fn mark_known(findings: &mut [Finding<'_>], earlier: &Audit, unlisted
         findings.iter().filter(|finding| is_listed(finding, earlier)).map(defect).collect();
     let (mut new_causes, mut failing_causes) = (BTreeSet::new(), BTreeSet::new());
     for finding in findings.iter_mut().filter(|finding| !finding.attribution.side_effect) {
-        finding.known = known.contains(&defect(finding));
+        finding.status = Some(status(known.contains(&defect(finding))));
         let mut rows = finding.attribution.breaks.iter().chain([&finding.workload]);
-        let fails = !finding.known && rows.any(|row| !unlisted.contains(row));
-        new_causes.extend((!finding.known).then_some(finding.attribution.cause));
+        let fails = !finding.is_known() && rows.any(|row| !unlisted.contains(row));
+        new_causes.extend((!finding.is_known()).then_some(finding.attribution.cause));
         failing_causes.extend(fails.then_some(finding.attribution.cause));
     }
     for finding in findings.iter_mut().filter(|finding| finding.attribution.side_effect) {
         let cause = finding.attribution.cause;
         // A known defect may strike another run this time, unless it strikes whenever a request has its features.
         let may_spread = !new_causes.contains(&cause) && cause != Cause::Requests;
-        finding.known =
-            may_spread || !(failing_causes.contains(&cause) || was_kept(finding.workload, earlier));
+        let is_harmless = !(failing_causes.contains(&cause) || was_kept(finding.workload, earlier));
+        finding.status = Some(status(may_spread || is_harmless));
     }
+}
+
+fn status(is_known: bool) -> BaselineStatus {
+    if is_known { BaselineStatus::Known } else { BaselineStatus::New }
 }
 
 /// Whether a listed finding of `api` is this one. One name covers many defects, so its features must be among this one's. A bare

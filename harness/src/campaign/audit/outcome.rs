@@ -5,24 +5,25 @@ use std::path::Path;
 
 use anyhow::Context;
 use growler_checker::anomaly::dynamodb::ATTRIBUTE_NOT_REMOVED;
-use growler_checker::finding;
+use growler_checker::finding::{self, BaselineStatus};
 use growler_checker::history::History;
 use growler_checker::internal::api::Feature;
 use growler_results::audit::Answer;
 use growler_results::history::read_history;
+use growler_results::internal::Changes;
 use growler_results::suite::Run;
 use growler_results::verdict::{Limitation, Verdict};
 use growler_results::{Results, RunFolder};
 use growler_workloads::audit::{Attribution, Evidence, Guarantee, attribute};
 
-use super::selection::API;
 use crate::compat;
+use crate::spec::API;
 
 pub(super) struct Outcome {
     pub(super) guarantee: &'static Guarantee,
     pub(super) run: Run,
     pub(super) results: Option<Results>,
-    /// The findings of a violation, or those that the plan allowed, each with what attribution needs of it.
+    /// The findings of a violation, or those that the plan or a baseline allowed, each with what attribution needs of it.
     evidence: Vec<(finding::Finding, Evidence)>,
 }
 
@@ -36,8 +37,15 @@ pub(super) struct Finding<'a> {
     /// For a finding of `api`, the features of the request at fault.
     pub(super) features: Vec<&'static str>,
     pub(super) attribution: Attribution,
-    /// Whether `--expect-file` covers it.
-    pub(super) known: bool,
+    /// How it compares with the baseline or `--expect-file`.
+    pub(super) status: Option<BaselineStatus>,
+}
+
+impl Finding<'_> {
+    /// Whether the baseline or `--expect-file` keeps it from failing the audit.
+    pub(super) fn is_known(&self) -> bool {
+        self.status.is_some_and(|status| status != BaselineStatus::New)
+    }
 }
 
 impl Outcome {
@@ -55,7 +63,9 @@ impl Outcome {
         let results: &Results = self.results.insert(read_results(run)?);
         let is_violation = self.run.verdict == Some(Verdict::Violation);
         let mut found: Vec<_> = results.checks.keys().flat_map(|check| results.findings_of(check)).collect();
-        found.retain(|finding| is_violation || finding.name() == ATTRIBUTE_NOT_REMOVED);
+        found.retain(|finding| {
+            is_violation || finding.passes_baseline() || finding.name() == ATTRIBUTE_NOT_REMOVED
+        });
         if is_violation || !found.is_empty() {
             let events = read_history(run)?.events;
             let history = History::new(&events)?;
@@ -66,6 +76,11 @@ impl Outcome {
             self.evidence = found.into_iter().map(describe).collect();
         }
         Ok(())
+    }
+
+    /// How the run differs from its baseline, if it had one.
+    pub(super) fn changes(&self) -> Option<&Changes> {
+        self.results.as_ref()?.baseline.as_ref()
     }
 
     /// The limitation that kept the run from starting its load, if any.
@@ -87,7 +102,7 @@ impl Outcome {
         let is_concerned = |finding: &Finding<'_>| {
             finding.workload == workload || finding.attribution.breaks.contains(&workload)
         };
-        if findings.iter().any(|finding| !finding.known && is_concerned(finding)) {
+        if findings.iter().any(|finding| !finding.is_known() && is_concerned(finding)) {
             return Verdict::Violation;
         }
         let unexcused: &[Verdict] = match self.run.verdict {
@@ -95,7 +110,7 @@ impl Outcome {
                 &[Verdict::Internal, Verdict::Interrupted, Verdict::Environment]
             }
             // No defect of the system excuses these.
-            Some(Verdict::Violation) if !self.evidence.is_empty() => {
+            Some(Verdict::Violation) if !self.evidence.is_empty() && self.changes().is_none() => {
                 &[Verdict::Internal, Verdict::Interrupted]
             }
             other => return other.unwrap_or(Verdict::Interrupted),
@@ -132,7 +147,7 @@ pub(super) fn findings(outcomes: &[Outcome]) -> Vec<Finding<'_>> {
             explanation: &finding.anomaly.explanation,
             features: evidence.request_features(),
             attribution,
-            known: false,
+            status: finding.baseline,
         })
         .collect()
 }

@@ -15,9 +15,9 @@ use super::budget::Budget;
 use super::outcome;
 use super::run_options::{RunOptions, Sharing};
 use super::selection::{Selection, is_opt_in};
-use crate::campaign::suite::{self, Ready, Seeds};
+use crate::campaign::suite::{self, Overrides, Ready, Seeds};
 use crate::run::{Allowance, CAP_FLAGS};
-use crate::spec::{Endpoints, Restores, duration};
+use crate::spec::{API, BaselineOptions, Endpoints, Restores, duration};
 
 /// Concurrent runs: each has its own system, or mostly waits for a shared one.
 const PARALLEL: u32 = 2;
@@ -27,6 +27,9 @@ const TIME: Duration = Duration::from_secs(300);
 
 /// The load of each run if `--time` is too short for any, and its time for checking. Released versions accepted every `--time`.
 const FALLBACK: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(10));
+
+/// The least time for checking recorded cases, whose number does not depend on `--time`.
+const RECORDED_CHECK: Duration = Duration::from_secs(60);
 
 /// The workloads that report an ignored `REMOVE` before their load, and then do without it.
 const PROBE_REMOVAL: [&str; 2] = ["mutex", "index"];
@@ -49,6 +52,10 @@ pub(crate) struct Plan {
     pub(crate) parallel: u32,
     /// The position of the run that takes none of the `parallel` slots.
     beside: Option<usize>,
+    /// The position of the run that may crash the server, and so follows the others.
+    last: Option<usize>,
+    /// The baseline of every run.
+    known: BaselineOptions,
     /// Each run's time for its load and its checks.
     load: Duration,
     check: Duration,
@@ -67,12 +74,26 @@ impl Plan {
             guarantees.iter().position(|row| is_beside(row)).filter(|_| count(guarantees.len()) > most);
         let runs = count(guarantees.len() - usize::from(beside.is_some()));
         let parallel = runs.min(most);
+        let last = guarantees.iter().position(|row| row.workload == API && overlap != Overlap::Parallel);
         let usual = GUARANTEES.iter().filter(|row| !is_opt_in(row) && !is_beside(row));
-        let slot =
-            time.map_or(TIME / count(usual.count()).div_ceil(most), |time| time / runs.div_ceil(parallel));
+        let slot = time.map_or(TIME / count(usual.count()).div_ceil(most), |time| {
+            time / count(rounds(runs as usize, parallel, last))
+        });
         let tenths = |time: Duration| Duration::new(time.as_secs(), time.subsec_millis() / 100 * 100_000_000);
         // What remains is for reading the history back, which the limit of the checks does not cover.
-        Self { guarantees, parallel, beside, load: tenths(slot * 2 / 3), check: tenths(slot * 3 / 10) }
+        Self {
+            guarantees,
+            parallel,
+            beside,
+            last,
+            known: BaselineOptions::default(),
+            load: tenths(slot * 2 / 3),
+            check: tenths(slot * 3 / 10),
+        }
+    }
+
+    pub(crate) fn with_baseline(self, known: BaselineOptions) -> Self {
+        Self { known, ..self }
     }
 
     /// The most runs that are under load at one time.
@@ -113,13 +134,15 @@ impl Plan {
         if options.get("table").is_some() {
             return Some("it needs tables of its own".to_owned());
         }
-        if let Err(error) = (Self { guarantees: vec![guarantee], beside: None, ..*self }).suite_with(
-            (self.load, self.check),
-            "",
-            options,
-            seed,
-            None,
-        ) {
+        if let Err(error) = (Self {
+            guarantees: vec![guarantee],
+            beside: None,
+            last: None,
+            known: BaselineOptions::default(),
+            ..*self
+        })
+        .suite_with((self.load, self.check), "", options, seed, None)
+        {
             return Some(error.to_string());
         }
         if options.get("allow-remote").is_some() {
@@ -176,7 +199,7 @@ impl Plan {
 
     /// How many runs follow each other in one slot.
     fn rounds(&self) -> usize {
-        (self.guarantees.len() - usize::from(self.beside.is_some())).div_ceil(self.parallel as usize)
+        rounds(self.guarantees.len() - usize::from(self.beside.is_some()), self.parallel, self.last)
     }
 
     /// Without a `division` of the budget and the load, the runs get equal parts.
@@ -221,14 +244,11 @@ impl Plan {
         let mut longer = Vec::new();
         for (at, guarantee) in guarantees.iter().enumerate() {
             let name = guarantee.workload;
-            let ahead = at - usize::from(beside.is_some_and(|beside| beside < at));
+            let ahead = at - beside.iter().chain(&self.last).filter(|other| **other < at).count();
             let own = if ahead < *parallel as usize || *beside == Some(at) { first.as_str() } else { "" };
             write!(text, "[[test]]\nname = \"{name}\"\n[test.options]\nworkload = \"{name}\"\n{own}")?;
             text.push_str(&caps[at]);
-            // The run still decides its own guarantee, and the audit counts the finding.
-            if PROBE_REMOVAL.contains(&name) {
-                writeln!(text, "allow = [\"{ATTRIBUTE_NOT_REMOVED}\"]")?;
-            }
+            text.push_str(&self.special_options(name, check));
             let needed = least_load(guarantee, options);
             let part = division.map_or(load, |(_, loads)| loads[at]);
             writeln!(text, "time = \"{}ms\"", needed.max(part).as_millis())?;
@@ -244,13 +264,37 @@ impl Plan {
         if !longer.is_empty() {
             limits.push(format!("these need more load, and take it from the others: {}", longer.join(", ")));
         }
+        Ok((self.parse(&text, seed)?, limits))
+    }
+
+    /// The lines that only some workloads have in the suite's file.
+    fn special_options(&self, workload: &str, check: Duration) -> String {
+        if PROBE_REMOVAL.contains(&workload) {
+            // The run still decides its own guarantee, and the audit counts the finding.
+            format!("allow = [\"{ATTRIBUTE_NOT_REMOVED}\"]\n")
+        } else if workload == API && self.known.baseline.is_some() {
+            format!("check-time = \"{}ms\"\n", check.max(RECORDED_CHECK).as_millis())
+        } else {
+            String::new()
+        }
+    }
+
+    fn parse(&self, text: &str, seed: u64) -> anyhow::Result<Ready> {
+        let overrides =
+            Overrides { seeds: Some(Seeds(vec![seed])), known: self.known.clone(), ..Overrides::default() };
         // The line in a file that the user never saw would only confuse.
-        let ready = suite::parse("audit", &text, Some(Seeds(vec![seed])), None).map_err(|e| {
+        let ready = suite::parse_with("audit", text, overrides).map_err(|e| {
             let causes: Vec<_> = e.chain().skip(1).map(ToString::to_string).collect();
             if causes.is_empty() { e } else { anyhow::anyhow!(causes.join(": ")) }
         })?;
-        Ok((Ready { label: outcome::label, beside: *beside, ..ready }, limits))
+        Ok(Ready { label: outcome::label, beside: self.beside, last: self.last, ..ready })
     }
+}
+
+/// How many of these runs follow each other. The `last` has a round to itself.
+fn rounds(runs: usize, parallel: u32, last: Option<usize>) -> usize {
+    let alone = usize::from(last.is_some());
+    (runs - alone).div_ceil(parallel as usize) + alone
 }
 
 /// Each run's part of the cap `name`: by its need, or without a `budget` an equal one.

@@ -5,13 +5,10 @@ use clap::Args;
 use growler_workloads::audit::{GUARANTEES, Guarantee};
 use growler_workloads::workload::Description;
 
-use crate::spec::proposal;
+use crate::spec::{API, proposal};
 
 /// `--require` for every selected guarantee.
 const ALL: &str = "all";
-
-/// The guarantee that comes first, since a defect that shows with one client explains findings of the others.
-pub(super) const API: &str = "api";
 
 const UNLESS_NAMED: &str = "Unless they are named, they run only where they are free and fit the time, and they fail an audit only with a violation.";
 
@@ -69,6 +66,7 @@ impl Selection {
     /// The selected guarantees, in the order of the report.
     pub(crate) fn guarantees(&self) -> Vec<&'static Guarantee> {
         let mut selected: Vec<_> = GUARANTEES.iter().filter(|row| self.includes(row.workload)).collect();
+        // A defect that shows with one client explains findings of the others.
         selected.sort_by_key(|row| row.workload != API);
         selected
     }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::anomaly::dynamodb::is_specific;
+use growler_checker::anomaly::dynamodb::{ATTRIBUTE_NOT_REMOVED, is_specific};
 use growler_checker::sensitivity::is_judged;
 use growler_results::audit::{Answer, Asked, CauseGroup, FindingCount};
 use growler_results::verdict::{Exposure, Limitation, Verdict};
@@ -14,15 +14,17 @@ use super::outcome::{Finding, Outcome};
 /// The result for the guarantee of one run, given the findings of all runs.
 pub(super) fn row(outcome: &Outcome, findings: &[Finding<'_>]) -> Asked {
     let Outcome { guarantee, run, results, .. } = outcome;
-    let against: Vec<_> =
+    let mut against: Vec<_> =
         findings.iter().filter(|f| f.attribution.breaks.contains(&guarantee.workload)).collect();
+    against.sort_by_key(|finding| finding.status);
     let is_violation = run.verdict == Some(Verdict::Violation);
-    let in_run: Vec<_> =
-        findings.iter().filter(|f| is_violation && f.workload == guarantee.workload).collect();
+    // Under a baseline a run passes with anomalies, and still does not show that its guarantee is kept.
+    let own = findings.iter().filter(|f| f.workload == guarantee.workload);
+    let in_run: Vec<_> = own.filter(|f| is_violation || f.name != ATTRIBUTE_NOT_REMOVED).collect();
     let answer = match run.verdict {
         // Even if its own workload passed, or was rejected by the server.
         _ if !against.is_empty() => Answer::Broken,
-        Some(Verdict::Pass) => Answer::Kept,
+        Some(Verdict::Pass) if in_run.is_empty() => Answer::Kept,
         _ if outcome.limitation() == Some(Limitation::NotOffered) => Answer::NotOffered,
         _ => Answer::NotShown,
     };
@@ -32,7 +34,8 @@ pub(super) fn row(outcome: &Outcome, findings: &[Finding<'_>]) -> Asked {
         let count = anomalies.entry(finding.name.to_owned()).or_default();
         *count += 1;
         if *count == 1 {
-            reasons.push(format!("{}: {}", finding.name, finding.explanation));
+            let status = finding.status.map(|status| format!("{}: ", status.name())).unwrap_or_default();
+            reasons.push(format!("{status}{}: {}", finding.name, finding.explanation));
         }
     }
     if against.is_empty() {
@@ -49,7 +52,7 @@ pub(super) fn row(outcome: &Outcome, findings: &[Finding<'_>]) -> Asked {
         workload: guarantee.workload.to_owned(),
         answer,
         anomalies,
-        known: !decisive.is_empty() && decisive.iter().all(|finding| finding.known),
+        known: !decisive.is_empty() && decisive.iter().all(|finding| finding.is_known()),
         reasons: if decisive.is_empty() { run.reasons.clone() } else { reasons },
         operations: run.stats.map_or(0, |stats| stats.ok),
         races: results
@@ -84,7 +87,7 @@ pub(super) fn reasons(rows: &[Asked], counts_as: impl Fn(&Asked) -> Verdict) -> 
     reasons
 }
 
-/// The findings by cause, most severe first.
+/// The findings by cause: those with something new first, then the most severe.
 pub(super) fn causes(findings: &[Finding<'_>], rows: &[Asked]) -> Vec<CauseGroup> {
     let mut by_cause: BTreeMap<Cause, Vec<&Finding<'_>>> = BTreeMap::new();
     for finding in findings {
@@ -92,7 +95,9 @@ pub(super) fn causes(findings: &[Finding<'_>], rows: &[Asked]) -> Vec<CauseGroup
     }
     let mut by_cause = Vec::from_iter(by_cause);
     // What one client can provoke is to be fixed first.
-    by_cause.sort_by_key(|(cause, _)| *cause != Cause::Requests);
+    by_cause.sort_by_key(|(cause, findings)| {
+        (findings.iter().all(|one| one.is_known()), *cause != Cause::Requests)
+    });
     by_cause.iter().map(|(cause, findings)| group(*cause, findings, rows)).collect()
 }
 
@@ -100,7 +105,7 @@ fn group(cause: Cause, findings: &[&Finding<'_>], rows: &[Asked]) -> CauseGroup 
     let mut group = CauseGroup::default();
     group.cause = cause.name().to_owned();
     group.summary = cause.summary().to_owned();
-    group.known = findings.iter().all(|finding| finding.known);
+    group.known = findings.iter().all(|finding| finding.is_known());
     for Asked { workload, answer, .. } in rows {
         if findings.iter().any(|finding| finding.attribution.breaks.contains(&workload.as_str())) {
             group.breaks.push(workload.clone());
@@ -111,12 +116,14 @@ fn group(cause: Cause, findings: &[&Finding<'_>], rows: &[Asked]) -> CauseGroup 
     let mut counts: BTreeMap<_, FindingCount> = BTreeMap::new();
     for finding in findings {
         let side_effect = finding.attribution.side_effect;
-        let entry =
-            counts.entry((finding.name, finding.workload, side_effect, &finding.features)).or_default();
+        let entry = counts
+            .entry((finding.name, finding.workload, side_effect, &finding.features, finding.status))
+            .or_default();
         if entry.count == 0 {
             entry.anomaly = finding.name.to_owned();
             entry.workload = finding.workload.to_owned();
             entry.features = finding.features.iter().map(|name| (*name).to_owned()).collect();
+            entry.status = finding.status;
             entry.side_effect = side_effect;
             entry.example = finding.explanation.to_owned();
         }
@@ -125,7 +132,7 @@ fn group(cause: Cause, findings: &[&Finding<'_>], rows: &[Asked]) -> CauseGroup 
     group.findings = counts.into_values().collect();
     group.findings.sort_by_key(|entry| {
         let is_elsewhere = group.breaks.first() != Some(&entry.workload);
-        (entry.side_effect, is_elsewhere, !is_specific(&entry.anomaly), Reverse(entry.count))
+        (entry.status, entry.side_effect, is_elsewhere, !is_specific(&entry.anomaly), Reverse(entry.count))
     });
     group
 }

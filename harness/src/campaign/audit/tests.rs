@@ -120,7 +120,8 @@ impl Runs {
     /// The audit, after asserting that every output agrees with its verdict.
     fn audit(&self, earlier: Option<&Audit>) -> Audit {
         let mut suite = self.suite.clone();
-        let audit = evaluate(&mut suite, String::new(), self.directory.path(), &self.selection, earlier);
+        let audit =
+            evaluate(&mut suite, String::new(), self.directory.path(), &self.selection, earlier, None);
         let verdict = audit.table.verdict;
         assert_eq!((suite.verdict, audit.reasons.is_empty()), (Some(verdict), verdict == Pass));
         let xml = junit::render(&suite).unwrap();

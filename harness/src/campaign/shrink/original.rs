@@ -79,10 +79,12 @@ fn anomalies(results: &Results) -> impl Iterator<Item = &Anomaly> {
     results.checks.values().flat_map(|check| &check.anomalies)
 }
 
-/// Whether a run found this anomaly, or a special case of it.
+/// Whether a run found this anomaly, or a special case of it, beyond what its baseline covers.
 pub(crate) fn shows(results: &Results, anomaly: &str) -> bool {
     let found = results.checks.keys().flat_map(|check| results.findings_of(check));
-    found.into_iter().any(|finding| finding.names().any(|name| admits(anomaly, name)))
+    found
+        .filter(|finding| !finding.passes_baseline())
+        .any(|finding| finding.names().any(|name| admits(anomaly, name)))
 }
 
 impl Original {
@@ -290,6 +292,9 @@ fn most_frequent(results: &Results, test: &TestFile) -> Option<String> {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     for found in anomalies(results).filter(|found| !allowed.iter().any(|name| admits(name, &found.kind))) {
         *counts.entry(&found.kind).or_default() += 1;
+    }
+    if results.baseline.is_some() {
+        counts.retain(|name, _| !results.allowed.iter().any(|known| known == name));
     }
     counts.into_iter().max_by_key(|(_, count)| *count).map(|(name, _)| name.to_owned())
 }

@@ -15,7 +15,8 @@ pub(crate) struct Reports {
     pub(crate) folder: SuiteFolder,
     /// Keeps `--resume` out of the directory until the last file is written.
     pub(super) lock: Option<File>,
-    errors: Vec<String>,
+    /// The files that could not be written, as sentences.
+    pub(crate) errors: Vec<String>,
 }
 
 impl Reports {

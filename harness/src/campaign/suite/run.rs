@@ -12,6 +12,7 @@ use std::time::Instant;
 use futures_util::future::join_all;
 use growler_checker::verdict::Validity;
 use growler_results::Results;
+use growler_results::internal::Digest;
 use growler_results::suite::{Measured, Row, Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 use nix::sys::signal::Signal;
@@ -51,6 +52,7 @@ pub(crate) fn run(ready: Ready, out: &Path, resume: bool) -> Result<Reports, Com
         };
         let (jobs, parallel) = (jobs(&suite), suite.parallel);
         announce(&suite, &folder, is_resumed.then_some(jobs.len()));
+        let (last, jobs): (VecDeque<_>, _) = jobs.into_iter().partition(|job| Some(job.row) == ready.last);
         let (beside, jobs): (VecDeque<_>, _) =
             jobs.into_iter().partition(|job| Some(job.row) == ready.beside);
         let (beside, jobs) = (RefCell::new(beside), RefCell::new(jobs));
@@ -71,6 +73,7 @@ pub(crate) fn run(ready: Ready, out: &Path, resume: bool) -> Result<Reports, Com
         };
         let queues = std::iter::repeat_n(&jobs, parallel).chain([&beside]);
         join_all(queues.map(|queue| runner.work(queue))).await;
+        runner.work(&RefCell::new(last)).await;
         Ok(runner.finish())
     })
 }
@@ -231,7 +234,7 @@ impl Runner {
     /// The record of a run that has ended, with its measurements and figures.
     async fn recorded(&self, job: &Job, outcome: Outcome, directory: Option<PathBuf>) -> Run {
         let log = salvage::log_of(&self.folder, &job.stem);
-        let notes = outcome.results.iter().flat_map(|results| results.notes.iter().cloned());
+        let notes = outcome.results.iter().flat_map(notes_of);
         self.add_notes(job.row, notes.chain(child::warnings(&log)));
         let mut run = Run { log: Some(self.folder.relative(&log)), ..outcome.to_run(job.seed) };
         let Outcome { results: Some(results), mut document, .. } = outcome else { return run };
@@ -308,6 +311,18 @@ impl Runner {
         reports.suite.conclude();
         reports
     }
+}
+
+/// A run's notes, after what differs from its baseline.
+fn notes_of(results: &Results) -> Vec<String> {
+    let mut notes = Vec::new();
+    if let Some(digest) = Digest::of(results.baseline.as_slice()).filter(|_| results.limitation.is_none()) {
+        notes.push(digest.headline.clone());
+        notes.extend(digest.details());
+        notes.extend(results.rerun.iter().map(|command| format!("rerun one case: {command}")));
+    }
+    notes.extend_from_slice(&results.notes);
+    notes
 }
 
 /// Records a failed measurement, which counts whatever the run's own verdict is.

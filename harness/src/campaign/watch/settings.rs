@@ -145,6 +145,9 @@ fn check(options: &WatchOptions, spec: &TestSpec) -> anyhow::Result<()> {
             "a watch has hourly caps: use --max-requests-per-hour, --max-write-units-per-hour or --max-read-units-per-hour"
         );
     }
+    if spec.baseline.is_some() {
+        bail!("--baseline: a watch has none; use --allow, or `growler test`");
+    }
     if !spec.options.expect.is_empty() {
         bail!("--expect: a watch cannot expect an anomaly in every window; use --allow, or `growler test`");
     }

@@ -33,6 +33,7 @@ pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
         promise: spec.promise.clone(),
         nodes: spec.target.nodes(),
         host: host(spec),
+        baseline: spec.baseline.clone(),
         program: spec
             .linked()
             .map(|linked| Program::new(PROGRAM.get().cloned().filter(|_| linked.is_command))),

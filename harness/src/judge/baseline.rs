@@ -1,0 +1,78 @@
+//! What follows from a verdict for its baseline and its cases: the update, and the command that reruns one case.
+
+use std::path::Path;
+
+use growler_checker::Evaluation;
+use growler_checker::internal::api::CaseStatus;
+use growler_results::internal::{BaselineFile, Gate, case_outcomes};
+use growler_results::run::RunError;
+use growler_results::test_file::command_line;
+use growler_results::{Results, TestFile, Verdict};
+
+use crate::spec::{Arguments, sweep_of};
+
+/// The options that concern a whole run, and would be in the way of a single case.
+#[rustfmt::skip]
+const OF_WHOLE_RUNS: [&str; 16] = [
+    "baseline", "allow", "expect", "slo", "fail-fast", "faults", "plan", "fault-window", "time", "check-time", "rate",
+    "min-ok", "min-exposure", "min-sensitivity", "wait", "promise",
+];
+
+/// Records a run in the baseline at `path`, if it can be trusted. An update accepts what is new, so any verdict but a pass
+/// means that something else went wrong.
+pub(crate) fn update(path: &Path, gate: &mut Gate, results: &Results) -> Result<(), RunError> {
+    if results.verdict != Verdict::Pass {
+        return Ok(());
+    }
+
+    let sweep = sweep_of(&gate.workload);
+    BaselineFile::update(path, |file| {
+        let record = file.workloads.entry(gate.workload.clone()).or_default();
+        record.absorb(&results.observed);
+        record.retain_outcomes(|id| sweep.contains(id));
+    })?;
+    gate.written = true;
+    Ok(())
+}
+
+/// The command that reruns the failing case that matters most, and fails while it does.
+pub(crate) fn rerun_command(test: &TestFile, results: &Results, evaluation: &Evaluation) -> Option<String> {
+    let (case, is_warning) = first_failure(results, evaluation)?;
+    let mut arguments = Arguments::recorded(test).ok().filter(|arguments| !arguments.has("case"))?;
+
+    for option in OF_WHOLE_RUNS {
+        arguments.remove(option);
+    }
+    if is_warning {
+        arguments.set("promise", &"dynamodb-exact");
+    } else if test.promise != growler_checker::default_promise(&test.model) {
+        arguments.set("promise", &test.promise);
+    }
+    arguments.set("case", &case);
+    Some(command_line(&arguments.words()))
+}
+
+/// Its id, and whether it is a warning.
+fn first_failure<'a>(results: &'a Results, evaluation: &'a Evaluation) -> Option<(&'a str, bool)> {
+    if let Some(changes) = &results.baseline {
+        let mut all = changes.new.iter().chain(&changes.unrecorded);
+        return all.find_map(|change| Some((change.case.as_deref()?, change.is_warning())));
+    }
+
+    let first = &results.findings.first()?.anomaly.ops;
+    let mut cases = case_outcomes(evaluation);
+    let case = cases.find(
+        |case| matches!(&case.status, CaseStatus::Failed(one) if one.is_violation && one.group == *first),
+    )?;
+    Some((&case.id, false))
+}
+
+/// Why the case of `--case` has no result, if it has none.
+pub(crate) fn unfinished_case(test: &TestFile, evaluation: &Evaluation) -> Option<String> {
+    let id = test.values_of("case").pop()?;
+    match case_outcomes(evaluation).find(|case| case.id == id).map(|case| &case.status) {
+        Some(CaseStatus::Passed | CaseStatus::Failed(_)) => None,
+        Some(CaseStatus::Unsupported) => Some(format!("the case {id} needs a feature that the server lacks")),
+        _ => Some(format!("the case {id} did not finish")),
+    }
+}

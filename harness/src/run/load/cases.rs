@@ -1,0 +1,31 @@
+//! A load of cases may end before its time, or go on after it.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::Load;
+
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+impl Load {
+    /// Whether the workload has nothing more to send before its final phase.
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.source.lock().generator.is_exhausted()
+    }
+
+    /// Waits until the final phase has gone on for `limit` without finishing a case that it owes.
+    pub(crate) async fn stalls_for(&self, limit: Duration) {
+        let mut owed = self.source.lock().generator.owed_cases();
+        let mut since = Instant::now();
+
+        while since.elapsed() < limit {
+            sleep(LOOK_EVERY.min(limit)).await;
+            let still_owed = self.source.lock().generator.owed_cases();
+            if still_owed != owed {
+                owed = still_owed;
+                since = Instant::now();
+            }
+        }
+    }
+}

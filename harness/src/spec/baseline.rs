@@ -1,0 +1,121 @@
+//! `--baseline`, `--baseline-update` and `--case`: the gate of a run, and what it means for the cases of `api`.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use anyhow::{anyhow, bail, ensure};
+use clap::Args;
+use growler_results::internal::{BaselineFile, Gate};
+use growler_results::run::RunError;
+use growler_workloads::internal::{CasePlan, KnownFailure, is_case, sweep_ids};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::values::as_optional_path;
+
+/// The workload that has cases.
+pub(crate) const API: &str = "api";
+
+// The options that `test`, `suite` and `audit` share. Clap would take a doc comment for the command's description.
+#[derive(Debug, Clone, Default, Args, Serialize)]
+pub(crate) struct BaselineOptions {
+    /// Fail only on what this file does not record
+    ///
+    /// See docs/guides/suites-and-ci.md#baselines.
+    #[arg(long, value_name = "FILE")]
+    #[serde(serialize_with = "as_optional_path")]
+    pub(crate) baseline: Option<PathBuf>,
+
+    /// Record the results in --baseline, instead of failing on them
+    #[arg(long)]
+    pub(crate) baseline_update: bool,
+}
+
+impl BaselineOptions {
+    /// Those that were given, as a suite file has them.
+    pub(crate) fn given(&self) -> impl Iterator<Item = (&'static str, Value)> {
+        let file = self.baseline.as_ref().map(|path| ("baseline", json!(path.to_string_lossy())));
+        file.into_iter().chain(self.baseline_update.then_some(("baseline-update", json!(true))))
+    }
+
+    /// The baseline, which is empty before the first update.
+    pub(crate) fn read(&self) -> anyhow::Result<Option<BaselineFile>> {
+        let Some(path) = &self.baseline else {
+            ensure!(!self.baseline_update, "--baseline-update needs --baseline FILE");
+            return Ok(None);
+        };
+
+        let name = path.display();
+        let file = BaselineFile::read(path).map_err(|error| match error {
+            RunError::Malformed { reason, .. } => {
+                anyhow!("{name} is not a baseline (JSON in UTF-8): {reason}")
+            }
+            other => anyhow!("--baseline: {other}"),
+        })?;
+        match file {
+            Some(file) if self.baseline_update && file.is_audit() => {
+                bail!("--baseline-update: {name} is the result of an audit; choose another file")
+            }
+            None if !self.baseline_update => {
+                bail!("--baseline: there is no {name}; --baseline-update creates it")
+            }
+            None if !has_directory(path) => bail!("--baseline: the directory of {name} does not exist"),
+            file => Ok(Some(file.unwrap_or_default())),
+        }
+    }
+
+    pub(super) fn gate(&self, workload: &str) -> anyhow::Result<Option<Gate>> {
+        let Some((mut file, path)) = self.read()?.zip(self.baseline.as_ref()) else { return Ok(None) };
+
+        let stored = file.workloads.remove(workload);
+        let mut gate = Gate::new(path.display().to_string(), workload, stored, &sweep_of(workload));
+        gate.update = self.baseline_update;
+        Ok(Some(gate))
+    }
+}
+
+fn has_directory(file: &Path) -> bool {
+    file.parent().is_some_and(|directory| Path::new(".").join(directory).is_dir())
+}
+
+/// The ids of a workload's systematic cases.
+pub(crate) fn sweep_of(workload: &str) -> BTreeSet<&'static str> {
+    if workload == API { BTreeSet::from_iter(sweep_ids()) } else { BTreeSet::new() }
+}
+
+pub(super) fn check_case(id: &str, workload: &str) -> anyhow::Result<()> {
+    ensure!(workload == API, "--case needs --workload {API}");
+    if is_case(id) {
+        return Ok(());
+    }
+
+    let sweep = sweep_of(API);
+    let nearest = sweep.iter().rev().max_by_key(|other| common_length(id, other));
+    bail!("--case: there is no case `{id}`; the nearest is `{}`", nearest.unwrap_or(&""))
+}
+
+fn common_length(one: &str, other: &str) -> usize {
+    one.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count()
+}
+
+/// What the workload is told about its cases.
+pub(crate) fn case_plan(gate: Option<&Gate>, only: Option<String>) -> CasePlan {
+    // A run without a baseline may become one, as a part of an `audit.json`.
+    let Some(gate) = gate else {
+        return CasePlan { is_recording: only.is_none(), only, ..CasePlan::default() };
+    };
+
+    let known = gate.record.failures.iter().map(|(id, failure)| {
+        (
+            id.clone(),
+            KnownFailure { step: failure.step, name: failure.name.clone(), result: failure.result.clone() },
+        )
+    });
+    CasePlan {
+        recorded: gate.record.recorded.clone(),
+        known: known.collect(),
+        skipped: gate.record.skip.clone(),
+        only,
+        is_recording: gate.update,
+    }
+}

@@ -1,0 +1,18 @@
+//! Baselines: what is known to be wrong with a system, and how a run differs from that
+//! (`docs/guides/suites-and-ci.md#baselines`).
+//!
+//! A [`Record`] holds what one workload found. A run's [`Gate`] compares the run with it, which marks each finding and gives
+//! the [`Changes`]. The verdict follows from those two, and every report shows the same [`Digest`] of them.
+
+mod case_set;
+mod changes;
+mod digest;
+mod gate;
+mod marking;
+mod record;
+
+pub use changes::{Change, Changes};
+pub use digest::Digest;
+pub(crate) use digest::TEMPLATE;
+pub use gate::Gate;
+pub use record::{Failure, Record, case_outcomes};

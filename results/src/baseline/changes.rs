@@ -1,0 +1,105 @@
+//! How a run differs from its baseline, as `results.json` stores it.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::record::Failure;
+
+/// How the run of one workload differs from a baseline.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Changes {
+    /// Anomalies that the baseline lacks, and recorded cases that newly fail, or fail differently. Violations come first.
+    pub new: Vec<Change>,
+    /// Recorded cases that need a feature that the server has lost. They count as new.
+    pub unsupported: Vec<String>,
+    /// Recorded cases that the run did not decide.
+    pub undecided: Vec<String>,
+    /// Failures of random cases, and of cases that the baseline lacks. Violations come first.
+    pub unrecorded: Vec<Change>,
+    /// Whether the violations among those fail the gate, because the baseline has the whole sweep and no violation.
+    pub strict: bool,
+    /// Cases that failed, and now pass.
+    pub fixed: Vec<Change>,
+    /// Recorded anomalies that did not show. A race need not, so they may still be there.
+    pub not_seen: Vec<String>,
+    /// Recorded anomalies that showed again.
+    pub known: Vec<String>,
+    /// The number of cases that failed as recorded.
+    pub known_cases: usize,
+    /// The number of cases in the sweep; 0 for a workload without cases.
+    pub sweep: usize,
+    /// How many of them the baseline lacks.
+    pub lacking: usize,
+    /// How many it skips.
+    pub skipped: usize,
+    /// How many of its cases are not in this release's sweep.
+    pub retired: usize,
+    /// The workload.
+    pub workload: String,
+    /// Whether the baseline had results of the workload.
+    pub recorded: bool,
+    /// The baseline's path.
+    pub file: String,
+    /// Whether an update was requested. Nothing that is new then fails the run.
+    pub update: bool,
+    /// Whether the update was written.
+    pub written: bool,
+}
+
+/// An anomaly or a case that differs from a baseline.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Change {
+    /// The anomaly or warning.
+    pub name: String,
+    /// The case, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub case: Option<String>,
+    /// How the case fails now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub now: Option<Failure>,
+    /// How it failed in the baseline.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub before: Option<Failure>,
+}
+
+impl Changes {
+    /// Whether something fails the gate.
+    pub(crate) fn is_worse(&self) -> bool {
+        let has_new = !self.new.is_empty() || !self.unsupported.is_empty();
+        (has_new && !self.update) || self.failing_cases().next().is_some()
+    }
+
+    /// The failing cases that fail the gate.
+    pub(crate) fn failing_cases(&self) -> impl Iterator<Item = &Change> {
+        let new = self.new.iter().filter(|change| change.case.is_some() && !self.update);
+        new.chain(self.unrecorded.iter().filter(|change| self.strict && !change.is_warning()))
+    }
+}
+
+impl Change {
+    /// Whether it would not fail a run without a baseline.
+    #[must_use]
+    pub fn is_warning(&self) -> bool {
+        self.now.as_ref().is_some_and(|failure| failure.warning)
+    }
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.case.as_ref().unwrap_or(&self.name))?;
+        if let Some(now) = &self.now {
+            write!(f, ": {now}")?;
+        }
+        if let Some(before) = &self.before {
+            write!(f, " (was {before})")?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,180 @@
+//! The changes of one or more runs in words, with which every report begins.
+
+use std::fmt::Display;
+
+use serde::Serialize;
+
+use super::changes::Changes;
+use crate::text::words::{clip, count, counted};
+
+/// Draws the variable `baseline`, a [`Digest`].
+pub(crate) const TEMPLATE: (&str, &str) = ("baseline.html", include_str!("baseline.html"));
+
+/// The entries that plain text shows of a list that fails the gate, and of another.
+const URGENT_MAX: usize = 5;
+const OTHERS_MAX: usize = 2;
+const ENTRY_CHARS_MAX: usize = 236;
+
+/// What differs from a baseline, the most urgent first.
+#[derive(Debug, Serialize)]
+pub struct Digest {
+    /// The file and the totals.
+    pub headline: String,
+    lists: Vec<List>,
+    notes: Vec<String>,
+}
+
+#[derive(Debug, Serialize)]
+struct List {
+    label: &'static str,
+    meaning: &'static str,
+    /// Whether it keeps the gate from passing.
+    is_urgent: bool,
+    entries: Vec<String>,
+}
+
+impl Digest {
+    /// The digest of runs that share a baseline. None without any.
+    #[must_use]
+    pub fn of(runs: &[Changes]) -> Option<Self> {
+        let first = runs.first()?;
+        let mut lists = lists(runs, first.update);
+        let known: usize = runs.iter().map(|run| run.known.len() + run.known_cases).sum();
+
+        // "0 new" is worth saying.
+        let others = lists.iter().skip(1).filter(|list| !list.entries.is_empty());
+        let mut totals: Vec<String> = lists.iter().take(1).chain(others).map(List::total).collect();
+        totals.push(format!("{} known", count(known as u64)));
+        lists.retain(|list| !list.entries.is_empty());
+
+        let updated = if runs.iter().any(|run| run.written) { " updated" } else { "" };
+        let headline = format!("baseline {}{updated}: {}", first.file, totals.join(", "));
+        Some(Self { headline, lists, notes: notes(runs) })
+    }
+
+    /// The lines below the headline.
+    #[must_use]
+    pub fn details(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for List { label, is_urgent, entries, .. } in &self.lists {
+            let shown = if *is_urgent { URGENT_MAX } else { OTHERS_MAX };
+            lines.extend(
+                entries.iter().take(shown).map(|one| format!("{label}: {}", clip(one, ENTRY_CHARS_MAX))),
+            );
+            if entries.len() > shown {
+                lines.push(format!(
+                    "{label}: … and {} more in the report",
+                    count((entries.len() - shown) as u64)
+                ));
+            }
+        }
+        lines.extend_from_slice(&self.notes);
+        lines
+    }
+
+    /// The headline, and the indented details.
+    #[must_use]
+    pub fn lines(&self) -> Vec<String> {
+        let details = self.details().into_iter().map(|line| format!("  {line}"));
+        std::iter::once(self.headline.clone()).chain(details).collect()
+    }
+}
+
+impl List {
+    fn total(&self) -> String {
+        format!("{} {}", count(self.entries.len() as u64), self.label)
+    }
+}
+
+fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
+    let is_strict = runs.iter().any(|run| run.strict && run.unrecorded.iter().any(|one| !one.is_warning()));
+    let lost =
+        entries(runs, |run| &run.unsupported).into_iter().map(|id| format!("{id}: no longer supported"));
+
+    vec![
+        List {
+            label: "new",
+            meaning: "failures that differ from the baseline",
+            is_urgent: !is_update,
+            entries: entries(runs, |run| &run.new).into_iter().chain(lost).collect(),
+        },
+        List {
+            label: "undecided",
+            meaning: "recorded cases that did not finish",
+            is_urgent: true,
+            entries: entries(runs, |run| &run.undecided),
+        },
+        List {
+            label: "unrecorded",
+            meaning: "failures of random cases, and of cases that the baseline lacks",
+            is_urgent: is_strict,
+            entries: entries(runs, |run| &run.unrecorded),
+        },
+        List {
+            label: "fixed",
+            meaning: "cases that now pass",
+            is_urgent: false,
+            entries: entries(runs, |run| &run.fixed),
+        },
+        List {
+            label: "not seen",
+            meaning: "recorded anomalies that did not show, and may still be there",
+            is_urgent: false,
+            entries: entries(runs, |run| &run.not_seen),
+        },
+    ]
+}
+
+/// One list of each run. If there are several runs, each entry names its workload.
+fn entries<T: Display>(runs: &[Changes], list: fn(&Changes) -> &Vec<T>) -> Vec<String> {
+    let mut entries = Vec::new();
+    for run in runs {
+        let prefix = if runs.len() > 1 { format!("{}: ", run.workload) } else { String::new() };
+        entries.extend(list(run).iter().map(|entry| format!("{prefix}{entry}")));
+    }
+    entries
+}
+
+fn notes(runs: &[Changes]) -> Vec<String> {
+    let mut notes: Vec<String> = runs.iter().flat_map(notes_on_cases).collect();
+
+    let unwritten = runs.iter().filter(|run| run.update && !run.written);
+    let unwritten: Vec<&str> = unwritten.map(|run| run.workload.as_str()).collect();
+    if !unwritten.is_empty() {
+        notes.push(format!(
+            "not updated for {}: only a run that otherwise passes is recorded",
+            unwritten.join(", ")
+        ));
+    }
+    notes
+}
+
+fn notes_on_cases(run: &Changes) -> Vec<String> {
+    let mut notes = Vec::new();
+    if run.unrecorded.iter().any(|change| !change.is_warning()) {
+        let when = if run.strict { "because" } else { "only if" };
+        notes.push(format!(
+            "unrecorded violations fail the gate {when} the baseline has the whole sweep and no violation"
+        ));
+    }
+    if !run.fixed.is_empty() && !run.update {
+        notes.push("record the fixes with --baseline-update, so that the gate protects them".to_owned());
+    }
+    if run.lacking > 0 {
+        notes.push(format!(
+            "the baseline lacks {} of the sweep's {}; an update with more --time, or higher caps, adds them",
+            count(run.lacking as u64),
+            counted(run.sweep, "case")
+        ));
+    }
+    if run.skipped > 0 {
+        notes.push(format!("the baseline skips {}", counted(run.skipped, "case")));
+    }
+    if run.retired > 0 {
+        notes.push(format!(
+            "ignored: {} that this release's sweep does not have",
+            counted(run.retired, "case")
+        ));
+    }
+    notes
+}

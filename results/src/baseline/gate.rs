@@ -1,0 +1,203 @@
+//! Compares a run with its baseline. Only this module decides what is new.
+
+use std::collections::BTreeSet;
+
+use growler_checker::Evaluation;
+use growler_checker::finding::{BaselineStatus, Finding};
+use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus};
+use growler_checker::internal::{IndexSort, Report};
+use serde::{Deserialize, Serialize};
+
+use super::changes::{Change, Changes};
+use super::marking;
+use super::record::{Failure, Record, case_outcomes, failure_of};
+
+const CHECK_OF_CASES: &str = "api";
+
+/// The baseline of a run, as it was when the run began. With it, `growler check` needs no other file.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Gate {
+    /// The baseline's path.
+    pub file: String,
+    /// The workload.
+    pub workload: String,
+    /// Whether an update was requested.
+    pub update: bool,
+    /// Whether it was written.
+    pub written: bool,
+    /// Whether the baseline had results of the workload.
+    recorded: bool,
+    /// The number of cases in the sweep.
+    sweep: usize,
+    /// The number of the baseline's cases that are not in the sweep.
+    retired: usize,
+    /// The baseline's results, without those of retired and skipped cases.
+    pub record: Record,
+}
+
+impl Gate {
+    /// The gate of a workload with these cases, if it has any.
+    #[must_use]
+    pub fn new(file: String, workload: &str, stored: Option<Record>, sweep: &BTreeSet<&str>) -> Self {
+        let has_section = stored.is_some();
+        let mut record = stored.unwrap_or_default();
+        record.recorded.extend(record.failures.keys().cloned());
+        let retired = record.recorded.union(&record.skip).filter(|id| !sweep.contains(id.as_str())).count();
+
+        record.skip.retain(|id| sweep.contains(id.as_str()));
+        let skip = record.skip.clone();
+        record.retain_outcomes(|id| sweep.contains(id) && !skip.contains(id));
+
+        let recorded = has_section && (sweep.is_empty() || !record.recorded.is_empty());
+        Self {
+            file,
+            workload: workload.to_owned(),
+            recorded,
+            sweep: sweep.len(),
+            retired,
+            record,
+            ..Self::default()
+        }
+    }
+
+    /// Marks the findings of a run that `observed` this, and lists the changes. What `permits` accepts by name is not listed.
+    pub(crate) fn compare(
+        &self,
+        evaluation: &mut Evaluation,
+        observed: &Record,
+        permits: &dyn Fn(&str) -> bool,
+    ) -> Changes {
+        let mut changes = self.coverage(observed);
+        self.compare_anomalies(observed, &mut changes);
+        changes.new.retain(|change| !is_permitted_anomaly(&change.name, evaluation, permits));
+
+        for case in case_outcomes(evaluation) {
+            if !failure_of(case).is_some_and(|failure| is_permitted_failure(failure, permits)) {
+                self.compare_case(case, &mut changes);
+            }
+        }
+        changes.new.index_sort_by_key(Change::is_warning);
+        changes.unrecorded.index_sort_by_key(Change::is_warning);
+
+        self.mark(evaluation, changes.strict);
+        changes
+    }
+
+    fn mark(&self, evaluation: &mut Evaluation, is_strict: bool) {
+        let all_cases: Vec<CaseOutcome> = case_outcomes(evaluation).cloned().collect();
+        for (check, report) in &mut evaluation.reports {
+            let cases = if check == CHECK_OF_CASES { all_cases.as_slice() } else { &[] };
+            if !cases.is_empty() {
+                marking::settle(report);
+            } else if check == CHECK_OF_CASES && !report.findings.is_empty() {
+                // A limit ended the check, and a name alone does not tell whether a finding is new.
+                *report = Report::undecided("it ended before its findings were assigned to cases");
+            }
+
+            marking::mark(report, cases, &|name| self.anomaly_status(name), &|case, failure| match self
+                .case_status(case, failure)
+            {
+                BaselineStatus::Unrecorded if is_strict && failure.is_violation => BaselineStatus::New,
+                status => status,
+            });
+        }
+    }
+
+    /// Whether an anomaly of this name, outside any case, passes the gate.
+    pub(crate) fn accepts(&self, name: &str) -> bool {
+        self.anomaly_status(name) != BaselineStatus::New
+    }
+
+    /// A recorded name is one that was found, not a category: it covers no other, which may be worse.
+    fn anomaly_status(&self, name: &str) -> BaselineStatus {
+        if self.record.anomalies.contains(name) {
+            BaselineStatus::Known
+        } else if self.update {
+            BaselineStatus::Accepted
+        } else {
+            BaselineStatus::New
+        }
+    }
+
+    fn case_status(&self, case: &CaseOutcome, failure: &CaseFailure) -> BaselineStatus {
+        if self.record.failures.get(&case.id).is_some_and(|known| known.matches(failure)) {
+            BaselineStatus::Known
+        } else if self.update && !case.is_random {
+            BaselineStatus::Accepted
+        } else if self.record.recorded.contains(&case.id) {
+            BaselineStatus::New
+        } else {
+            BaselineStatus::Unrecorded
+        }
+    }
+
+    /// What the baseline covers of the sweep, and the run of the baseline.
+    fn coverage(&self, observed: &Record) -> Changes {
+        let Record { recorded, skip, unsupported, .. } = &self.record;
+        let mut covered: BTreeSet<&String> = recorded.iter().chain(skip).chain(unsupported).collect();
+        if self.written {
+            covered.extend(observed.recorded.union(&observed.unsupported));
+        }
+        let lacking = self.sweep.saturating_sub(covered.len());
+
+        // A skipped case may stand for any defect, which a random case could meet.
+        let is_clean = skip.is_empty() && !self.record.has_violation();
+        let missing = recorded.difference(&observed.recorded).cloned();
+        let (unsupported, undecided) = missing.partition(|id| observed.unsupported.contains(id));
+
+        Changes {
+            unsupported,
+            undecided,
+            strict: self.sweep > 0 && lacking == 0 && is_clean && !self.update,
+            sweep: self.sweep,
+            lacking,
+            skipped: skip.len(),
+            retired: self.retired,
+            workload: self.workload.clone(),
+            recorded: self.recorded,
+            file: self.file.clone(),
+            update: self.update,
+            written: self.written,
+            ..Changes::default()
+        }
+    }
+
+    fn compare_anomalies(&self, observed: &Record, changes: &mut Changes) {
+        let before = &self.record.anomalies;
+        let now = &observed.anomalies;
+
+        changes
+            .new
+            .extend(now.difference(before).map(|name| Change { name: name.clone(), ..Change::default() }));
+        changes.known.extend(now.intersection(before).cloned());
+        changes.not_seen.extend(before.difference(now).cloned());
+    }
+
+    fn compare_case(&self, case: &CaseOutcome, changes: &mut Changes) {
+        let before = self.record.failures.get(&case.id);
+        let (list, name) = match (&case.status, before) {
+            (CaseStatus::Passed, Some(before)) => (&mut changes.fixed, &before.name),
+            (CaseStatus::Failed(failure), _) => match self.case_status(case, failure) {
+                BaselineStatus::Known => return changes.known_cases += 1,
+                BaselineStatus::Unrecorded => (&mut changes.unrecorded, &failure.name),
+                _ => (&mut changes.new, &failure.name),
+            },
+            _ => return,
+        };
+
+        let now = failure_of(case).map(Failure::of);
+        list.push(Change { name: name.clone(), case: Some(case.id.clone()), now, before: before.cloned() });
+    }
+}
+
+fn is_permitted_anomaly(name: &str, evaluation: &Evaluation, permits: &dyn Fn(&str) -> bool) -> bool {
+    let mut findings = evaluation.findings().filter(|finding| finding.name() == name);
+    findings.all(|finding| finding.names().any(permits))
+}
+
+fn is_permitted_failure(failure: &CaseFailure, permits: &dyn Fn(&str) -> bool) -> bool {
+    permits(&failure.name) || failure.finding.iter().flat_map(Finding::names).any(permits)
+}

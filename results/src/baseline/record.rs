@@ -1,0 +1,162 @@
+//! What a baseline holds about one workload, and how an update changes that.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use growler_checker::Evaluation;
+use growler_checker::anomaly::{NODE_CRASHED, SLO_MISSED};
+use growler_checker::finding::{Finding, Verification};
+use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, cases_of};
+use serde::{Deserialize, Serialize};
+
+use super::case_set;
+
+const SERVER_CRASH: &str = "server-crash";
+
+/// The results of one workload. Lists of cases hold patterns: `a/{b,c}` stands for `a/b` and `a/c`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Record {
+    /// The names of the anomalies that belong to no case.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub anomalies: BTreeSet<String>,
+    /// The cases that failed.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub failures: BTreeMap<String, Failure>,
+    /// The cases that ran. Those that are not among `failures` passed.
+    #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
+    #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
+    pub recorded: BTreeSet<String>,
+    /// The cases that must not run. An update adds those that crash the server, and removes none.
+    #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
+    #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
+    pub skip: BTreeSet<String>,
+    /// The cases that need a feature that the server lacks.
+    #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
+    #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
+    pub unsupported: BTreeSet<String>,
+}
+
+/// How a case failed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct Failure {
+    /// The step with the wrong result, from 1.
+    pub step: usize,
+    /// The anomaly or warning.
+    pub name: String,
+    /// The wrong result, without what differs between runs.
+    pub result: String,
+    /// Whether it was only a warning.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub warning: bool,
+}
+
+impl Failure {
+    pub(super) fn of(failure: &CaseFailure) -> Self {
+        Self {
+            step: failure.step,
+            name: failure.name.clone(),
+            result: failure.result.clone(),
+            warning: !failure.is_violation,
+        }
+    }
+
+    /// Whether the server did the same. It is `--promise` that makes it a warning or not.
+    pub(super) fn matches(&self, other: &CaseFailure) -> bool {
+        self.step == other.step && self.name == other.name && self.result == other.result
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} at step {}: {}", self.name, self.step, self.result)
+    }
+}
+
+impl Record {
+    /// What one run found.
+    pub(crate) fn of(evaluation: &Evaluation) -> Self {
+        let mut record = Self { anomalies: anomalies(evaluation), ..Self::default() };
+        for CaseOutcome { id, status, .. } in case_outcomes(evaluation).filter(|case| !case.is_random) {
+            match status {
+                CaseStatus::Passed => _ = record.recorded.insert(id.clone()),
+                CaseStatus::Failed(failure) => {
+                    record.recorded.insert(id.clone());
+                    record.failures.insert(id.clone(), Failure::of(failure));
+                }
+                CaseStatus::Unsupported => _ = record.unsupported.insert(id.clone()),
+                CaseStatus::Undecided | CaseStatus::Skipped => (),
+            }
+        }
+
+        let crashes = record.failures.iter().filter(|(_, failure)| failure.name == SERVER_CRASH);
+        record.skip = crashes.map(|(id, _)| id.clone()).collect();
+        // Skipping those cases ends the crashes, so a later one is new.
+        if !record.skip.is_empty() {
+            record.anomalies.remove(NODE_CRASHED);
+        }
+        record
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Adds a later run. Its cases replace their earlier outcomes. Anomalies accumulate, because a race need not show.
+    pub fn absorb(&mut self, later: &Self) {
+        self.retain_outcomes(|id| !later.recorded.contains(id) && !later.unsupported.contains(id));
+
+        self.anomalies.extend(later.anomalies.iter().cloned());
+        self.failures.extend(later.failures.clone());
+        self.recorded.extend(later.recorded.iter().cloned());
+        self.skip.extend(later.skip.iter().cloned());
+        self.unsupported.extend(later.unsupported.iter().cloned());
+    }
+
+    /// Forgets the outcomes of the other cases.
+    pub fn retain_outcomes(&mut self, keep: impl Fn(&str) -> bool) {
+        self.failures.retain(|id, _| keep(id));
+        self.recorded.retain(|id| keep(id));
+        self.unsupported.retain(|id| keep(id));
+    }
+
+    pub(super) fn has_violation(&self) -> bool {
+        !self.anomalies.is_empty() || self.failures.values().any(|failure| !failure.warning)
+    }
+}
+
+/// The outcome of each case of a run.
+pub fn case_outcomes(evaluation: &Evaluation) -> impl Iterator<Item = &CaseOutcome> {
+    cases_of(evaluation).into_iter().flat_map(|cases| &cases.outcomes)
+}
+
+pub(super) fn failure_of(case: &CaseOutcome) -> Option<&CaseFailure> {
+    match &case.status {
+        CaseStatus::Failed(failure) => Some(failure),
+        _ => None,
+    }
+}
+
+/// Whether a baseline applies to a finding. One name stands for every missed objective, whose limits the user chose anyway.
+pub(super) fn is_recordable(finding: &Finding) -> bool {
+    finding.verification != Verification::Refuted && finding.name() != SLO_MISSED
+}
+
+/// The names of the findings that belong to no case.
+fn anomalies(evaluation: &Evaluation) -> BTreeSet<String> {
+    let failures = case_outcomes(evaluation).filter_map(failure_of);
+    let groups: BTreeSet<_> = failures.map(|failure| &failure.group).filter(|ops| !ops.is_empty()).collect();
+
+    let mut names = BTreeSet::new();
+    for report in evaluation.reports.values() {
+        let caseless = report.findings.iter().filter(|finding| !groups.contains(&finding.anomaly.ops));
+
+        names.extend(caseless.filter(|finding| is_recordable(finding)).map(|one| one.name().to_owned()));
+        names.extend(report.undiagnosed.keys().cloned());
+    }
+    names
+}

@@ -1,0 +1,101 @@
+//! The file of `--baseline`: reading it, and updating it safely beside other runs.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::run::{RunError, io_error, read_json, real, replace_file};
+use super::schema::Versioned;
+use crate::baseline::Record;
+
+/// Values at this depth, such as the failure of a case, take one line.
+const LINE_DEPTH: usize = 4;
+
+/// What is known to be wrong with one system.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct BaselineFile {
+    /// The results of each workload.
+    // `audit.json` holds the same under the other name.
+    #[serde(alias = "baseline")]
+    pub workloads: BTreeMap<String, Record>,
+    /// The sections of other commands and later releases, which an update keeps.
+    #[serde(flatten)]
+    others: BTreeMap<String, Value>,
+}
+
+impl BaselineFile {
+    /// Reads a baseline, or the one in an `audit.json`. None if there is no such file.
+    ///
+    /// # Errors
+    /// Those of [`read_json`].
+    pub fn read(path: &Path) -> Result<Option<Self>, RunError> {
+        let mut file: Option<Self> = read_json(path)?;
+        if let Some(file) = &mut file {
+            file.others.remove("schema");
+        }
+        Ok(file)
+    }
+
+    /// Whether it is an `audit.json`, which must not be updated.
+    #[must_use]
+    pub fn is_audit(&self) -> bool {
+        self.others.contains_key("promises")
+    }
+
+    /// Changes the file as it is now, or creates it. Concurrent updates take turns, and readers see the old or the new file.
+    ///
+    /// # Errors
+    /// If it cannot be read or written. It is then unchanged.
+    pub fn update(path: &Path, change: impl FnOnce(&mut Self)) -> Result<(), RunError> {
+        let path = real(path);
+        let _lock = lock_directory(&path)?;
+
+        let before = Self::read(&path)?;
+        let mut after = before.clone().unwrap_or_default();
+        change(&mut after);
+        if before.as_ref() == Some(&after) {
+            return Ok(());
+        }
+
+        let mut text = lay_out(&json!(Versioned::new(&after)), 0) + "\n";
+        // Other line ends would put every line into the diff.
+        if fs::read_to_string(&path).is_ok_and(|old| old.contains("\r\n")) {
+            text = text.replace('\n', "\r\n");
+        }
+        replace_file(&path, text.as_bytes())
+    }
+}
+
+/// The file itself is replaced, and a lock file would litter the user's repository.
+fn lock_directory(file: &Path) -> Result<File, RunError> {
+    let path = real(file.parent().unwrap_or(file));
+    let locked = File::open(&path).and_then(|directory| -> io::Result<File> {
+        directory.lock()?;
+        Ok(directory)
+    });
+    locked.map_err(io_error("lock", &path))
+}
+
+/// JSON in which each entry of a list is one line.
+fn lay_out(value: &Value, depth: usize) -> String {
+    let (open, members, close): (_, Vec<String>, _) = match value {
+        Value::Array(values) => ('[', values.iter().map(|value| lay_out(value, depth + 1)).collect(), ']'),
+        Value::Object(fields) => {
+            let members =
+                fields.iter().map(|(name, value)| format!("{}: {}", json!(name), lay_out(value, depth + 1)));
+            ('{', members.collect(), '}')
+        }
+        scalar => return scalar.to_string(),
+    };
+    if members.is_empty() || depth >= LINE_DEPTH {
+        return format!("{open}{}{close}", members.join(", "));
+    }
+
+    let indent = "  ".repeat(depth);
+    format!("{open}\n{indent}  {}\n{indent}{close}", members.join(&format!(",\n{indent}  ")))
+}
