@@ -1,6 +1,7 @@
 //! The workloads `api` and `api-concurrent`: generated requests, checked against a model of DynamoDB
 //! (`docs/checks/generated-requests.md`).
 
+mod case;
 mod concurrent;
 mod execution;
 mod generator;
@@ -9,6 +10,8 @@ mod schemas;
 mod session;
 mod shrinker;
 mod simplify;
+mod sweep;
+mod tables;
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};

@@ -1,0 +1,115 @@
+//! The systematic cases of `api`: products over the API's grammar, with one module for each area.
+//!
+//! Baselines record cases by their identity, so a released case never changes. Add a case with a new identity, or remove
+//! one that is wrong. An area forms its products freely, and [`syntax`] drops what a syntax cannot express.
+
+mod conditions;
+mod hazards;
+mod indexes;
+mod invalid;
+mod keys;
+mod members;
+mod notation;
+mod pages;
+mod samples;
+mod streams;
+mod syntax;
+#[cfg(test)]
+mod tests;
+mod updates;
+mod values;
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use growler_checker::internal::api::{Call, Request, Syntax};
+
+use super::case::{Case, Scope};
+use super::tables::{BINARIES, COMPOSITE, NUMBERS};
+
+const AREAS: &[fn(&mut Sweep)] = &[
+    conditions::add,
+    hazards::add,
+    indexes::add,
+    invalid::add,
+    keys::add,
+    members::add,
+    pages::add,
+    streams::add,
+    updates::add,
+    values::add,
+];
+
+/// All cases, in the order in which they run.
+pub(super) fn cases() -> &'static [Case] {
+    static CASES: LazyLock<Vec<Case>> = LazyLock::new(|| {
+        let mut sweep = Sweep::default();
+        AREAS.iter().for_each(|add| add(&mut sweep));
+        interleaved(sweep.cases)
+    });
+    &CASES
+}
+
+#[derive(Default)]
+struct Sweep {
+    cases: Vec<Case>,
+}
+
+impl Sweep {
+    fn add(&mut self, id: String, steps: Vec<Request>) {
+        let scope = if steps.iter().any(needs_whole_table) { Scope::Table } else { Scope::Items };
+        self.add_with_scope(id, scope, steps);
+    }
+
+    fn add_with_scope(&mut self, id: String, scope: Scope, steps: Vec<Request>) {
+        if steps.iter().all(syntax::is_expressible) {
+            self.cases.push(Case { id, scope, steps });
+        }
+    }
+
+    /// Adds a case for each syntax of the `tested` call. The name of the syntax ends its identity.
+    fn add_in(
+        &mut self,
+        syntaxes: &[Syntax],
+        id: &str,
+        set_up: &[Request],
+        tested: &Call,
+        reads: &[Request],
+    ) {
+        for &syntax in syntaxes {
+            let tested = syntax::written_in(syntax, tested.clone());
+            self.add(format!("{id}/{}", syntax::name(syntax)), [set_up, &[tested], reads].concat());
+        }
+    }
+}
+
+fn needs_whole_table(request: &Request) -> bool {
+    let has_exact_keys =
+        request.tables().any(|table| [NUMBERS, BINARIES, COMPOSITE].contains(&table.as_str()));
+    has_exact_keys
+        || matches!(&request.call, Call::Search(search) if search.key.is_empty() || search.rounds > 0)
+}
+
+/// Orders the cases so that a short run samples every topic, which is the first two parts of an identity. A topic's share
+/// grows with the square root of its size, so that the large products do not crowd out the others.
+fn interleaved(cases: Vec<Case>) -> Vec<Case> {
+    let mut topics: BTreeMap<String, Vec<Case>> = BTreeMap::new();
+    for case in cases {
+        topics.entry(case.id.split_inclusive('/').take(2).collect()).or_default().push(case);
+    }
+
+    let mut ordered = BTreeMap::new();
+    for mut topic in topics.into_values() {
+        topic.sort_by_cached_key(shuffled);
+        let share = topic.len().isqrt();
+        for (rank, case) in topic.into_iter().enumerate() {
+            let is_hazard = case.id.starts_with(hazards::AREA);
+            ordered.insert((is_hazard, 1_000 * rank / share, shuffled(&case), ordered.len()), case);
+        }
+    }
+    ordered.into_values().collect()
+}
+
+fn shuffled(case: &Case) -> u32 {
+    crc32fast::hash(case.id.as_bytes())
+}
