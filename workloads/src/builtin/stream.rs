@@ -100,10 +100,17 @@ impl Streamed {
 
     /// A poll that fails halfway still lists the records that it got, since no later one returns them.
     async fn poll(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
-        let (records, drained) =
-            self.consumer.lock().await.poll(client, node, deadline::is_argument(&op.value)).await;
+        let mut consumer = self.consumer.lock().await;
+        let (deliveries, drained) = consumer.poll(client, node, deadline::is_argument(&op.value)).await;
         let outcome = drained.map_or_else(Outcome::Fail, |()| Outcome::Ok(Value::Null));
-        let records: Vec<_> = records.iter().map(|one| StreamRecord::new(&one.shard, &one.record)).collect();
+        let mut records = Vec::new();
+
+        for delivery in deliveries {
+            let mut record = StreamRecord::new(&delivery.shard, &delivery.record);
+            record.parents = consumer.take_parents(&delivery.shard);
+            records.push(record);
+        }
+
         Completion { value: json!(records), ..Answer::from(outcome).completion(op) }
     }
 }

@@ -98,6 +98,8 @@ pub(in crate::builtin) struct Consumer {
 #[derive(Debug, Default)]
 struct Position {
     parent: Option<String>,
+    /// Whether the history has its parent.
+    is_recorded: bool,
     iterator: Option<String>,
     sequence: Option<String>,
     /// The type of the next iterator, if not the usual one.
@@ -229,6 +231,22 @@ impl Consumer {
         self.shards.values_mut().for_each(|shard| (shard.iterator, shard.wanted) = (None, Some(kind)));
     }
 
+    /// The parents of a shard and of its ancestors, except those that an earlier call returned.
+    pub(super) fn take_parents(&mut self, shard: &str) -> BTreeMap<String, Option<String>> {
+        let mut parents = BTreeMap::new();
+        let mut next = Some(shard.to_owned());
+
+        while let Some(id) = next
+            && let Some(shard) = self.shards.get_mut(&id).filter(|shard| !shard.is_recorded)
+        {
+            shard.is_recorded = true;
+            parents.insert(id, shard.parent.clone());
+            next = shard.parent.clone();
+        }
+
+        parents
+    }
+
     /// Sends each kind of request once, and consumes nothing.
     pub(in crate::builtin) async fn probe(&mut self, client: &Client) -> Result<(), Failure> {
         let poll = Poll::new(client, client.home());
@@ -289,7 +307,9 @@ impl Consumer {
             }
             if last.is_none() || last == after {
                 for Shard { shard_id, parent_shard_id } in listed {
-                    self.shards.entry(shard_id).or_default().parent = parent_shard_id;
+                    // A later list may omit a parent that has been trimmed.
+                    let shard = self.shards.entry(shard_id).or_default();
+                    shard.parent = parent_shard_id.or(shard.parent.take());
                 }
                 self.relist = Some(Instant::now() + LIST_LASTS * pages);
                 return Ok(());

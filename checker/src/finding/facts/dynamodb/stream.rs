@@ -24,6 +24,8 @@ facts! {
         MalformedSequenceNumber { record: Record, shard: String },
         SequenceNumberOutOfOrder { record: Record, shard: String, previous: Value },
         RepeatedEventId { record: Record, shard: String, id: Value },
+        /// The item's previous record is from `earlier_shard`, and neither shard descends from the other.
+        UnrelatedShards { record: Record, shard: String, parent: Option<String>, earlier_shard: String },
     }
 
     /// A write of `value`, or a delete on the condition that the item has it.
@@ -181,7 +183,12 @@ impl StreamFacts {
             Self::RepeatedEventId { record, shard, id } => {
                 on_shard(record, shard, format!("the eventID {id} of another record"))
             }
-            _ => String::new(),
+            Self::UnrelatedShards { record, shard, parent, earlier_shard } => format!(
+"{} The item's previous record is from shard {earlier_shard:?}, which is no ancestor of it. So a consumer \
+                 that reads parents first may get the item's changes out of order.",
+on_shard(record, shard, parent.as_ref().map_or("no parent".to_owned(), |parent| format!("the parent {parent:?}")))
+),
+_ => String::new(),
         }
     }
 }
