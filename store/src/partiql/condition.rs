@@ -10,7 +10,7 @@
 
 use super::error::StatementError;
 use super::parser::Parser;
-use crate::expression::{Comparator, Condition, Operand};
+use crate::expression::{Comparator, Condition, Operand, Path, Reason};
 use crate::item::AttributeValue;
 
 const MAX_IN: usize = 100;
@@ -24,6 +24,21 @@ const COMPARATORS: [(&str, Comparator); 7] = [
     ("<", Comparator::Less),
     (">", Comparator::Greater),
 ];
+
+/// Rejects a value whose type has no order.
+fn check_ordered(operator: &str, operands: &[&Operand]) -> Result<(), StatementError> {
+    for operand in operands {
+        if let Operand::Value(value) = operand
+            && !matches!(value, AttributeValue::S(_) | AttributeValue::N(_) | AttributeValue::B(_))
+        {
+            let reason = Reason::OperandType { name: operator.to_owned(), found: value.type_name() };
+
+            return Err(StatementError::Syntax(reason.to_string()));
+        }
+    }
+
+    Ok(())
+}
 
 impl Parser<'_> {
     /// `WHERE …`, if it is next, as conditions that must all hold.
@@ -78,6 +93,12 @@ impl Parser<'_> {
     }
 
     fn function(&mut self, name: &str) -> Result<Condition, StatementError> {
+        match name {
+            "attribute_exists" => return self.path_argument().map(Condition::AttributeExists),
+            "attribute_not_exists" => return self.path_argument().map(Condition::AttributeNotExists),
+            _ => {}
+        }
+
         let known = ["begins_with", "contains", "attribute_type"].contains(&name);
         if !known {
             return Err(StatementError::Syntax(format!("No such function here: {name}")));
@@ -100,10 +121,26 @@ impl Parser<'_> {
         }
     }
 
+    /// The path in a call of a function that takes nothing else.
+    fn path_argument(&mut self) -> Result<Path, StatementError> {
+        self.advance();
+        self.expect("(")?;
+        let path = self.path()?;
+        self.expect(")")?;
+
+        Ok(path)
+    }
+
     fn test(&mut self, left: Operand) -> Result<Condition, StatementError> {
         for (symbol, comparator) in COMPARATORS {
             if self.take(symbol) {
-                return Ok(Condition::Compare(comparator, left, self.operand()?));
+                let right = self.operand()?;
+
+                if !matches!(comparator, Comparator::Equal | Comparator::NotEqual) {
+                    check_ordered(symbol, &[&left, &right])?;
+                }
+
+                return Ok(Condition::Compare(comparator, left, right));
             }
         }
         if self.take_word("IS") {
@@ -113,7 +150,10 @@ impl Parser<'_> {
         let condition = if self.take_word("BETWEEN") {
             let low = self.operand()?;
             self.expect_word("AND")?;
-            Condition::Between(left, low, self.operand()?)
+            let high = self.operand()?;
+
+            check_ordered("BETWEEN", &[&left, &low, &high])?;
+            Condition::Between(left, low, high)
         } else if self.take_word("IN") {
             Condition::In(left, self.among()?)
         } else {

@@ -28,7 +28,7 @@ const SYMBOLS: [&str; 23] = [
 /// Splits a statement; the last token is always [`Token::End`].
 pub(super) fn tokens(source: &str) -> Result<Vec<Token<'_>>, StatementError> {
     let mut tokens = Vec::new();
-    let mut rest = source.trim_start();
+    let mut rest = skip_blanks(source)?;
     while let Some(first) = rest.chars().next() {
         let (token, length) = match first {
             '"' | '\'' => quoted(rest, first)?,
@@ -36,7 +36,7 @@ pub(super) fn tokens(source: &str) -> Result<Vec<Token<'_>>, StatementError> {
                 let length = length_of(rest, |byte| byte.is_ascii_alphanumeric() || byte == b'_');
                 (Token::Word(&rest[..length]), length)
             }
-            '0'..='9' => {
+            _ if rest.strip_prefix('.').unwrap_or(rest).starts_with(|next: char| next.is_ascii_digit()) => {
                 let length = number_length(rest);
                 (Token::Digits(&rest[..length]), length)
             }
@@ -46,17 +46,34 @@ pub(super) fn tokens(source: &str) -> Result<Vec<Token<'_>>, StatementError> {
             },
         };
         tokens.push(token);
-        rest = rest[length..].trim_start();
+        rest = skip_blanks(&rest[length..])?;
     }
     tokens.push(Token::End);
     Ok(tokens)
+}
+
+/// What follows the white space and the comments that a text begins with.
+fn skip_blanks(mut text: &str) -> Result<&str, StatementError> {
+    loop {
+        text = text.trim_start();
+
+        if text.starts_with("--") {
+            text = text.split_once('\n').map_or("", |(_, rest)| rest);
+        } else if let Some(comment) = text.strip_prefix("/*") {
+            (_, text) = comment
+                .split_once("*/")
+                .ok_or_else(|| StatementError::Syntax("Missing the closing */".to_owned()))?;
+        } else {
+            return Ok(text);
+        }
+    }
 }
 
 fn length_of(text: &str, belongs: impl Fn(u8) -> bool) -> usize {
     text.bytes().take_while(|byte| belongs(*byte)).count()
 }
 
-/// The length of the number that a text begins with: `12`, `1.5`, `1e-3`.
+/// The length of the number that a text begins with: `12`, `1.5`, `.5`, `1e-3`.
 fn number_length(text: &str) -> usize {
     let digits = |from: usize| length_of(&text[from..], |byte| byte.is_ascii_digit());
     let mut length = digits(0);

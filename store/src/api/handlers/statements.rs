@@ -254,7 +254,12 @@ impl StatementRequest {
             let item = if image.is_new { done.new } else { done.old }?;
             Some(changed.filter(|_| image.is_partial).map(|changed| changed.apply(&item)).unwrap_or(item))
         });
-        Ok(Outcome { items: image.into_iter().collect(), last_key: None, used, partition: written.partition })
+        Ok(Outcome {
+            items: image.into_iter().filter(|item| !item.is_empty()).collect(),
+            last_key: None,
+            used,
+            partition: written.partition,
+        })
     }
 
     /// Reads a page: of a query where the statement fixes the hash key, else of a scan.

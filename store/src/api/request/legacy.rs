@@ -101,7 +101,7 @@ pub(crate) fn filter(
     tests: Option<Comparisons>,
     operator: Option<&str>,
 ) -> Result<Option<Condition>, ApiError> {
-    let tests = tests.unwrap_or_default().into_iter().map(|(name, test)| test.condition(&name, true));
+    let tests = tests.unwrap_or_default().into_iter().map(|(name, test)| test.condition(&name));
     joined(tests.collect::<Result<_, _>>()?, operator)
 }
 
@@ -116,7 +116,7 @@ pub(crate) fn expected(
 
 /// `KeyConditions` as a key condition.
 pub(crate) fn key_condition(tests: Comparisons, reads_index: bool) -> Result<KeyCondition, ApiError> {
-    let tests = tests.into_iter().map(|(name, test)| test.condition(&name, true).map(|test| (name, test)));
+    let tests = tests.into_iter().map(|(name, test)| test.condition(&name).map(|test| (name, test)));
     Ok(KeyCondition::of_legacy_query(tests.collect::<Result<Vec<_>, _>>()?, reads_index)?)
 }
 
@@ -157,7 +157,7 @@ impl Expectation {
                     comparison_operator: self.comparison_operator,
                 };
                 // Surprisingly, NOT_CONTAINS fails on a missing attribute.
-                Ok(match test.condition(name, false)? {
+                Ok(match test.condition(name)? {
                     lacks @ Condition::Not(_) => {
                         Condition::And(vec![Condition::AttributeExists(Path::attribute(name)), lacks])
                     }
@@ -184,13 +184,12 @@ impl Expectation {
 }
 
 impl Comparison {
-    /// The condition. Filters set `only_its_types`, which rejects value types that the operator does not take.
-    fn condition(self, name: &str, only_its_types: bool) -> Result<Condition, ApiError> {
+    fn condition(self, name: &str) -> Result<Condition, ApiError> {
         // The constraints ensured that it is present and known.
         let operator = self.comparison_operator.unwrap_or_default();
         let values = self.attribute_value_list.unwrap_or_default().into_iter().map(RawValue::check);
         let values = values.collect::<Result<Vec<_>, _>>()?;
-        check_values(&operator, &values, only_its_types)?;
+        check_values(&operator, &values)?;
         let (path, mut values) = (Path::attribute(name), values.into_iter().map(Operand::Value));
         if operator == "IN" {
             return Ok(Condition::In(Operand::Path(path), values.collect()));
@@ -220,8 +219,8 @@ fn comparator(operator: &str) -> Comparator {
     }
 }
 
-/// Checks that an operator has as many values as it takes, of one type, and (in filters) of one that it takes.
-fn check_values(operator: &str, values: &[AttributeValue], only_its_types: bool) -> Result<(), ApiError> {
+/// Checks that an operator has as many values as it takes, of one type, and of one that it takes.
+fn check_values(operator: &str, values: &[AttributeValue]) -> Result<(), ApiError> {
     let fits = match operator {
         "NULL" | "NOT_NULL" => values.is_empty(),
         "IN" => !values.is_empty(),
@@ -241,7 +240,7 @@ fn check_values(operator: &str, values: &[AttributeValue], only_its_types: bool)
         "BEGINS_WITH" => &["S", "B"],
         _ => &["S", "N", "B"],
     };
-    if only_its_types && !taken.contains(&kind) {
+    if !taken.contains(&kind) {
         return Err(invalid(format!(
             "ComparisonOperator {operator} is not valid for {kind} AttributeValue type"
         )));
