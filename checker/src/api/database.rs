@@ -1,6 +1,8 @@
 //! The tables of one client, which sends one request at a time.
 
+mod damage;
 mod reads;
+mod tokens;
 mod writes;
 
 use std::collections::BTreeMap;
@@ -32,6 +34,9 @@ pub enum Verdict {
 #[derive(Debug, Default)]
 pub struct Database {
     tables: BTreeMap<Text, Table>,
+    tokens: tokens::Tokens,
+    /// By table, until the next write or plain Scan.
+    invalid_writes: BTreeMap<Text, damage::InvalidWrite>,
 }
 
 impl Database {

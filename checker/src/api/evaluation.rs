@@ -34,7 +34,7 @@ fn value<'a>(operand: &Operand, item: &'a Item) -> Result<Option<Cow<'a, Attribu
         Operand::Path(path) => return Ok(path.resolve(item).map(Cow::Borrowed)),
         Operand::Value(literal) => literal.canonical(),
         Operand::Size(path) => match path.resolve(item) {
-            Some(N(_) | AttributeValue::Bool(_) | AttributeValue::Null(_)) => return Ok(None),
+            Some(N(_) | AttributeValue::Bool(_)) => return Ok(None),
             value => N(value.and_then(size).ok_or(Obstacle::Unspecified)?.to_smolstr()),
         },
         Operand::IfNotExists(path, fallback) => match (path.resolve(item), required(fallback, item)) {
@@ -101,7 +101,7 @@ pub(super) fn holds(condition: &Condition, item: &Item, syntax: Syntax) -> Optio
         Condition::Compare(_, Comparator::Eq, _) => equals(1),
         Condition::Compare(left, Comparator::Ne, right) => {
             let has_size = [left, right].iter().any(|side| matches!(side, Operand::Size(_)));
-            if (has_size || syntax == Syntax::Partiql) && !is_comparable(condition, item) {
+            if (has_size || syntax == Syntax::Partiql) && values.contains(&None) {
                 return None;
             }
             !equals(1)
@@ -123,6 +123,23 @@ pub(super) fn holds(condition: &Condition, item: &Item, syntax: Syntax) -> Optio
     })
 }
 
+/// The same for the legacy `Expected`, where more is recorded about `NOT_CONTAINS` than in filters.
+pub(super) fn holds_as_expected(condition: &Condition, item: &Item) -> Option<bool> {
+    let parts: Vec<bool> =
+        condition.parts().iter().map(|part| holds_as_expected(part, item)).collect::<Option<_>>()?;
+
+    match condition {
+        Condition::And(_) => Some(!parts.contains(&false)),
+        Condition::Or(_) => Some(parts.contains(&true)),
+        Condition::Not(inner) => match inner.subject()?.resolve(item) {
+            None => Some(false),
+            Some(S(_) | L(_)) => Some(!parts[0]),
+            Some(_) => holds(condition, item, Syntax::Legacy),
+        },
+        _ => holds(condition, item, Syntax::Legacy),
+    }
+}
+
 /// `begins_with` or `contains`.
 fn includes(whole: &AttributeValue, part: &AttributeValue, is_prefix: bool) -> Option<bool> {
     match (whole.bytes().zip(part.bytes()).filter(|_| whole.kind() == part.kind()), whole) {
@@ -141,7 +158,7 @@ fn includes(whole: &AttributeValue, part: &AttributeValue, is_prefix: bool) -> O
 }
 
 /// Whether all operands exist and have types that fit. Otherwise negation is specified only for expressions: the legacy
-/// `NOT_CONTAINS` and PartiQL's `NOT` and `<>` may be false too.
+/// `NOT_CONTAINS` and PartiQL's `NOT` may be false too.
 fn is_comparable(condition: &Condition, item: &Item) -> bool {
     let kind = |operand: &Operand| value(operand, item).ok().flatten().map(|value| value.kind());
     let kinds: Vec<_> = condition.operands().into_iter().map(kind).collect();
@@ -167,7 +184,7 @@ fn is_comparable(condition: &Condition, item: &Item) -> bool {
 
 /// The item after an update. Every operand and list index refers to the item before it.
 pub(super) fn update(actions: &[Action], old: &Item, syntax: Syntax) -> Result<Item, Obstacle> {
-    if syntax == Syntax::Partiql && interact(actions) {
+    if syntax == Syntax::Partiql && interact(actions, old) {
         return Err(Obstacle::Unspecified);
     }
     let results: Vec<_> =
@@ -193,17 +210,25 @@ pub(super) fn update(actions: &[Action], old: &Item, syntax: Syntax) -> Result<I
 }
 
 /// Whether the result would differ if the actions ran one after the other. No source rules that out for PartiQL.
-fn interact(actions: &[Action]) -> bool {
-    fn reads(operand: &Operand, name: &str) -> bool {
-        operand.path().is_some_and(|path| path.attribute() == name)
-            || operand.arguments().iter().any(|one| reads(one, name))
-    }
-    let depends = |one: &Action, other: &Action| {
-        let name = other.path().attribute();
-        (one.path().has_index() && one.path().attribute() == name)
-            || matches!(one, Action::Set(_, operand) if reads(operand, name))
-    };
-    actions.iter().any(|one| actions.iter().any(|other| !std::ptr::eq(one, other) && depends(one, other)))
+fn interact(actions: &[Action], old: &Item) -> bool {
+    actions
+        .iter()
+        .any(|one| actions.iter().any(|other| !std::ptr::eq(one, other) && depends(one, other, old)))
+}
+
+/// Whether `other` may change what `one` reads, or the place that it writes.
+fn depends(one: &Action, other: &Action, old: &Item) -> bool {
+    let name = other.path().attribute();
+    let keeps_indexes = matches!(other, Action::Set(path, _) if path.resolve(old).is_some());
+
+    one.path().overlaps(other.path())
+        || (one.path().has_index() && one.path().attribute() == name && !keeps_indexes)
+        || matches!(one, Action::Set(_, operand) if reads(operand, name))
+}
+
+fn reads(operand: &Operand, name: &str) -> bool {
+    operand.path().is_some_and(|path| path.attribute() == name)
+        || operand.arguments().iter().any(|one| reads(one, name))
 }
 
 /// What an action leaves at its path.

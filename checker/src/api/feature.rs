@@ -54,6 +54,7 @@ features! {
     Number: "number", LongNumber: "long number", Fraction: "fraction", NumberSpelling: "number spelling", Binary: "binary",
     Bool: "BOOL", Null: "NULL", List: "list", Map: "map", SetValue: "set", Unicode: "Unicode", Empty: "empty value",
     Inline: "inline names and literals", Compact: "compact spelling", Parentheses: "parentheses",
+    ClientSpelling: "client spelling", Token: "repeated token",
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -83,12 +84,14 @@ impl Features {
         all.add_if(request.writes().len() + request.gets().len() > 1, Feature::Members);
         all.add_if(is_partiql && request.writes().is_empty(), Feature::Selects);
         all.add_if(request.syntax == Syntax::Legacy, Feature::Legacy);
+        all.add_if(request.token.is_some(), Feature::Token);
         match (&request.call, request.style) {
             (Call::Poll(poll), _) => all.iterator(poll.iterator),
             (_, Style::Plain) => {}
             (_, Style::Inline) => all.add(Feature::Inline),
             (_, Style::Compact) => all.add(Feature::Compact),
             (_, Style::Parenthesized) => all.add(Feature::Parentheses),
+            _ => all.add(Feature::ClientSpelling),
         }
         if let Call::Search(search) = &request.call {
             all.search(search);

@@ -17,6 +17,8 @@ pub(super) const SUCCESS: &str = "success";
 pub enum Kind {
     WrongItem,
     RejectedRequestApplied,
+    /// A write that is invalid for this reason was accepted, and data that it did not give up is gone.
+    InvalidWriteDestroyedData(Invalid),
     WrongConditionResult,
     WrongWriteResult,
     WrongReadResult,
@@ -28,20 +30,25 @@ pub enum Kind {
     ValidRequestRejected,
     /// The request had to fail: for this reason, or else by its condition.
     WrongErrorType(Option<Invalid>),
+    /// The data is right, but an empty map stands for an absent one or the reverse, or a page ends elsewhere.
+    WrongResponseShape,
 }
 
 impl Kind {
-    /// Whether data is wrong. Otherwise the server only draws the line between valid and invalid elsewhere.
+    /// Whether data is wrong. Otherwise the server differs only in what is valid, or in the shape of a response.
     #[must_use]
     pub fn is_violation(self) -> bool {
         !matches!(
             self,
-            Self::InvalidRequestAccepted(_) | Self::ValidRequestRejected | Self::WrongErrorType(_)
+            Self::InvalidRequestAccepted(_)
+                | Self::ValidRequestRejected
+                | Self::WrongErrorType(_)
+                | Self::WrongResponseShape
         )
     }
 }
 
-/// A part of a response. Items are canonical, and an empty one counts as none.
+/// A part of a response. Items are canonical, and an empty one counts as none except in `EmptyMaps`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Aspect {
@@ -67,6 +74,12 @@ pub enum Aspect {
     Index,
     /// The next stream record of an item. Null if there is none.
     Record,
+    /// The number of empty maps among the returned items and `Attributes`.
+    EmptyMaps,
+    /// Whether a stream record has an empty map as an image.
+    EmptyImage,
+    /// Whether each page that reached `Limit` has a `LastEvaluatedKey`.
+    Cursor,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -85,3 +85,21 @@ fn check_table(tables: &Tables, request: &Request, response: &Response, table: &
     }
     Difference::between(Aspect::Items, &sorted(expected), &sorted(actual))
 }
+
+/// Checks the empty maps in a response whose data is right. An absent item has none. An item of which nothing is projected
+/// has one in GetItem, and no source settles that for the other reads.
+pub(super) fn check_shape(tables: &Tables, request: &Request, response: &Response) -> Option<Difference> {
+    let mut expected = 0;
+
+    for get in request.gets() {
+        let item = tables.get(&get.table)?.content(&canonical(&get.key)).certain()?;
+        expected +=
+            usize::from(item.is_some_and(|item| project(item, projection_of(request, get)).is_empty()));
+    }
+
+    if expected > 0 && request.operation() != "GetItem" {
+        return None;
+    }
+
+    Difference::between(Aspect::EmptyMaps, &expected, &response.empty_items())
+}

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::expression::{Action, Condition, Path};
+pub use super::style::Style;
 use super::value::{Item, Text, Type, canonical};
 
 /// Every [`Request::operation`]. They are the functions of a history.
@@ -46,6 +47,12 @@ pub struct KeySchema {
     pub partition: Attribute,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sort: Option<Attribute>,
+    /// The further attributes of a global index's partition key.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub partition_rest: Vec<Attribute>,
+    /// The further attributes of a global index's sort key.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sort_rest: Vec<Attribute>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -77,8 +84,28 @@ pub enum Projection {
 pub enum ViewType { KeysOnly, NewImage, OldImage, NewAndOldImages }
 
 impl KeySchema {
+    /// Keys of one attribute each.
+    #[must_use]
+    pub fn new(partition: Attribute, sort: Option<Attribute>) -> Self {
+        Self { partition, sort, partition_rest: Vec::new(), sort_rest: Vec::new() }
+    }
+
+    pub fn partition_attributes(&self) -> impl Iterator<Item = &Attribute> {
+        std::iter::once(&self.partition).chain(&self.partition_rest)
+    }
+
+    pub fn sort_attributes(&self) -> impl Iterator<Item = &Attribute> {
+        self.sort.iter().chain(&self.sort_rest)
+    }
+
     pub fn attributes(&self) -> impl Iterator<Item = &Attribute> {
-        std::iter::once(&self.partition).chain(&self.sort)
+        self.partition_attributes().chain(self.sort_attributes())
+    }
+
+    /// Whether its partition key or its sort key has several attributes.
+    #[must_use]
+    pub fn is_composite(&self) -> bool {
+        !self.partition_rest.is_empty() || !self.sort_rest.is_empty()
     }
 
     #[must_use]
@@ -145,6 +172,9 @@ pub struct Request {
     pub syntax: Syntax,
     #[serde(default, skip_serializing_if = "is_default")]
     pub style: Style,
+    /// Transactions with the same number here, and the same first item, have the same idempotency token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token: Option<u32>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -171,20 +201,6 @@ pub enum Syntax {
     /// `Expected`, `AttributeUpdates` and the other parameters from before expressions.
     Legacy,
     Partiql,
-}
-
-/// Spellings that do not change a request's meaning.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Style {
-    #[default]
-    Plain,
-    /// Names without placeholders where that is legal, and in PartiQL, values as literals.
-    Inline,
-    /// Keywords in lower case, and no optional spaces.
-    Compact,
-    /// Parentheses around every operand of AND, OR and NOT.
-    Parenthesized,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -305,7 +321,7 @@ pub enum Deadline {
 
 impl From<Call> for Request {
     fn from(call: Call) -> Self {
-        Self { call, syntax: Syntax::Expression, style: Style::Plain }
+        Self { call, syntax: Syntax::Expression, style: Style::Plain, token: None }
     }
 }
 

@@ -11,6 +11,7 @@ pub(super) const CONDITION_FAILED: &str = "ConditionalCheckFailedException";
 pub(super) const DUPLICATE_ITEM: &str = "DuplicateItemException";
 pub(super) const VALIDATION: &str = "ValidationException";
 pub(super) const NOT_FOUND: &str = "ResourceNotFoundException";
+pub(super) const TOKEN_MISMATCH: &str = "IdempotentParameterMismatchException";
 pub(super) const CANCELED: &str = "TransactionCanceledException";
 
 /// How a request ended.
@@ -56,6 +57,21 @@ impl Response {
     #[must_use]
     pub fn item(&self) -> Option<Item> {
         returned(self.item.as_ref())
+    }
+
+    /// The number of empty maps among the items of a read by key.
+    pub(super) fn empty_items(&self) -> usize {
+        let mut items: Vec<&Item> = self.item.iter().chain(&self.items).collect();
+
+        match &self.responses {
+            Some(Responses::ByMember(members)) => {
+                items.extend(members.iter().filter_map(|member| member.item.as_ref()))
+            }
+            Some(Responses::ByTable(tables)) => items.extend(tables.values().flatten()),
+            None => {}
+        }
+
+        items.iter().filter(|item| item.is_empty()).count()
     }
 
     /// Whether the server evaluated the request: it succeeded, or failed by a condition.
@@ -154,7 +170,7 @@ pub(super) struct Delivery {
     pub(super) new_image: Option<Item>,
 }
 
-/// A returned item in canonical form. Servers differ in whether they omit an empty one, so that is none.
+/// The data in a returned item, in canonical form. An empty map has none: whether it belongs there is a matter of shape.
 pub(super) fn returned(item: Option<&Item>) -> Option<Item> {
     item.filter(|item| !item.is_empty()).map(canonical)
 }

@@ -1,4 +1,4 @@
-//! Checks a Query or Scan with all its pages. Scan order, the order of ties and the ends of pages are free.
+//! Checks a Query or Scan with all its pages. Scan order and the order of ties are free, and a page may end early.
 //!
 //! A global index may lag, and its replicas may differ. So a read of one is compared with the unpaged Scans around it, and
 //! those with every entry that the index ever had to hold. A stale replica cannot tell the two kinds of read apart. If the
@@ -8,6 +8,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::evaluation::{holds, project};
+use super::limits;
 use super::mismatch::{Aspect, Difference};
 use super::request::{Index, KeySchema, Search, Select, Syntax};
 use super::response::{Page, Read};
@@ -23,13 +24,15 @@ pub const CONFIRMATIONS: u32 = 12;
 #[derive(Default)]
 pub(super) struct Expectation {
     /// The items that match, each with its sort key.
-    items: Vec<(Option<AttributeValue>, Item)>,
+    items: Vec<(Vec<AttributeValue>, Item)>,
     /// Items that may come as well.
     optional: Vec<Item>,
     /// The keys of items that may be anything.
     unknown: Vec<Item>,
-    /// The items in the key range, if that is certain.
-    scanned: usize,
+    /// The sizes of the items in the key range, if that is certain.
+    scanned: Vec<usize>,
+    /// Whether the key condition leaves room for more items after any that was read.
+    is_open_ended: bool,
     is_inexact: bool,
 }
 
@@ -46,22 +49,32 @@ impl<'a> Reader<'a> {
     fn new(table: &'a Table, search: &'a Search, syntax: Syntax) -> Self {
         let index = search.index.as_ref().and_then(|name| table.schema.index(name));
         let keys = index.map_or(&table.schema.key, |index| &index.key);
-        Self { table, search, syntax, index, keys, expectation: Expectation::default() }
+        let is_open_ended = search.key.is_empty() || (search.key.len() == 1 && keys.sort.is_some());
+
+        Self {
+            table,
+            search,
+            syntax,
+            index,
+            keys,
+            expectation: Expectation { is_open_ended, ..Expectation::default() },
+        }
     }
 
-    fn sort_key<'i>(&self, item: &'i Item) -> Option<&'i AttributeValue> {
-        item.get(&self.keys.sort.as_ref()?.name)
+    fn sort_key(&self, item: &Item) -> Vec<AttributeValue> {
+        self.keys.sort_attributes().filter_map(|key| item.get(&key.name).cloned()).collect()
     }
 
     fn is_in_range(&self, item: &Item) -> bool {
         let after = if self.search.descending { Ordering::Less } else { Ordering::Greater };
-        let is_after = |start: &Item| {
-            self.sort_key(item).zip(self.sort_key(start)).and_then(|(own, start)| own.compare(start))
-                == Some(after)
-        };
+
         self.keys.attributes().all(|key| item.contains_key(&key.name))
             && self.search.key.iter().all(|part| holds(part, item, Syntax::Expression) == Some(true))
-            && self.search.start.as_ref().is_none_or(is_after)
+            && self
+                .search
+                .start
+                .as_ref()
+                .is_none_or(|start| compare(&self.sort_key(item), &self.sort_key(start)) == after)
     }
 
     fn add(&mut self, item: &Item, is_certain: bool) {
@@ -78,9 +91,9 @@ impl<'a> Reader<'a> {
         });
         let fetches = !search.projection.is_empty() || search.select == Some(Select::AllAttributes);
         let returned = project(if fetches { item } else { entry }, &search.projection);
-        let sort_key = self.sort_key(item).cloned();
+        let sort_key = self.sort_key(item);
         let expectation = &mut self.expectation;
-        expectation.scanned += 1;
+        expectation.scanned.push(limits::bytes_min(entry));
         expectation.is_inexact |= !is_certain || passes.is_none();
         match passes {
             Some(false) => {}
@@ -133,13 +146,12 @@ impl Expectation {
         let count = |aspect, expected: usize, actual: Option<usize>| {
             Difference::between(aspect, &expected, &actual.filter(|_| is_exact)?)
         };
-        // Servers differ in whether they return an item of which nothing is projected.
+        // Empty items hold no data, and are left to `check_shape`.
         let actual: Vec<Item> = read.items().filter(|item| !item.is_empty()).collect();
         let lists_items = search.select != Some(Select::Count);
         let is_ordered = !search.key.is_empty() && (syntax != Syntax::Partiql || search.order_by.is_some());
-        let size = |page: &Page| page.items.len().max(page.scanned_count.max(page.count).unwrap_or(0));
-        let (largest, limit) =
-            (read.pages.iter().map(size).max().unwrap_or(0), search.limit.map(|limit| limit as usize));
+        let largest = largest_page(read);
+        let limit = search.limit.map(|limit| limit as usize);
         let items = match lists_items {
             true => self.check_items(&actual, read.unfinished),
             false => Difference::between(Aspect::Items, &Vec::new(), &sorted(actual.clone())),
@@ -147,13 +159,44 @@ impl Expectation {
         items
             .or_else(|| (lists_items && is_ordered && is_exact).then(|| self.check_order(search, &actual))?)
             .or_else(|| count(Aspect::Count, self.items.len(), total(|page| page.count)))
-            .or_else(|| count(Aspect::ScannedCount, self.scanned, total(|page| page.scanned_count)))
+            .or_else(|| count(Aspect::ScannedCount, self.scanned.len(), total(|page| page.scanned_count)))
             .or_else(|| {
                 Some(Difference::new(Aspect::PageSize, [limit.filter(|limit| largest > *limit)?], largest))
             })
     }
 
-    fn returned(&self) -> impl Iterator<Item = &(Option<AttributeValue>, Item)> {
+    /// Checks the empty items and the ends of the pages, in a read whose data is right.
+    pub(super) fn check_shape(&self, search: &Search, syntax: Syntax, read: &Read) -> Option<Difference> {
+        if self.is_inexact || read.unfinished {
+            return None;
+        }
+
+        let largest = largest_page(read);
+
+        if let Some(capacity) = limits::page_capacity(&self.scanned).filter(|capacity| largest > *capacity) {
+            return Some(Difference::new(Aspect::PageSize, [capacity], largest));
+        }
+
+        if syntax == Syntax::Partiql {
+            return None;
+        }
+
+        let expected = self.items.len() - self.returned().count();
+        let actual = read.items().filter(Item::is_empty).count();
+
+        Difference::between(Aspect::EmptyMaps, &expected, &actual).or_else(|| self.check_cursor(search, read))
+    }
+
+    /// DynamoDB does not look beyond `Limit`, so a full page is never the last.
+    fn check_cursor(&self, search: &Search, read: &Read) -> Option<Difference> {
+        let is_full = read.pages.last()?.scanned_count? == search.limit? as usize;
+
+        // Which segment has an item depends on its key, so the outcome would vary from run to run.
+        (is_full && self.is_open_ended && search.segments.is_none())
+            .then(|| Difference::new(Aspect::Cursor, [true], false))
+    }
+
+    fn returned(&self) -> impl Iterator<Item = &(Vec<AttributeValue>, Item)> {
         self.items.iter().filter(|(_, item)| !item.is_empty())
     }
 
@@ -184,7 +227,7 @@ impl Expectation {
     fn check_order(&self, search: &Search, actual: &[Item]) -> Option<Difference> {
         let mut items: Vec<_> = self.returned().collect();
         items.index_sort_by(|(a, _), (b, _)| {
-            let order = a.as_ref().zip(b.as_ref()).and_then(|(a, b)| a.compare(b)).unwrap_or(Ordering::Equal);
+            let order = compare(a, b);
             if search.descending { order.reverse() } else { order }
         });
         let ties = items.chunk_by(|(a, _), (b, _)| a == b);
@@ -194,6 +237,20 @@ impl Expectation {
         let actual = expected.iter().map(|tie| sorted(rest.by_ref().take(tie.len()).collect())).collect();
         Difference::between(Aspect::Order, &expected, &actual)
     }
+}
+
+/// The order of two sort keys: that of the first attribute in which they differ.
+fn compare(left: &[AttributeValue], right: &[AttributeValue]) -> Ordering {
+    let orders = left.iter().zip(right).filter_map(|(left, right)| left.compare(right));
+
+    orders.fold(Ordering::Equal, Ordering::then)
+}
+
+/// The most items that a page returned or evaluated.
+fn largest_page(read: &Read) -> usize {
+    let sizes = read.pages.iter().flat_map(|page| [Some(page.items.len()), page.count, page.scanned_count]);
+
+    sizes.flatten().max().unwrap_or(0)
 }
 
 /// An unpaged Scan of a global index, compared with the table.

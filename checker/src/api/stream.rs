@@ -130,6 +130,8 @@ struct Checkpoint {
 pub(super) struct Stream {
     items: BTreeMap<Item, ItemLog>,
     checkpoints: BTreeMap<Text, Checkpoint>,
+    /// The record of a known write had an empty map in place of no image.
+    pub(super) has_empty_image: bool,
 }
 
 impl Stream {
@@ -202,6 +204,9 @@ impl Stream {
             true => self.items.entry(key.clone()).or_default().deliver(&record),
             false => (None, None),
         };
+        let mut images = delivery.old_image.iter().chain(&delivery.new_image);
+        self.has_empty_image |= origin.is_some() && images.any(Item::is_empty);
+
         let checkpoint = Checkpoint { sequence: sequence.clone(), record, origin: origin.clone(), iterator };
         self.checkpoints.insert(delivery.shard.clone(), checkpoint);
         skipped.or(difference.map(|difference| WrongRecord { difference, origin, key, iterator: None }))

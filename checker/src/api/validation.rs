@@ -3,18 +3,22 @@
 use serde::{Deserialize, Serialize};
 
 use super::expression::{Action, Comparator, Condition, Operand, Path};
+use super::limits;
 use super::number::Number;
 use super::request::{
     Attribute, Call, Change, Flaw, Get, Index, KeySchema, Projection, Request, ReturnValues, Schema, Search,
     Select, Syntax, Write,
 };
-use super::response::{NOT_FOUND, VALIDATION};
+use super::response::{NOT_FOUND, TOKEN_MISMATCH, VALIDATION};
 use super::value::{AttributeValue, Item, Type, canonical, sorted};
 
 const PARTITION_KEY_BYTES: usize = 2048;
 const SORT_KEY_BYTES: usize = 1024;
 const BATCH_WRITES_MAX: usize = 25;
 const MEMBERS_MAX: usize = 100;
+
+/// AWS documents so many operands of IN, but only one fewer is recorded to work.
+const IN_OPERANDS_MAX: usize = 100;
 
 macro_rules! reasons {
     ($($reason:ident: $text:literal,)+) => {
@@ -39,7 +43,7 @@ reasons! {
     Key: "a key that does not match the schema",
     EmptyKey: "an empty key value",
     LongKey: "a key value that is too long",
-    IndexKey: "an index key that is empty or of the wrong type",
+    IndexKey: "an index key that is empty, too long or of the wrong type",
     Number: "a number that is malformed, too precise or out of range",
     EmptySet: "an empty set",
     DuplicateElement: "a set with a duplicate",
@@ -66,13 +70,22 @@ reasons! {
     OperandType: "a stored operand of the wrong type",
     Overflow: "a sum that is too precise or out of range",
     DocumentPath: "a document path whose parent is missing or of another type",
+    ItemSize: "an item of more than 400 KB",
+    ItemDepth: "an item of more than 32 levels",
+    OperandCount: "IN with no operands, or too many",
+    RepeatedOperand: "contains with the same path twice",
+    Token: "the token of another transaction",
 }
 
 impl Invalid {
     /// The type of DynamoDB's error.
     #[must_use]
     pub fn error(self) -> &'static str {
-        if self == Self::Table { NOT_FOUND } else { VALIDATION }
+        match self {
+            Self::Table => NOT_FOUND,
+            Self::Token => TOKEN_MISMATCH,
+            _ => VALIDATION,
+        }
     }
 }
 
@@ -120,6 +133,17 @@ impl Validation {
         }
     }
 
+    /// Applies rules that are recorded only for expressions and legacy parameters. In PartiQL they raise a doubt.
+    fn outside_partiql(&mut self, syntax: Syntax, rules: impl FnOnce(&mut Self)) {
+        let before = self.invalid.len();
+        rules(self);
+
+        if syntax == Syntax::Partiql && self.invalid.len() > before {
+            self.invalid.truncate(before);
+            self.is_doubtful = true;
+        }
+    }
+
     fn members(&mut self, request: &Request, most: usize) {
         let written = request.writes().iter().map(|write| (&write.table, write.canonical_key()));
         let read = request.gets().iter().map(|get| (&get.table, canonical(&get.key)));
@@ -164,6 +188,10 @@ impl Validation {
                 attributes.values().for_each(|value| self.value(value));
                 let has_bad_key = schema.is_some_and(|schema| has_bad_index_key(schema, attributes));
                 self.reject_if(has_bad_key, Invalid::IndexKey);
+
+                let bytes = limits::bytes_min(attributes) + limits::bytes_min(&write.key);
+                self.reject_if(limits::is_too_large(bytes), Invalid::ItemSize);
+                self.reject_if(attributes.values().any(limits::is_too_deep), Invalid::ItemDepth);
             }
             Change::Update(actions) => self.update(actions, syntax, schema),
             Change::Delete | Change::Check => {}
@@ -180,7 +208,7 @@ impl Validation {
     }
 
     fn update(&mut self, actions: &[Action], syntax: Syntax, schema: Option<&Schema>) {
-        self.paths(&actions.iter().map(Action::path).collect::<Vec<_>>());
+        self.outside_partiql(syntax, |all| all.paths(&actions.iter().map(Action::path).collect::<Vec<_>>()));
         for action in actions {
             let path = action.path();
             self.reject_if(schema.is_some_and(|schema| schema.key.has(path.attribute())), Invalid::KeyUpdate);
@@ -195,8 +223,9 @@ impl Validation {
                 Action::Add(_, value) => {
                     self.value(value);
                     let kind = value.kind();
-                    let is_legal =
-                        kind == Type::N || kind.is_set() || (kind == Type::L && syntax == Syntax::Legacy);
+                    let is_legal = (kind == Type::N && syntax != Syntax::Partiql)
+                        || kind.is_set()
+                        || (kind == Type::L && syntax == Syntax::Legacy);
                     self.reject_if(!is_legal, Invalid::LiteralType);
                 }
                 Action::Delete(_, value) => {
@@ -214,6 +243,9 @@ impl Validation {
 
     fn operand(&mut self, operand: &Operand) {
         operand.literal().into_iter().for_each(|value| self.value(value));
+        // AWS's regions differ in whether they check the depth of a value that is not stored.
+        self.is_doubtful |= operand.literal().is_some_and(limits::is_too_deep);
+
         for argument in operand.arguments() {
             self.operand(argument);
             let wanted = match operand {
@@ -238,16 +270,27 @@ impl Validation {
         condition.parts().iter().for_each(|part| self.condition(part, syntax));
         let operands = condition.operands();
         operands.iter().for_each(|operand| self.operand(operand));
-        let has_literal = |is_wrong: fn(Type) -> bool| {
-            operands.iter().filter_map(|operand| operand.literal()).any(|value| is_wrong(value.kind()))
-        };
-        let is_unordered = has_literal(|kind| !kind.is_ordered());
-        let before = self.invalid.len();
+
+        let is_unordered = has_literal(condition, |kind| !kind.is_ordered());
+        self.reject_if(is_unordered && is_ordering(condition), Invalid::LiteralType);
+        self.outside_partiql(syntax, |all| all.operator(condition, syntax));
+
+        let subject = condition.subject();
+        let is_function = matches!(condition, Condition::BeginsWith(..) | Condition::Contains(..));
+        let mentions =
+            operands.iter().filter(|operand| subject.is_some() && operand.path() == subject).count();
+        self.is_doubtful |= mentions + usize::from(is_function) > 1;
+        self.is_doubtful |= operands.iter().any(|operand| matches!(operand, Operand::Size(_)))
+            && has_literal(condition, |kind| kind != Type::N);
+    }
+
+    /// The rules of a single operator or function.
+    fn operator(&mut self, condition: &Condition, syntax: Syntax) {
+        let is_unordered = has_literal(condition, |kind| !kind.is_ordered());
+        let has_legacy_list = syntax == Syntax::Legacy && has_literal(condition, |kind| kind == Type::L);
+
         match condition {
-            Condition::Compare(_, Comparator::Eq | Comparator::Ne, _) => {}
-            Condition::Compare(..) => self.reject_if(is_unordered, Invalid::LiteralType),
             Condition::Between(_, low, high) => {
-                self.reject_if(is_unordered, Invalid::LiteralType);
                 let order = low.literal().zip(high.literal()).map(|(low, high)| low.compare(high));
                 self.reject_if(
                     order.is_some_and(|order| order.is_none_or(std::cmp::Ordering::is_gt)),
@@ -258,28 +301,35 @@ impl Validation {
                 let kinds: Vec<_> =
                     list.iter().filter_map(Operand::literal).map(AttributeValue::kind).collect();
                 let is_mixed = kinds.iter().any(|kind| *kind != kinds[0]);
-                self.is_doubtful |= is_unordered || (is_mixed && syntax != Syntax::Expression);
+                let is_long = list.len() > IN_OPERANDS_MAX && syntax != Syntax::Legacy;
+
+                self.reject_if(
+                    has_legacy_list || (is_mixed && syntax != Syntax::Expression),
+                    Invalid::LiteralType,
+                );
+                self.reject_if(list.is_empty() || is_long, Invalid::OperandCount);
+                self.is_doubtful |= is_unordered || list.len() >= IN_OPERANDS_MAX;
             }
-            Condition::Contains(..) => self.is_doubtful |= is_unordered,
+            Condition::Contains(path, part) => {
+                self.reject_if(has_legacy_list, Invalid::LiteralType);
+                self.reject_if(
+                    matches!(part, Operand::Path(other) if other == path),
+                    Invalid::RepeatedOperand,
+                );
+                self.is_doubtful |= is_unordered && syntax != Syntax::Expression;
+                self.is_doubtful |= has_literal(condition, |kind| matches!(kind, Type::M | Type::Null));
+            }
             Condition::Type(_, name) => {
                 self.reject_if(Type::ALL.iter().all(|kind| kind.name() != name), Invalid::TypeName);
             }
             Condition::BeginsWith(..) => {
-                self.reject_if(has_literal(|kind| !matches!(kind, Type::S | Type::B)), Invalid::LiteralType);
+                self.reject_if(
+                    has_literal(condition, |kind| !matches!(kind, Type::S | Type::B)),
+                    Invalid::LiteralType,
+                );
             }
             _ => {}
         }
-        // No source says which of these rules PartiQL has.
-        if syntax == Syntax::Partiql && self.invalid.len() > before {
-            self.invalid.truncate(before);
-            self.is_doubtful = true;
-        }
-        let subject = condition.subject();
-        let is_subject = |operand: &&&Operand| subject.is_some() && operand.path() == subject;
-        let is_function = matches!(condition, Condition::BeginsWith(..) | Condition::Contains(..));
-        self.is_doubtful |= operands.iter().filter(is_subject).count() + usize::from(is_function) > 1;
-        self.is_doubtful |= operands.iter().any(|operand| matches!(operand, Operand::Size(_)))
-            && has_literal(|kind| kind != Type::N);
     }
 
     pub(super) fn get(&mut self, get: &Get, projection: &[Path], schema: Option<&Schema>) {
@@ -304,10 +354,15 @@ impl Validation {
         if search.key.is_empty() {
             return;
         }
-        self.key_condition(&search.key, keys);
+        self.outside_partiql(syntax, |all| all.key_condition(&search.key, keys));
+        self.is_doubtful |= keys.is_composite() && syntax != Syntax::Expression;
+
         if let Some(filter) = &search.filter {
-            self.reject_if(filter.reads(&|path| keys.has(path.attribute())), Invalid::KeyInFilter);
-            self.is_doubtful |= filter.reads(&|path| schema.key.has(path.attribute()));
+            let reads_key = filter.reads(&|path| keys.has(path.attribute()));
+            let is_local = index.is_some_and(|index| !index.is_global);
+
+            self.outside_partiql(syntax, |all| all.reject_if(reads_key, Invalid::KeyInFilter));
+            self.is_doubtful |= is_local && filter.reads(&|path| schema.key.has(path.attribute()));
         }
     }
 
@@ -330,26 +385,41 @@ impl Validation {
         }
     }
 
+    /// The parts must be on the first key attributes, one on each. Only the last may be a range, and only in the sort key.
     fn key_condition(&mut self, parts: &[Condition], keys: &KeySchema) {
-        let on = |key: &Attribute| -> Vec<&Condition> {
-            parts.iter().filter(|part| part.subject() == Some(&Path::of(key.name.clone()))).collect()
-        };
-        let (partition, sort) = (on(&keys.partition), keys.sort.as_ref().map(on).unwrap_or_default());
-        let is_range = |part: &&Condition| match part {
-            Condition::Compare(_, comparator, _) => *comparator != Comparator::Ne,
-            other => matches!(other, Condition::Between(..) | Condition::BeginsWith(..)),
-        };
-        let is_legal = matches!(partition[..], [Condition::Compare(_, Comparator::Eq, _)])
-            && sort.len() <= 1
-            && sort.iter().all(is_range)
-            && partition.len() + sort.len() == parts.len();
-        self.reject_if(!is_legal, Invalid::KeyCondition);
-        for (key, parts) in keys.attributes().zip([partition, sort]) {
-            for value in parts.iter().flat_map(|part| part.operands()).filter_map(Operand::literal) {
+        let partition_count = keys.partition_attributes().count();
+        self.reject_if(
+            !(partition_count..=keys.attributes().count()).contains(&parts.len()),
+            Invalid::KeyCondition,
+        );
+
+        for (count, key) in (1..=parts.len()).zip(keys.attributes()) {
+            let path = Path::of(key.name.clone());
+            let Some(part) = parts.iter().find(|part| part.subject() == Some(&path)) else {
+                return self.invalid.push(Invalid::KeyCondition);
+            };
+
+            let is_equality = matches!(part, Condition::Compare(_, Comparator::Eq, _));
+            let is_range = is_ordering(part) || matches!(part, Condition::BeginsWith(..));
+            let is_legal = is_equality || (is_range && count == parts.len() && count > partition_count);
+            self.reject_if(!is_legal, Invalid::KeyCondition);
+
+            for value in part.operands().into_iter().filter_map(Operand::literal) {
                 self.reject_if(value.kind() != key.kind, Invalid::KeyCondition);
                 self.is_doubtful |= value.bytes().is_some_and(<[u8]>::is_empty);
             }
         }
+    }
+}
+
+fn has_literal(condition: &Condition, test: fn(Type) -> bool) -> bool {
+    condition.operands().into_iter().filter_map(Operand::literal).any(|value| test(value.kind()))
+}
+
+fn is_ordering(condition: &Condition) -> bool {
+    match condition {
+        Condition::Compare(_, comparator, _) => !matches!(comparator, Comparator::Eq | Comparator::Ne),
+        other => matches!(other, Condition::Between(..)),
     }
 }
 
@@ -365,6 +435,16 @@ pub(super) fn has_bad_index_key(schema: &Schema, item: &Item) -> bool {
         value.is_some_and(|value| value.kind() != key.kind || value.bytes().is_some_and(<[u8]>::is_empty))
     };
     schema.indexes.iter().flat_map(|index| index.key.attributes()).any(is_bad)
+        || schema.indexes.iter().any(|index| has_long_key(&index.key, item))
+}
+
+/// Whether an item has all attributes of a key, and one of them is too long.
+fn has_long_key(keys: &KeySchema, item: &Item) -> bool {
+    let length = |key: &Attribute| item.get(&key.name).and_then(AttributeValue::bytes).map_or(0, <[u8]>::len);
+    let is_long = keys.partition_attributes().any(|key| length(key) > PARTITION_KEY_BYTES)
+        || keys.sort_attributes().any(|key| length(key) > SORT_KEY_BYTES);
+
+    is_long && keys.attributes().all(|key| item.contains_key(&key.name))
 }
 
 fn has_duplicate<T: PartialEq>(sorted: &[T]) -> bool {

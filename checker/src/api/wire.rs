@@ -1,18 +1,22 @@
 //! The JSON that is sent for a request.
 //!
-//! It is that of the first HTTP request. A client adds cursors, segment numbers and idempotency tokens.
+//! It is that of the first HTTP request. A client adds cursors, segment numbers, and a fresh idempotency token if there is none.
 
 mod expression;
 mod legacy;
 mod partiql;
+mod placeholders;
 mod summary;
+
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use serde_json::{Map, Value, json};
 
-use self::expression::{Language, Placeholders};
+use self::expression::Language;
+use self::placeholders::Placeholders;
 use super::expression::Path;
 use super::request::{
-    Call, Change, Get, Index, KeySchema, Projection, Request, Schema, Search, Syntax, Write,
+    Call, Change, Get, Index, KeySchema, Projection, Request, Schema, Search, Style, Syntax, Write,
 };
 use super::value::Item;
 use crate::collections::index_sort::IndexSort;
@@ -30,6 +34,64 @@ impl Request {
     /// The body of its [operation](Self::operation). A poll consists of several operations, and has none.
     #[must_use]
     pub fn body(&self) -> Value {
+        let mut body = self.parameters();
+
+        if let Value::Object(body) = &mut body {
+            insert(body, "ClientRequestToken", self.client_token());
+
+            if self.style == Style::Explicit {
+                for (name, value) in self.defaults() {
+                    body.entry(name).or_insert(value);
+                }
+            }
+        }
+
+        body
+    }
+
+    /// The `ClientRequestToken` that it shares with others. It depends on the first item, so fresh keys give a fresh token.
+    pub(super) fn client_token(&self) -> Option<String> {
+        let Call::TransactWrite(writes) = &self.call else { return None };
+        let first = writes.first()?;
+        let hash =
+            BuildHasherDefault::<DefaultHasher>::default().hash_one((self.token?, &first.table, &first.key));
+
+        // The SDKs send UUIDs, which have the greatest length that is allowed.
+        Some(format!("{:08x}-0000-4000-8000-{:012x}", hash >> 32, hash & 0xffff_ffff))
+    }
+
+    /// Optional parameters, with the values that they have if they are omitted.
+    fn defaults(&self) -> Vec<(&'static str, Value)> {
+        let mut defaults = vec![("ReturnConsumedCapacity", json!("NONE"))];
+
+        match &self.call {
+            Call::CreateTable(_) => defaults.clear(),
+            _ if self.syntax == Syntax::Partiql => {}
+            Call::Write(_) => {
+                let names =
+                    ["ReturnValues", "ReturnItemCollectionMetrics", "ReturnValuesOnConditionCheckFailure"];
+                defaults.extend(names.map(|name| (name, json!("NONE"))));
+            }
+            Call::BatchWrite(_) | Call::TransactWrite(_) => {
+                defaults.push(("ReturnItemCollectionMetrics", json!("NONE")))
+            }
+            Call::Search(search) => {
+                let select = match search.index {
+                    _ if !search.projection.is_empty() => "SPECIFIC_ATTRIBUTES",
+                    Some(_) => "ALL_PROJECTED_ATTRIBUTES",
+                    None => "ALL_ATTRIBUTES",
+                };
+
+                defaults.extend([("Select", json!(select)), ("ConsistentRead", json!(false))]);
+                defaults.extend((!search.key.is_empty()).then(|| ("ScanIndexForward", json!(true))));
+            }
+            _ => {}
+        }
+
+        defaults
+    }
+
+    fn parameters(&self) -> Value {
         match &self.call {
             Call::CreateTable(schema) => create_table(schema),
             Call::Poll(_) => Value::Null,
@@ -77,8 +139,15 @@ impl Request {
         );
         let actions = if let Change::Update(actions) = &write.change { &actions[..] } else { &[] };
         if self.syntax == Syntax::Legacy {
-            insert(&mut body, "AttributeUpdates", (!actions.is_empty()).then(|| legacy::updates(actions)));
-            write.condition.iter().for_each(|condition| legacy::condition(&mut body, "Expected", condition));
+            insert(
+                &mut body,
+                "AttributeUpdates",
+                (!actions.is_empty()).then(|| legacy::updates(actions, self.style)),
+            );
+            write
+                .condition
+                .iter()
+                .for_each(|condition| legacy::condition(&mut body, "Expected", condition, self.style));
             return body;
         }
         insert(&mut body, "UpdateExpression", (!actions.is_empty()).then(|| placeholders.update(actions)));
@@ -144,7 +213,7 @@ impl Request {
         if self.syntax == Syntax::Legacy {
             insert(&mut body, "KeyConditions", is_query.then(|| legacy::comparisons(&search.key)));
             let name = if is_query { "QueryFilter" } else { "ScanFilter" };
-            search.filter.iter().for_each(|filter| legacy::condition(&mut body, name, filter));
+            search.filter.iter().for_each(|filter| legacy::condition(&mut body, name, filter, self.style));
         } else {
             insert(&mut body, "KeyConditionExpression", is_query.then(|| placeholders.all_of(&search.key)));
             insert(
@@ -184,7 +253,8 @@ fn batch_write(writes: &[Write]) -> Value {
 
 fn create_table(schema: &Schema) -> Value {
     let key_schema = |keys: &KeySchema| -> Vec<Value> {
-        let parts = keys.attributes().zip(["HASH", "RANGE"]);
+        let partition = keys.partition_attributes().map(|key| (key, "HASH"));
+        let parts = partition.chain(keys.sort_attributes().map(|key| (key, "RANGE")));
         parts.map(|(key, role)| json!({"AttributeName": key.name, "KeyType": role})).collect()
     };
     let index = |index: &Index| {

@@ -1,14 +1,15 @@
 //! What one write does to one item, and which responses that allows.
 
-use super::evaluation::{Obstacle, holds, project, update};
-use super::expression::Action;
+use super::evaluation::{Obstacle, holds, holds_as_expected, project, update};
+use super::expression::{Action, Path};
+use super::limits;
 use super::mismatch::{Aspect, Defect, Difference, Kind, SUCCESS};
 use super::request::{Call, Change, Request, ReturnValues, Schema, Syntax, Write};
 use super::response::{CONDITION_FAILED, DUPLICATE_ITEM, Response, VALIDATION, returned};
 use super::validation::{Invalid, Validation, has_bad_index_key};
 use super::value::{AttributeValue, Item, canonical};
 
-/// The model does not know DynamoDB's limits on the size and depth of an item. It stops following one of so many values.
+/// Updates that copy values can double an item again and again. The model stops following one of so many values.
 const VALUES_MAX: usize = 1000;
 
 /// What a server said about one write.
@@ -114,18 +115,36 @@ impl<'a> Prediction<'a> {
             Some(ReturnValues::AllOld | ReturnValues::UpdatedOld) => self.before?,
             Some(ReturnValues::AllNew | ReturnValues::UpdatedNew) => self.after.as_ref().ok()?.as_ref(),
         };
-        let expected = match self.write.returns {
-            Some(ReturnValues::UpdatedOld | ReturnValues::UpdatedNew) => {
-                if actions.is_empty() {
-                    return None;
-                }
-                image
-                    .map(|item| project(item, actions.iter().map(Action::path)))
-                    .filter(|item| !item.is_empty())
-            }
-            _ => image.cloned(),
+        let mut expected = match self.write.returns {
+            Some(ReturnValues::UpdatedOld | ReturnValues::UpdatedNew) => self.updated(image, actions)?,
+            _ => vec![image.cloned()],
         };
-        Some((Kind::WrongWriteResult, Difference::between(Aspect::Attributes, &expected, &returned(actual))?))
+        expected.dedup();
+
+        let data = returned(actual);
+
+        if !expected.contains(&data) {
+            return Some((Kind::WrongWriteResult, Difference::new(Aspect::Attributes, expected, data)));
+        }
+
+        actual?.is_empty().then(|| (Kind::WrongResponseShape, Difference::new(Aspect::EmptyMaps, [0], 1)))
+    }
+
+    /// What `UPDATED_OLD` or `UPDATED_NEW` may return of an image. None if anything.
+    fn updated(&self, image: Option<&Item>, actions: &[Action]) -> Option<Vec<Option<Item>>> {
+        let mut paths: Vec<&Path> = actions.iter().map(Action::path).collect();
+        let mut allowed = vec![part_of(image, &paths)];
+
+        // No source says whether PartiQL counts a value that stays the same as modified.
+        if self.syntax == Syntax::Partiql {
+            let before = self.before??;
+            let after = self.after.as_ref().ok()?.as_ref()?;
+
+            paths.retain(|path| path.resolve(before) != path.resolve(after));
+            allowed.push(part_of(image, &paths));
+        }
+
+        (!actions.is_empty()).then_some(allowed)
     }
 
     fn check_failed_item(&self, actual: Option<&Item>) -> Option<Defect> {
@@ -134,6 +153,26 @@ impl<'a> Prediction<'a> {
         // A server from before this option ignores it, and returns nothing wrong.
         let kind = if actual.is_none() { Kind::ValidRequestRejected } else { Kind::WrongWriteResult };
         Some((kind, Difference::between(Aspect::Item, &expected, &actual)?))
+    }
+}
+
+/// What an image has at these paths, if anything.
+fn part_of(image: Option<&Item>, paths: &[&Path]) -> Option<Item> {
+    Some(project(image?, paths.iter().copied())).filter(|part| !part.is_empty() && !paths.is_empty())
+}
+
+/// The item that a write leaves, if DynamoDB can store it.
+fn storable(item: Item, schema: &Schema) -> Result<Option<Item>, Obstacle> {
+    if has_bad_index_key(schema, &item) {
+        Err(Invalid::IndexKey.into())
+    } else if item.values().any(limits::is_too_deep) {
+        Err(Invalid::ItemDepth.into())
+    } else if limits::is_too_large(limits::bytes_min(&item)) {
+        Err(Invalid::ItemSize.into())
+    } else if limits::may_be_too_large(&item, schema) {
+        Err(Obstacle::Unspecified)
+    } else {
+        Ok(Some(item))
     }
 }
 
@@ -147,7 +186,10 @@ fn passes(write: &Write, syntax: Syntax, before: Option<Option<&Item>>) -> Optio
         }
     }
     let Some(condition) = &write.condition else { return Some(true) };
-    holds(condition, before?.unwrap_or(&Item::new()), syntax)
+    let absent = Item::new();
+    let item = before?.unwrap_or(&absent);
+
+    if syntax == Syntax::Legacy { holds_as_expected(condition, item) } else { holds(condition, item, syntax) }
 }
 
 fn effect(
@@ -160,7 +202,7 @@ fn effect(
     let before = before.ok_or(Obstacle::Unspecified);
     match &write.change {
         Change::Put(attributes) => {
-            Ok(Some(canonical(attributes).into_iter().chain(write.canonical_key()).collect()))
+            storable(canonical(attributes).into_iter().chain(write.canonical_key()).collect(), schema)
         }
         Change::Delete => Ok(None),
         Change::Check => Ok(before?.cloned()),
@@ -182,7 +224,7 @@ fn effect(
             if after.values().map(AttributeValue::count).sum::<usize>() > VALUES_MAX {
                 return Err(Obstacle::Unspecified);
             }
-            if has_bad_index_key(schema, &after) { Err(Invalid::IndexKey.into()) } else { Ok(Some(after)) }
+            storable(after, schema)
         }
     }
 }
@@ -225,7 +267,7 @@ pub fn transition(
         (Call::Write(write), _) => {
             let prediction = Prediction::new(write, request, Some(schema), before);
             match response.and_then(|response| prediction.check(Reply::of(response))) {
-                Some((Kind::ValidRequestRejected, _)) | None => {}
+                Some((Kind::ValidRequestRejected | Kind::WrongResponseShape, _)) | None => {}
                 Some((Kind::WrongErrorType(_), _)) if prediction.holds != Some(true) => {}
                 Some((Kind::InvalidRequestAccepted(_), _)) => return Transition::Invalid,
                 Some(_) => return Transition::Impossible,

@@ -143,7 +143,7 @@ impl Stream {
             misplaced.extend(rest.misplaced.into_iter().map(|position| (&writes.key, position)));
         }
         log.check_metadata(&misplaced, &mut findings);
-lineage::check(&log.deliveries, &misplaced, &mut findings);
+        lineage::check(&log.deliveries, &misplaced, &mut findings);
         findings.stat("records", log.deliveries.len());
         findings.stat("keys", log.items.len());
         let undelivered = format!("{} acknowledged changes that the stream had not delivered", pending.len());

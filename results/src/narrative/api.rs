@@ -170,6 +170,9 @@ pub(crate) fn subject(difference: &Difference) -> String {
         Aspect::Members => "the number of results",
         Aspect::Index => "the entries of the index",
         Aspect::Record => "the item's next stream record",
+        Aspect::EmptyMaps => "the number of empty maps",
+        Aspect::EmptyImage => "the presence of an empty image",
+        Aspect::Cursor => "the presence of a LastEvaluatedKey at Limit",
     };
     whole.to_owned() + &difference.member.map(|at| format!(" of member {}", at + 1)).unwrap_or_default()
 }

@@ -22,6 +22,12 @@ anomalies! {
         about: "an item changed after a request that was rejected, or that only checked it",
         parent: Some(API_MISMATCH), severity: Corrupt, cause: Inferred(Requests), outdated: false,
         formerly: &[], script: Replay, expected: Some("A request that is rejected changes nothing.");
+    INVALID_WRITE_DESTROYED_DATA = "invalid-write-destroyed-data",
+        about: "a write that DynamoDB rejects was accepted, and data that it did not ask to replace is gone",
+        parent: Some(API_MISMATCH), severity: Corrupt, cause: Inferred(Requests), outdated: false,
+        formerly: &[], script: Replay,
+        expected: Some("An invalid write is rejected, and changes nothing.");
+
     WRONG_CONDITION_RESULT = "wrong-condition-result",
         about: "a write succeeded although its condition was false, or failed although it was true",
         parent: Some(API_MISMATCH), severity: Corrupt, cause: Inferred(Requests), outdated: false,
@@ -58,6 +64,13 @@ anomalies! {
         about: "a valid request was rejected, or an option of it ignored; a violation only of dynamodb-exact",
         parent: Some(API_MISMATCH), severity: Inconsistent, cause: Inferred(Requests), outdated: false,
         formerly: &[], script: Replay, expected: Some(AS_DOCUMENTED);
+    WRONG_RESPONSE_SHAPE = "wrong-response-shape",
+        about: "a response has the right data, but differs in an empty map or in where a page ends; a violation only of \
+            dynamodb-exact",
+        parent: Some(API_MISMATCH), severity: Inconsistent, cause: Inferred(Requests), outdated: false,
+        formerly: &[], script: Replay,
+        expected: Some(AS_DOCUMENTED);
+
     WRONG_ERROR_TYPE = "wrong-error-type",
         about: "a request was rejected with another error than DynamoDB's; a violation only of dynamodb-exact",
         parent: Some(API_MISMATCH), severity: Inconsistent, cause: Inferred(Requests), outdated: false,

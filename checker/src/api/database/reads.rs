@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::damage::InvalidWrite;
 use super::{Database, Verdict, check_validity};
 use crate::api::feature::Features;
 use crate::api::mismatch::{Aspect, Difference, Kind, Mismatch, SUCCESS};
@@ -12,7 +13,7 @@ use crate::api::response::{CANCELED, NOT_FOUND, Outcome, Read, Reason, Response,
 use crate::api::search::{CONFIRMATIONS, Expectation, Snapshot};
 use crate::api::stream::WrongRecord;
 use crate::api::validation::Validation;
-use crate::api::value::{AttributeValue, Item, Text, canonical};
+use crate::api::value::{AttributeValue, Item, Text, canonical, sorted};
 
 impl Database {
     /// The verdict on a read that was rejected or is invalid.
@@ -62,6 +63,11 @@ impl Database {
         if let Some(verdict) = early {
             return verdict;
         }
+        if let Some(mismatch) = self.check_damaged_item(request, response) {
+            return Verdict::Mismatch(mismatch);
+        }
+
+        let shape = read::check_shape(&self.tables, request, response);
         let difference = read::check(&self.tables, request, response);
         match (&request.call, difference) {
             (Call::Get(get), Some(difference)) if request.is_plain_read() => {
@@ -81,10 +87,70 @@ impl Database {
                     .get_mut(&get.table)
                     .into_iter()
                     .for_each(|table| table.verify(&key, item.as_ref()));
-                Verdict::Agrees
+                self.verdict_on_shape(request, shape)
             }
-            _ => Verdict::Agrees,
+            _ => self.verdict_on_shape(request, shape),
         }
+    }
+
+    /// The verdict on a read whose data is right.
+    fn verdict_on_shape(&self, request: &Arc<Request>, difference: Option<Difference>) -> Verdict {
+        difference.map_or(Verdict::Agrees, |difference| {
+            Verdict::Mismatch(self.mismatch(request, (Kind::WrongResponseShape, difference)))
+        })
+    }
+
+    /// Checks a plain GetItem after an invalid write that was accepted.
+    fn check_damaged_item(&mut self, read: &Arc<Request>, response: &Response) -> Option<Box<Mismatch>> {
+        let get = read.gets().first().filter(|_| read.is_plain_read())?;
+        let key = canonical(&get.key);
+        let item = response.item();
+
+        if !self.invalid_writes.get(&get.table)?.has_damaged(&key, item.as_ref()) {
+            return None;
+        }
+
+        let write = self.invalid_writes.remove(&get.table)?;
+        let difference = Difference::new(Aspect::Item, [write.before.get(&key)], item);
+
+        Some(self.damage(&get.table, &write, read, difference))
+    }
+
+    /// Checks the items of a plain Scan after an invalid write that was accepted.
+    fn check_damaged_table(
+        &mut self,
+        read: &Arc<Request>,
+        name: &Text,
+        items: &BTreeMap<Item, Item>,
+    ) -> Option<Box<Mismatch>> {
+        let write = self.invalid_writes.remove(name)?;
+
+        if !write.before.keys().any(|key| write.has_damaged(key, items.get(key))) {
+            return None;
+        }
+
+        let expected = sorted(write.before.values().collect());
+        let difference = Difference::new(Aspect::Items, [expected], sorted(items.values().collect()));
+
+        Some(self.damage(name, &write, read, difference))
+    }
+
+    fn damage(
+        &self,
+        table: &Text,
+        write: &InvalidWrite,
+        read: &Arc<Request>,
+        difference: Difference,
+    ) -> Box<Mismatch> {
+        let puts = write.before.values().filter_map(|item| self.put(table, item));
+
+        Box::new(Mismatch {
+            kind: Kind::InvalidWriteDestroyedData(write.reason),
+            difference,
+            origin: Some(write.op),
+            features: Features::of(&write.request),
+            sequence: puts.chain([Arc::clone(&write.request), Arc::clone(read)]).collect(),
+        })
     }
 
     /// The mismatch of an item that a plain read showed. It blames the last write that no read has verified.
@@ -128,11 +194,13 @@ impl Database {
         if is_global {
             return self.search_global(request, search, response).unwrap_or(Verdict::Unchecked);
         }
-        match Expectation::of_table(table, search, request.syntax).check(search, request.syntax, read) {
+        let expectation = Expectation::of_table(table, search, request.syntax);
+
+        match expectation.check(search, request.syntax, read) {
             Some(difference) => {
                 Verdict::Mismatch(self.mismatch(request, (Kind::WrongReadResult, difference)))
             }
-            None => Verdict::Agrees,
+            None => self.verdict_on_shape(request, expectation.check_shape(search, request.syntax, read)),
         }
     }
 
@@ -165,7 +233,7 @@ impl Database {
             }),
         };
         self.tables.get_mut(name).into_iter().for_each(|table| table.adopt(items.clone()));
-        verdict
+        self.check_damaged_table(request, name, &items).map_or(verdict, Verdict::Mismatch)
     }
 
     /// Ends a mismatch's sequence with a read of the whole table, and so begins it with the other items.
@@ -240,6 +308,8 @@ impl Database {
         let is_tracked = |key: &Item| table.is_valid_key(key) || !table.may_have_invalid_keys;
         let wrong = stream.deliver(&response.records, is_tracked);
         let owed = stream.owed();
+        // Waiting for all records makes the outcome independent of the stream's lag.
+        let has_empty_image = owed.is_none() && std::mem::take(&mut stream.has_empty_image);
         table.stream = stream;
         if let Some(error) = response.error().filter(|_| wrong.is_none()) {
             let difference = Difference::new(Aspect::Outcome, [SUCCESS], error);
@@ -247,7 +317,8 @@ impl Database {
         }
         match (wrong, owed, poll.deadline) {
             (Some(wrong), ..) => Verdict::Mismatch(self.wrong_record(poll, wrong)),
-            (None, None, _) => Verdict::Agrees,
+            (None, None, _) => self
+                .verdict_on_shape(request, Difference::between(Aspect::EmptyImage, &false, &has_empty_image)),
             (None, Some(owed), Some(Deadline::MaxLag)) if !response.unfinished => {
                 Verdict::Mismatch(self.wrong_record(poll, owed))
             }

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use super::damage::InvalidWrite;
+use super::tokens::{Precedent, check_repetition};
 use super::{Database, Verdict, check_validity};
 use crate::api::evaluation::Obstacle;
 use crate::api::mismatch::{Aspect, Defect, Difference, Kind, Origin, SUCCESS};
@@ -23,6 +25,39 @@ enum Fate {
 
 impl Database {
     pub(super) fn write(&mut self, op: u64, request: &Arc<Request>, outcome: &Outcome) -> Verdict {
+        let precedent = self.tokens.precedent(request);
+        self.tokens.record(request, outcome);
+
+        for name in request.tables() {
+            self.invalid_writes.remove(name);
+        }
+
+        match (precedent, outcome) {
+            (_, Outcome::Failed) => Verdict::Unchecked,
+            (Some(Precedent::Committed(committed)), Outcome::Response(response)) => {
+                self.write_nothing(op, request, check_repetition(&committed, request, response))
+            }
+            (Some(Precedent::Rejected), Outcome::Response(response)) if response.error.is_some() => {
+                self.write_nothing(op, request, None)
+            }
+            (Some(Precedent::Indeterminate), _) => self.evaluate(op, request, &Outcome::Indeterminate),
+            _ => self.evaluate(op, request, outcome),
+        }
+    }
+
+    /// A transaction that must have no effect, because its token was used before.
+    fn write_nothing(&mut self, op: u64, request: &Arc<Request>, defect: Option<Defect>) -> Verdict {
+        let keys: Vec<Item> = request.writes().iter().map(Write::canonical_key).collect();
+        let is_accepted = matches!(defect, Some((Kind::InvalidRequestAccepted(_), _)));
+        let fate = if is_accepted { Fate::Applied } else { Fate::Rejected };
+        let verdict =
+            defect.map_or(Verdict::Agrees, |defect| Verdict::Mismatch(self.mismatch(request, defect)));
+
+        self.apply(op, request, &keys, vec![(None, fate); keys.len()]);
+        verdict
+    }
+
+    fn evaluate(&mut self, op: u64, request: &Arc<Request>, outcome: &Outcome) -> Verdict {
         let writes = request.writes();
         let keys: Vec<Item> = writes.iter().map(Write::canonical_key).collect();
         let predictions = self.predict(request, &keys);
@@ -52,6 +87,14 @@ impl Database {
             _ => (prediction.after.ok(), fate),
         };
         let results = predictions.into_iter().zip(fates).map(result).collect();
+
+        if let Some(Kind::InvalidRequestAccepted(reason)) = kind {
+            for table in request.tables().filter_map(|name| self.tables.get(name)) {
+                self.invalid_writes
+                    .insert(table.schema.name.clone(), InvalidWrite::new(op, request, reason, table));
+            }
+        }
+
         self.apply(op, request, &keys, results);
         // It may have changed other items too, such as one whose key it set.
         if is_accepted || kind.is_some_and(Kind::is_violation) {
@@ -62,6 +105,10 @@ impl Database {
 
     /// Applies a request as a correct server would. False if its result is unspecified.
     pub fn assume(&mut self, request: &Arc<Request>) -> bool {
+        if let Some(Precedent::Committed(_)) = self.tokens.precedent(request) {
+            return true;
+        }
+
         let keys: Vec<Item> = request.writes().iter().map(Write::canonical_key).collect();
         let predictions = self.predict(request, &keys);
         let is_open = |one: &Prediction<'_>| {
@@ -80,6 +127,11 @@ impl Database {
         };
         let results = predictions.into_iter().map(result).collect();
         self.apply(0, request, &keys, results);
+
+        if all_apply {
+            self.tokens.record(request, &Outcome::Response(Box::default()));
+        }
+
         true
     }
 

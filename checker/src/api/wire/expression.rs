@@ -1,11 +1,9 @@
-//! Writes syntax trees as DynamoDB's expressions.
+//! Writes conditions, operands and updates as text, in each style.
 
 use std::fmt::Write as _;
 
-use serde_json::{Map, Value, json};
-
 use crate::api::expression::{Action, Comparator, Condition, Operand, Path, Segment};
-use crate::api::request::{Flaw, Style};
+use crate::api::request::Style;
 use crate::api::value::{AttributeValue, Text};
 
 /// How expressions and PartiQL differ. They share the structure of conditions and operands.
@@ -18,7 +16,20 @@ pub(super) trait Language {
     const BRACKETS: [char; 2];
 
     fn keyword(&self, word: &str) -> String {
-        if self.style() == Style::Compact { word.to_lowercase() } else { word.to_owned() }
+        match self.style() {
+            Style::Compact => word.to_lowercase(),
+            Style::Multiline => word.split_inclusive(' ').map(capitalised).collect(),
+            _ => word.to_owned(),
+        }
+    }
+
+    fn function(&self, name: &str) -> String {
+        name.to_owned()
+    }
+
+    /// What stands before a clause, an AND or an OR.
+    fn gap(&self) -> &'static str {
+        if self.style() == Style::Multiline { "\n    " } else { " " }
     }
 
     fn space(&self) -> &'static str {
@@ -26,7 +37,11 @@ pub(super) trait Language {
     }
 
     fn list(&self, parts: &[String]) -> String {
-        parts.join(if self.style() == Style::Compact { "," } else { ", " })
+        parts.join(match self.style() {
+            Style::Compact => ",",
+            Style::Multiline => ",\n        ",
+            _ => ", ",
+        })
     }
 
     fn infix(&self, left: &str, operator: &str, right: &str) -> String {
@@ -48,7 +63,15 @@ pub(super) trait Language {
     fn call(&mut self, function: &str, path: Option<&Path>, arguments: &[Operand]) -> String {
         let mut parts = Vec::from_iter(path.map(|path| self.path(path)));
         parts.extend(arguments.iter().map(|argument| self.operand(argument)));
-        format!("{function}({})", self.list(&parts))
+        let arguments = self.list(&parts);
+
+        match self.style() {
+            Style::Go if !matches!(function, "list_append" | "if_not_exists") => {
+                format!("{function} ({arguments})")
+            }
+            Style::Java if function == "begins_with" => format!("{function} ( {arguments} )"),
+            _ => format!("{}({arguments})", self.function(function)),
+        }
     }
 
     fn operand(&mut self, operand: &Operand) -> String {
@@ -65,7 +88,7 @@ pub(super) trait Language {
         }
     }
 
-    /// The clauses come in the order of their first actions.
+    /// The clauses come in the order of their first actions, unless an SDK has its own.
     fn update(&mut self, actions: &[Action]) -> String {
         let mut clauses: Vec<(&str, Vec<String>)> = Vec::new();
         for action in actions {
@@ -84,21 +107,47 @@ pub(super) trait Language {
                 None => clauses.push((word, vec![text])),
             }
         }
-        let clauses =
-            clauses.iter().map(|(word, texts)| format!("{} {}", self.keyword(word), self.list(texts)));
-        clauses.collect::<Vec<_>>().join(" ")
+
+        let order = match self.style() {
+            Style::Go => vec!["ADD", "DELETE", "REMOVE", "SET"],
+            Style::Java => vec!["SET", "REMOVE", "DELETE", "ADD"],
+            _ => clauses.iter().map(|(word, _)| *word).collect(),
+        };
+        let ordered = order.into_iter().filter_map(|word| clauses.iter().find(|(known, _)| *known == word));
+        let texts: Vec<_> =
+            ordered.map(|(word, texts)| format!("{} {}", self.keyword(word), self.list(texts))).collect();
+
+        match self.style() {
+            Style::Go => texts.join("\n") + "\n",
+            Style::Multiline => format!("{0}{1}{0}", self.gap(), texts.join(self.gap())),
+            _ => texts.join(" "),
+        }
     }
 
     /// A part of `parent`, in parentheses if it binds less tightly.
     fn part(&mut self, part: &Condition, parent: u8) -> String {
         let text = self.condition(part);
-        let is_needed = precedence(part) <= parent;
-        if is_needed || self.style() == Style::Parenthesized { format!("({text})") } else { text }
+        let has_parentheses = match self.style() {
+            Style::Parenthesized | Style::Go => true,
+            // Its connectives have their own, and DynamoDB rejects a second pair.
+            Style::Boto3 => false,
+            _ => precedence(part) <= parent,
+        };
+
+        if has_parentheses { format!("({text})") } else { text }
     }
 
     fn joined(&mut self, parts: &[Condition], word: &str, precedence: u8) -> String {
         let parts: Vec<_> = parts.iter().map(|part| self.part(part, precedence)).collect();
-        parts.join(&format!(" {} ", self.keyword(word)))
+
+        if self.style() == Style::Boto3 {
+            return parts
+                .into_iter()
+                .reduce(|left, right| format!("({left} {word} {right})"))
+                .unwrap_or_default();
+        }
+
+        parts.join(&format!("{}{} ", self.gap(), self.keyword(word)))
     }
 
     fn condition(&mut self, condition: &Condition) -> String {
@@ -125,6 +174,9 @@ pub(super) trait Language {
                 self.call("begins_with", Some(path), std::slice::from_ref(part))
             }
             Condition::Contains(path, part) => self.call("contains", Some(path), std::slice::from_ref(part)),
+            Condition::Not(inner) if self.style() == Style::Boto3 => {
+                format!("(NOT {})", self.condition(inner))
+            }
             Condition::Not(inner) => {
                 format!("{} {}", self.keyword("NOT"), self.part(inner, precedence(condition)))
             }
@@ -146,6 +198,13 @@ fn precedence(condition: &Condition) -> u8 {
     }
 }
 
+/// `SET` as `Set`.
+fn capitalised(word: &str) -> String {
+    let (first, rest) = word.split_at(1);
+
+    first.to_owned() + &rest.to_lowercase()
+}
+
 fn symbol(comparator: Comparator) -> &'static str {
     ["=", "<>", "<", "<=", ">", ">="][comparator as usize]
 }
@@ -153,88 +212,4 @@ fn symbol(comparator: Comparator) -> &'static str {
 /// Whether a name is certainly no reserved word, and needs no quotes.
 pub(super) fn is_plain(name: &str) -> bool {
     matches!(name.as_bytes(), [b'a'..=b'z'] | [b'a'..=b'z', b'0'..=b'9'] | b"pk" | b"sk")
-}
-
-/// The names and values of one request's expressions.
-pub(super) struct Placeholders {
-    style: Style,
-    names: Vec<Text>,
-    values: Vec<Value>,
-}
-
-impl Language for Placeholders {
-    const BRACKETS: [char; 2] = ['(', ')'];
-
-    fn style(&self) -> Style {
-        self.style
-    }
-
-    fn name(&mut self, name: &Text) -> String {
-        if self.style == Style::Inline && is_plain(name) {
-            return name.to_string();
-        }
-        let at = self.names.iter().position(|known| known == name).unwrap_or(self.names.len());
-        self.names.extend((at == self.names.len()).then(|| name.clone()));
-        format!("#n{at}")
-    }
-
-    fn literal(&mut self, value: &AttributeValue) -> String {
-        self.values.push(json!(value));
-        format!(":v{}", self.values.len() - 1)
-    }
-
-    fn exists(&mut self, path: &Path, exists: bool) -> String {
-        self.call(if exists { "attribute_exists" } else { "attribute_not_exists" }, Some(path), &[])
-    }
-}
-
-impl Placeholders {
-    pub(super) fn new(style: Style) -> Self {
-        Self { style, names: Vec::new(), values: Vec::new() }
-    }
-
-    pub(super) fn all_of(&mut self, parts: &[Condition]) -> String {
-        self.joined(parts, "AND", AND)
-    }
-
-    pub(super) fn projection(&mut self, paths: &[Path]) -> String {
-        let paths: Vec<_> = paths.iter().map(|path| self.path(path)).collect();
-        self.list(&paths)
-    }
-
-    /// A condition with the flaw. Without it, that would be true whenever the given one is.
-    pub(super) fn spoil(
-        &mut self,
-        condition: Option<String>,
-        flaw: Flaw,
-        body: &mut Map<String, Value>,
-    ) -> String {
-        let addition = match flaw {
-            Flaw::UndefinedName => "attribute_not_exists(#undefined)",
-            Flaw::UndefinedValue => "z9 <> :undefined",
-            Flaw::ReservedWord => "attribute_not_exists(comment)",
-            Flaw::Syntax => "attribute_not_exists(z9",
-            Flaw::UnusedName | Flaw::UnusedValue | Flaw::MixedWithLegacy => "attribute_not_exists(z9)",
-        };
-        match flaw {
-            Flaw::UnusedName => self.names.push("unused".into()),
-            Flaw::UnusedValue => self.values.push(json!({"S": "unused"})),
-            Flaw::MixedWithLegacy => _ = body.insert("Expected".to_owned(), json!({"z9": {"Exists": false}})),
-            _ => {}
-        }
-        condition.map_or_else(|| addition.to_owned(), |condition| format!("{condition} AND {addition}"))
-    }
-
-    pub(super) fn add_to(self, body: &mut Map<String, Value>) {
-        let names = self.names.iter().enumerate().map(|(at, name)| (format!("#n{at}"), name.as_str().into()));
-        let values = self.values.into_iter().enumerate().map(|(at, value)| (format!(":v{at}"), value));
-        let parts: [(_, Map<_, _>); 2] =
-            [("ExpressionAttributeNames", names.collect()), ("ExpressionAttributeValues", values.collect())];
-        body.extend(
-            parts
-                .into_iter()
-                .filter(|(_, all)| !all.is_empty())
-                .map(|(name, all)| (name.to_owned(), all.into())),
-        );
-    }
 }

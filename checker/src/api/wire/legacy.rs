@@ -5,9 +5,11 @@
 use serde_json::{Map, Value, json};
 
 use crate::api::expression::{Action, Condition, Operand};
+use crate::api::request::Style;
 
-pub(super) fn updates(actions: &[Action]) -> Map<String, Value> {
+pub(super) fn updates(actions: &[Action], style: Style) -> Map<String, Value> {
     let update = |action: &Action| match action {
+        Action::Set(_, operand) if style == Style::Terse => json!({"Value": operand.literal()}),
         Action::Set(_, operand) => json!({"Action": "PUT", "Value": operand.literal()}),
         Action::Remove(_) => json!({"Action": "DELETE"}),
         Action::Add(_, value) => json!({"Action": "ADD", "Value": value}),
@@ -17,8 +19,9 @@ pub(super) fn updates(actions: &[Action]) -> Map<String, Value> {
 }
 
 /// Adds `Expected`, `QueryFilter` or `ScanFilter`, with its `ConditionalOperator`.
-pub(super) fn condition(body: &mut Map<String, Value>, name: &str, condition: &Condition) {
+pub(super) fn condition(body: &mut Map<String, Value>, name: &str, condition: &Condition, style: Style) {
     let parts = match condition {
+        Condition::And(parts) if style == Style::Terse => parts,
         Condition::And(parts) | Condition::Or(parts) => {
             let operator = if matches!(condition, Condition::And(_)) { "AND" } else { "OR" };
             body.insert("ConditionalOperator".to_owned(), operator.into());
@@ -27,17 +30,24 @@ pub(super) fn condition(body: &mut Map<String, Value>, name: &str, condition: &C
         single => std::slice::from_ref(single),
     };
     let mut comparisons = comparisons(parts);
-    // Alone, these two are sent in the oldest form.
-    if let ("Expected", [part], Some(only)) = (name, parts, comparisons.values_mut().next()) {
-        match part {
-            Condition::NotExists(_) => *only = json!({"Exists": false}),
-            _ if only["ComparisonOperator"] == "EQ" => {
-                *only = json!({"Value": only["AttributeValueList"][0]});
-            }
-            _ => {}
-        }
+
+    if name == "Expected" && (parts.len() == 1 || matches!(style, Style::Explicit | Style::Terse)) {
+        comparisons.values_mut().for_each(|comparison| shorten(comparison, style));
     }
+
     body.insert(name.to_owned(), comparisons.into());
+}
+
+/// Rewrites a comparison with `Value` and `Exists`, the oldest members of `Expected`, where they can express it.
+fn shorten(comparison: &mut Value, style: Style) {
+    let value = &comparison["AttributeValueList"][0];
+
+    *comparison = match comparison["ComparisonOperator"].as_str() {
+        Some("NULL") => json!({"Exists": false}),
+        Some("EQ") if style == Style::Explicit => json!({"Exists": true, "Value": value}),
+        Some("EQ") => json!({"Value": value}),
+        _ => return,
+    };
 }
 
 pub(super) fn comparisons(parts: &[Condition]) -> Map<String, Value> {

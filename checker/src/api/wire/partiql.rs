@@ -40,36 +40,54 @@ impl Language for Statement {
         " "
     }
 
+    fn function(&self, name: &str) -> String {
+        if self.style == Style::Multiline { name.to_uppercase() } else { name.to_owned() }
+    }
+
     fn name(&mut self, name: &Text) -> String {
-        if self.style == Style::Inline && is_plain(name) { name.to_string() } else { format!("\"{name}\"") }
+        if self.has_literals() && is_plain(name) {
+            name.to_string()
+        } else {
+            format!("\"{}\"", name.replace('"', "\"\""))
+        }
     }
 
     fn literal(&mut self, value: &AttributeValue) -> String {
-        (self.style == Style::Inline).then(|| inline(value)).flatten().unwrap_or_else(|| {
+        self.has_literals().then(|| inline(value, self.style)).flatten().unwrap_or_else(|| {
             self.parameters.push(value.clone());
             "?".to_owned()
         })
     }
 
     fn exists(&mut self, path: &Path, exists: bool) -> String {
+        if self.style == Style::Commented {
+            return self.call(
+                if exists { "attribute_exists" } else { "attribute_not_exists" },
+                Some(path),
+                &[],
+            );
+        }
+
         format!("{} {}", self.path(path), self.keyword(if exists { "IS NOT MISSING" } else { "IS MISSING" }))
     }
 }
 
 /// The literal of a value, if AWS documents one.
-fn inline(value: &AttributeValue) -> Option<String> {
-    let joined =
-        |values: &[AttributeValue]| Some(values.iter().map(inline).collect::<Option<Vec<_>>>()?.join(", "));
+fn inline(value: &AttributeValue, style: Style) -> Option<String> {
+    let joined = |values: &[AttributeValue]| {
+        Some(values.iter().map(|value| inline(value, style)).collect::<Option<Vec<_>>>()?.join(", "))
+    };
     Some(match value {
         AttributeValue::S(text) => quoted(text),
-        AttributeValue::N(text) => {
-            text.parse::<u32>().ok().filter(|number| number.to_string() == *text)?.to_string()
-        }
+        AttributeValue::N(text) if is_literal_number(text) => text.to_string(),
+        AttributeValue::Bool(value) if style == Style::Multiline => value.to_string().to_uppercase(),
+        AttributeValue::Null(true) if style == Style::Multiline => "null".to_owned(),
         AttributeValue::Bool(value) => value.to_string(),
         AttributeValue::Null(true) => "NULL".to_owned(),
         AttributeValue::L(list) => format!("[{}]", joined(list)?),
         AttributeValue::M(members) => {
-            let member = |(name, value): (&Text, _)| Some(format!("{}: {}", quoted(name), inline(value)?));
+            let member =
+                |(name, value): (&Text, _)| Some(format!("{}: {}", quoted(name), inline(value, style)?));
             format!("{{{}}}", members.iter().map(member).collect::<Option<Vec<_>>>()?.join(", "))
         }
         AttributeValue::Ss(set) | AttributeValue::Ns(set) if !set.is_empty() => {
@@ -79,16 +97,35 @@ fn inline(value: &AttributeValue) -> Option<String> {
     })
 }
 
+/// Whether a number has a form that is recorded in statements: no plus sign, leading zero or trailing point.
+fn is_literal_number(text: &str) -> bool {
+    let unsigned = text.strip_prefix('-').unwrap_or(text);
+    let is_decimal = text.parse::<f64>().is_ok()
+        && unsigned.starts_with(|first: char| first == '.' || first.is_ascii_digit());
+    let mantissa = unsigned.split(['e', 'E']).next().unwrap_or_default();
+
+    is_decimal && !matches!(mantissa.as_bytes(), [b'0', b'0'..=b'9', ..] | [.., b'.'])
+}
+
 fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 
 impl Statement {
     fn new(style: Style) -> Self {
+        // The SDKs' builders write no statements.
+        let style =
+            if matches!(style, Style::Go | Style::Boto3 | Style::Java) { Style::Plain } else { style };
+
         Self { style, parameters: Vec::new() }
     }
 
+    fn has_literals(&self) -> bool {
+        matches!(self.style, Style::Inline | Style::Multiline)
+    }
+
     fn finish(self, text: String) -> Value {
+        let text = if self.style == Style::Commented { format!("-- first\n{text} /* last */") } else { text };
         let mut statement = super::object("Statement", text);
         if !self.parameters.is_empty() {
             statement["Parameters"] = json!(self.parameters);
@@ -100,9 +137,11 @@ impl Statement {
         let mut parts: Vec<_> =
             key.iter().map(|(name, value)| Condition::equals(name, value.clone())).collect();
         parts.extend(others.into_iter().cloned());
+        let gap = if self.style == Style::Commented { " -- note\n" } else { self.gap() };
+
         match parts.is_empty() {
             true => String::new(),
-            false => format!(" {} {}", self.keyword("WHERE"), self.joined(&parts, "AND", AND)),
+            false => format!("{gap}{} {}", self.keyword("WHERE"), self.joined(&parts, "AND", AND)),
         }
     }
 
@@ -122,8 +161,12 @@ impl Statement {
         let mut text = self.select(&search.table, search.index.as_ref(), &search.projection);
         text += &self.filter(&Item::new(), search.key.iter().chain(&search.filter));
         if let Some(name) = &search.order_by {
-            let direction = self.keyword(if search.descending { "DESC" } else { "ASC" });
-            text += &format!(" {} {} {direction}", self.keyword("ORDER BY"), self.name(name));
+            let direction = self.keyword(match self.style {
+                _ if search.descending => " DESC",
+                Style::Terse => "",
+                _ => " ASC",
+            });
+            text += &format!(" {} {}{direction}", self.keyword("ORDER BY"), self.name(name));
         }
         let mut body = self.finish(text);
         if search.rounds == 0 {
@@ -133,10 +176,33 @@ impl Statement {
         body
     }
 
+    /// The clauses of an UPDATE, each after a space.
+    fn clauses(&mut self, actions: &[Action]) -> String {
+        let mut text = String::new();
+        let mut follows_set = false;
+
+        for action in actions {
+            let is_set = !matches!(action, Action::Remove(_));
+
+            if is_set && follows_set && self.style == Style::Terse {
+                text += ",";
+            } else {
+                text += self.gap();
+                text += &self.keyword(if is_set { "SET" } else { "REMOVE" });
+            }
+
+            text += " ";
+            text += &self.action(action);
+            follows_set = is_set;
+        }
+
+        text
+    }
+
     fn action(&mut self, action: &Action) -> String {
         let path = self.path(action.path());
         let right = match action {
-            Action::Remove(_) => return format!("{} {path}", self.keyword("REMOVE")),
+            Action::Remove(_) => return path,
             Action::Set(_, operand) => self.operand(operand),
             Action::Add(target, value) => {
                 self.call("set_add", Some(target), &[Operand::Value(value.clone())])
@@ -145,7 +211,12 @@ impl Statement {
                 self.call("set_delete", Some(target), &[Operand::Value(value.clone())])
             }
         };
-        format!("{} {path} = {right}", self.keyword("SET"))
+
+        if self.style == Style::Multiline && !right.starts_with('-') {
+            format!("{path}={right}")
+        } else {
+            format!("{path} = {right}")
+        }
     }
 
     fn write(mut self, write: &Write) -> Value {
@@ -155,7 +226,8 @@ impl Statement {
                 let item = super::whole(write, attributes);
                 let members =
                     item.iter().map(|(name, value)| format!("{}: {}", quoted(name), self.literal(value)));
-                let members = members.collect::<Vec<_>>().join(", ");
+                let members: Vec<_> = members.collect();
+                let members = self.list(&members);
                 let text = format!(
                     "{} \"{table}\" {} {{{members}}}",
                     self.keyword("INSERT INTO"),
@@ -164,8 +236,7 @@ impl Statement {
                 return self.finish(text);
             }
             Change::Update(actions) => {
-                let actions: Vec<_> = actions.iter().map(|action| self.action(action)).collect();
-                format!("{} \"{table}\" {}", self.keyword("UPDATE"), actions.join(" "))
+                format!("{} \"{table}\"{}", self.keyword("UPDATE"), self.clauses(actions))
             }
             Change::Delete => format!("{} \"{table}\"", self.keyword("DELETE FROM")),
             Change::Check => format!("{}({}", self.keyword("EXISTS"), self.select(table, None, &[])),

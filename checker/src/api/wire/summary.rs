@@ -7,6 +7,9 @@ use crate::api::expression::Path;
 use crate::api::request::{Call, Change, Get, Request, Search, Style, Syntax, Write};
 use crate::api::value::{AttributeValue, Item, Text};
 
+/// A longer string is shown by its start and its length.
+const STRING_BYTES_MAX: usize = 200;
+
 struct Prose;
 
 impl Language for Prose {
@@ -25,6 +28,9 @@ impl Language for Prose {
             values.iter().map(|one| self.literal(one)).collect::<Vec<_>>().join(", ")
         };
         match value {
+            AttributeValue::S(text) if text.len() > STRING_BYTES_MAX => {
+                format!("{:?}… ({} bytes)", &text[..text.floor_char_boundary(16)], text.len())
+            }
             AttributeValue::S(text) => format!("{text:?}"),
             AttributeValue::N(text) => text.to_string(),
             AttributeValue::B(binary) => {
@@ -119,6 +125,8 @@ impl Request {
             _ => format!("[{}]", members.join(" | ")),
         };
         let legacy = (self.syntax == Syntax::Legacy).then(|| "(legacy parameters)".to_owned());
-        words([Some(self.operation().to_owned()), Some(details), legacy])
+        let token = self.token.map(|token| format!("with token {token}"));
+
+        words([Some(self.operation().to_owned()), Some(details), legacy, token])
     }
 }

@@ -41,11 +41,11 @@ pub(super) fn inspect_records(inspection: &mut Inspection<'_>, call: &Call) {
         for name in ["OldImage", "NewImage"] {
             let Some(image) = change.get(name).map(Item) else { continue };
             if image.0.as_object().is_some_and(serde_json::Map::is_empty) {
-inspection.oddity("an empty `OldImage` or `NewImage` in place of none");
-continue;
-}
+                inspection.oddity("an empty `OldImage` or `NewImage` in place of none");
+                continue;
+            }
 
-if image.key() != keys.key() {
+            if image.key() != keys.key() {
                 let rule = Rule::ImageOfOtherKey { member: name.into(), observed: inspection.key(image) };
                 inspection.violation(WRONG_STREAM_METADATA, Some(keys), rule);
             }

@@ -39,7 +39,11 @@ impl<'a> Lineage<'a> {
 }
 
 /// The `misplaced` records have findings of their own.
-pub(super) fn check(deliveries: &[(Key, Delivery<'_>)], misplaced: &BTreeSet<(&Key, usize)>, findings: &mut Findings) {
+pub(super) fn check(
+    deliveries: &[(Key, Delivery<'_>)],
+    misplaced: &BTreeSet<(&Key, usize)>,
+    findings: &mut Findings,
+) {
     let lineage = Lineage::new(deliveries);
     let mut latest = FxHashMap::default();
     let mut checked = BTreeSet::new();
@@ -49,7 +53,11 @@ pub(super) fn check(deliveries: &[(Key, Delivery<'_>)], misplaced: &BTreeSet<(&K
         let from = earlier.record.shard.as_str();
         let to = delivery.record.shard.as_str();
 
-        if from != to && checked.insert((from, to)) && lineage.excludes(to, from) && lineage.excludes(from, to) {
+        if from != to
+            && checked.insert((from, to))
+            && lineage.excludes(to, from)
+            && lineage.excludes(from, to)
+        {
             let facts = StreamFacts::UnrelatedShards {
                 record: delivery.facts(),
                 shard: to.to_owned(),

@@ -31,9 +31,9 @@ pub struct StreamRecord {
     /// The value in its `NewImage`.
     #[serde(default)]
     pub new: Value,
-/// The `ParentShardId` of its shard and of that shard's ancestors, unless an earlier record has them.
-#[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-pub parents: BTreeMap<String, Option<String>>,
+    /// The `ParentShardId` of its shard and of that shard's ancestors, unless an earlier record has them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub parents: BTreeMap<String, Option<String>>,
 }
 
 /// Identifies a change of an item: each value is written once, and deleted by a condition on it.
@@ -77,10 +77,10 @@ impl StreamRecord {
         };
         let change = &record["dynamodb"];
         let image = |name: &str| match &change[name] {
-// It holds no value. The check `responses` notes that it should be absent.
-Value::Object(image) if image.is_empty() => Value::Null,
-image => integer(&image["v"]).map_or_else(|| bounded(image), Value::from),
-};
+            // It holds no value. The check `responses` notes that it should be absent.
+            Value::Object(image) if image.is_empty() => Value::Null,
+            image => integer(&image["v"]).map_or_else(|| bounded(image), Value::from),
+        };
         Self {
             shard: bounded(&shard.into()).as_str().unwrap_or_default().to_owned(),
             sequence: bounded(&change["SequenceNumber"]),
@@ -89,7 +89,7 @@ image => integer(&image["v"]).map_or_else(|| bounded(image), Value::from),
             key: bounded(&change["Keys"]["pk"]["S"]),
             old: image("OldImage"),
             new: image("NewImage"),
-parents: BTreeMap::new(),
+            parents: BTreeMap::new(),
         }
     }
 

@@ -130,7 +130,8 @@ fn of_stream(facts: &StreamFacts) -> Culprit {
         F::UnrequestedRecord { record }
         | F::MalformedSequenceNumber { record, .. }
         | F::SequenceNumberOutOfOrder { record, .. }
-        | F::RepeatedEventId { record, .. } => (record.poll, None),
+        | F::RepeatedEventId { record, .. }
+        | F::UnrelatedShards { record, .. } => (record.poll, None),
         F::RecordOfFailedWrite { write, record }
         | F::RecordBeforeWrite { write, record }
         | F::DuplicateRecord { write, again: record, .. }

@@ -71,6 +71,10 @@ pub fn headline(kind: Kind, features: Features) -> String {
             "A stream has a record that no write explains".to_owned()
         }
         Kind::WrongStreamContent => format!("A stream is wrong after {features}"),
+        Kind::InvalidWriteDestroyedData(reason) => {
+            format!("A write with {} was accepted, and destroyed stored data", reason.describe())
+        }
+        Kind::WrongResponseShape => format!("The response to {features} has the right data in another shape"),
         Kind::MissingTable => "A table is gone".to_owned(),
         Kind::InvalidRequestAccepted(reason) => format!("A request with {} was accepted", reason.describe()),
         Kind::ValidRequestRejected => format!("A valid {features} was rejected, or an option of it ignored"),
@@ -94,6 +98,9 @@ pub(crate) fn compare(difference: &Difference) -> String {
         Aspect::Members => "number of results",
         Aspect::Index => "index",
         Aspect::Record => "next record",
+        Aspect::EmptyMaps => "number of empty maps",
+        Aspect::EmptyImage => "presence of an empty image",
+        Aspect::Cursor => "presence of a LastEvaluatedKey at Limit",
     };
     let member = difference.member.map(|at| format!(" for member {}", at + 1)).unwrap_or_default();
     let quote = |value: &Value| match value {

@@ -359,6 +359,8 @@ impl Case {
             Kind::WrongReadResult => names::WRONG_READ_RESULT,
             Kind::WrongIndexEntry => names::WRONG_INDEX_ENTRY,
             Kind::WrongStreamContent => names::WRONG_STREAM_CONTENT,
+            Kind::InvalidWriteDestroyedData(_) => names::INVALID_WRITE_DESTROYED_DATA,
+            Kind::WrongResponseShape => names::WRONG_RESPONSE_SHAPE,
             Kind::MissingTable => names::MISSING_TABLE,
             Kind::InvalidRequestAccepted(_) => names::INVALID_REQUEST_ACCEPTED,
             Kind::ValidRequestRejected => names::VALID_REQUEST_REJECTED,
@@ -379,6 +381,10 @@ impl Case {
             Kind::ValidRequestRejected => {
                 ("valid requests that were rejected", format!("{}: {actual}", self.features))
             }
+            Kind::WrongResponseShape => (
+                "responses of another shape than DynamoDB's",
+                format!("{operation}: {}", compare(&self.counterexample.difference)),
+            ),
             Kind::WrongErrorType(Some(reason)) => (
                 "errors of another type than DynamoDB's",
                 format!("{operation} with {}: {actual}", reason.describe()),

@@ -66,6 +66,15 @@ def members_of(call: Call) -> list[Json]:
     return [member.get("Error") or member for member in members]
 
 
+def maps_of(response: Json) -> list[Json | None]:
+    """Whatever stands where a response may have an item or attributes."""
+    members = response.get("Responses", [])
+    if isinstance(members, dict):
+        return [item for items in members.values() for item in items]
+    own = [response.get("Item"), response.get("Attributes"), *response.get("Items", [])]
+    return own + [member.get("Item") for member in members]
+
+
 def outcome_of(case: Json, call: Call) -> str:
     """The error of the request, or of the member that the case is about."""
     members = members_of(call) if case["member"] is not None else []
@@ -89,6 +98,10 @@ def aspect_of(case: Json, calls: list[Call]) -> Any:
         return canonical((members_of(last)[member:] or [{}])[0].get("Item") or None)
     if aspect in ("item", "attributes"):
         return canonical(last.response.get(aspect.capitalize()) or next(iter(items_of(calls)), None))
+    if aspect == "empty-maps":
+        return sum(maps_of(page).count({}) for page in pages)
+    if aspect == "cursor":
+        return bool(last.response.get("ScannedCount") != last.params["Limit"])
     if aspect == "members":
         return len(members_of(last))
     if aspect == "items" and member is not None:

@@ -136,6 +136,10 @@ def check_sequence(session: Connection, case: Json) -> int:
     else:
         if case["aspect"] == "record":
             result = (case["subject"], ["the records of the writes"], "the records of the writes", False)
+        elif case["aspect"] == "empty-image":
+            changes = [record["dynamodb"] for call in session.calls for record in call.response.get("Records", [])]
+            is_empty = any(change.get(name) == {} for change in changes for name in ("OldImage", "NewImage"))
+            result = (case["subject"], case["expected"], is_empty, is_empty)
         else:
             actual = aspect_of(case, calls)
             result = (case["subject"], case["expected"], actual, is_wrong(case, actual))
@@ -148,4 +152,8 @@ def check_sequence(session: Connection, case: Json) -> int:
 def main(case: Json) -> int:
     """Runs the counterexample on new tables, and returns the exit code."""
     case = json.loads(json.dumps(case).replace(TABLE_PREFIX, f"repro-{uuid.uuid4().hex[:12]}-"))
+    namespace = uuid.uuid4()  # A server remembers the tokens of earlier runs.
+    for params in (request.get("params", {}) for request in case["requests"]):
+        if "ClientRequestToken" in params:
+            params["ClientRequestToken"] = str(uuid.uuid5(namespace, params["ClientRequestToken"]))
     return run(case["tables"], lambda options: Connection(options, ""), lambda session: check_sequence(session, case))

@@ -88,7 +88,9 @@ fn rejection(failure: &Failure) -> Option<&str> {
     let is_known = |name| matches!(Seen::from_status(400, name), Seen::Service(_));
     match failure.error.as_str() {
         dynamodb::outcome::CONDITION_FAILED => Some("ConditionalCheckFailedException"),
-        name @ ("TransactionCanceledException" | "ResourceNotFoundException") => Some(name),
+        name @ ("TransactionCanceledException"
+        | "ResourceNotFoundException"
+        | "IdempotentParameterMismatchException") => Some(name),
         name => (is_known(name) && failure.is_refusal() && !concerns_access(failure)).then_some(name),
     }
 }
@@ -104,10 +106,10 @@ pub(super) struct Execution<'a> {
 type Sent = Result<Map<String, Value>, Answer<Value>>;
 
 impl Execution<'_> {
-    /// `token` identifies a transaction.
+    /// `token` identifies a transaction that shares its token with no other.
     pub(super) async fn run(&self, request: &Request, token: impl FnOnce() -> String) -> Answer<Value> {
         let mut body = request.body();
-        if matches!(request.call, Call::TransactWrite(_)) {
+        if matches!(request.call, Call::TransactWrite(_)) && request.token.is_none() {
             body["ClientRequestToken"] = token().into();
         }
         let sent = match &request.call {

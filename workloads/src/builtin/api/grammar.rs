@@ -117,13 +117,10 @@ impl Round {
     }
 
     fn finish_request(&mut self, call: Call) -> Request {
-        let has_style = self.syntax != Syntax::Legacy && self.maybe(Toggle::Styles, 50);
-        let style = if has_style {
-            self.pick(&[Style::Inline, Style::Compact, Style::Parenthesized])
-        } else {
-            Style::Plain
-        };
-        Request { call, syntax: self.syntax, style }
+        let style =
+            if self.maybe(Toggle::Styles, 60) { self.pick(styles(self.syntax)) } else { Style::Plain };
+
+        Request { syntax: self.syntax, style, ..call.into() }
     }
 
     /// Any request on the round's tables.
@@ -182,6 +179,21 @@ impl Round {
 
     fn ordered_type(&mut self) -> Type {
         self.pick(&[Type::S, Type::N, Type::B])
+    }
+}
+
+/// The styles that differ from the plain one in a syntax.
+fn styles(syntax: Syntax) -> &'static [Style] {
+    use Style::{
+        Boto3, Commented, Compact, Explicit, Go, Inline, Java, Keywords, Multiline, Parenthesized, Terse,
+    };
+
+    match syntax {
+        Syntax::Expression => {
+            &[Inline, Compact, Parenthesized, Go, Boto3, Java, Multiline, Keywords, Explicit]
+        }
+        Syntax::Legacy => &[Explicit, Terse],
+        Syntax::Partiql => &[Inline, Compact, Parenthesized, Multiline, Commented, Terse],
     }
 }
 

@@ -34,8 +34,7 @@ fn attribute(name: &str, kind: Type) -> Attribute {
 /// A table without indexes or a stream.
 pub(super) fn plain(prefix: &str, number: usize) -> Schema {
     let (partition, sort) = KEYS[number % KEYS.len()];
-    let key =
-        KeySchema { partition: attribute("pk", partition), sort: sort.map(|kind| attribute("sk", kind)) };
+    let key = KeySchema::new(attribute("pk", partition), sort.map(|kind| attribute("sk", kind)));
     Schema { name: format!("{prefix}-{number}").into(), key, indexes: Vec::new(), stream: None }
 }
 
@@ -49,17 +48,17 @@ pub(super) fn draw(prefix: &str, count: usize, rng: &mut ChaCha8Rng) -> Vec<Sche
         let mut any =
             |name| attribute(name, *[Type::S, Type::S, Type::N, Type::B].choose(rng).unwrap_or(&Type::S));
         let (g1, g2, l1) = (any("g1"), any("g2"), any("l1"));
-        let KeySchema { partition, sort } = schema.key.clone();
+        let KeySchema { partition, sort, .. } = schema.key.clone();
         let mut indexes = Vec::new();
         if sort.is_none() || rng.random_bool(0.6) {
-            indexes.push(("global", KeySchema { partition: g1, sort: rng.random_bool(0.6).then_some(g2) }));
+            indexes.push(("global", KeySchema::new(g1, rng.random_bool(0.6).then_some(g2))));
         }
         if let Some(sort) = sort {
             if rng.random_bool(0.2) {
-                indexes.push(("inverted", KeySchema { partition: sort, sort: Some(partition.clone()) }));
+                indexes.push(("inverted", KeySchema::new(sort, Some(partition.clone()))));
             }
             if number == 0 || rng.random_bool(0.5) {
-                indexes.push(("local", KeySchema { partition, sort: Some(l1) }));
+                indexes.push(("local", KeySchema::new(partition, Some(l1))));
             }
         }
         for (name, key) in indexes {

@@ -184,11 +184,15 @@ impl StreamFacts {
                 on_shard(record, shard, format!("the eventID {id} of another record"))
             }
             Self::UnrelatedShards { record, shard, parent, earlier_shard } => format!(
-"{} The item's previous record is from shard {earlier_shard:?}, which is no ancestor of it. So a consumer \
+                "{} The item's previous record is from shard {earlier_shard:?}, which is no ancestor of it. So a consumer \
                  that reads parents first may get the item's changes out of order.",
-on_shard(record, shard, parent.as_ref().map_or("no parent".to_owned(), |parent| format!("the parent {parent:?}")))
-),
-_ => String::new(),
+                on_shard(
+                    record,
+                    shard,
+                    parent.as_ref().map_or("no parent".to_owned(), |parent| format!("the parent {parent:?}"))
+                )
+            ),
+            _ => String::new(),
         }
     }
 }

@@ -52,6 +52,12 @@ impl Round {
         let index =
             schema.indexes.get(self.below(schema.indexes.len())).filter(|_| self.maybe(Toggle::Indexes, 70));
         let keys = index.map_or(&schema.key, |index| &index.key);
+
+        // The model knows keys of several attributes only in expressions.
+        if keys.is_composite() {
+            self.syntax = Syntax::Expression;
+        }
+
         let mut search = Search {
             index: index.map(|index| index.name.clone()),
             rounds: index.is_some_and(|index| index.is_global).into(),
@@ -98,9 +104,17 @@ impl Round {
 
     fn key_condition(&mut self, keys: &KeySchema, key: &Item, item: &Item) -> Vec<Condition> {
         let known = |name: &str| key.get(name).or(item.get(name)).cloned();
-        let partition = known(&keys.partition.name).unwrap_or_else(|| self.index_key(&keys.partition));
-        let mut parts = vec![Condition::equals(&keys.partition.name, partition)];
-        let Some(sort) = keys.sort.as_ref().filter(|_| self.maybe(Toggle::Comparisons, 70)) else {
+        let sort_count = self.below(keys.sort_attributes().count());
+        let mut parts = Vec::new();
+
+        for key in keys.partition_attributes().chain(keys.sort_attributes().take(sort_count)) {
+            let value = known(&key.name).unwrap_or_else(|| self.index_key(key));
+            parts.push(Condition::equals(&key.name, value));
+        }
+
+        let Some(sort) =
+            keys.sort_attributes().nth(sort_count).filter(|_| self.maybe(Toggle::Comparisons, 70))
+        else {
             return parts;
         };
         let value: AttributeValue =

@@ -10,7 +10,8 @@ use super::{Pool, Round, Toggle};
 const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
 
 /// Reserved words, and names that look like syntax or like DynamoDB's JSON.
-const SPECIAL_NAMES: [&str; 10] = ["a.b", "a[0]", "size", "name", "a b", "é", "#a", ":a", "N", "a-b"];
+const SPECIAL_NAMES: [&str; 14] =
+    ["a.b", "a[0]", "size", "name", "a b", "é", "#a", ":a", "N", "a-b", "a'b", "a?", "a=b", "a,b"];
 
 const STRINGS: [&str; 10] = ["a", "ab", "abc", "b", "ba", "B", "1", "10", "2", "a'b"];
 
@@ -19,6 +20,9 @@ const UNICODE: [&str; 7] = ["é", "e\u{301}", "\u{ff5e}", "\u{1f600}", "ß", "�
 
 /// Characters that servers join keys with, or that mean something in patterns and queries.
 const SEPARATORS: [&str; 12] = ["#", "|", ":", "/", ".", "_", "%", "\0", "\\", " ", ",", ""];
+
+/// What a server may take for syntax if it does not skip the strings of a statement.
+const SYNTAX: [&str; 10] = ["?", " = ", "<<", "\"", "'", " WHERE ", " AND ", "--", "}", "\n"];
 
 const INTEGERS: [&str; 10] = ["0", "1", "2", "3", "9", "10", "100", "-1", "-2", "-10"];
 const DECIMALS: [&str; 8] = ["0.1", "0.2", "0.3", "1.1", "2.5", "-0.7", "0.001", "10.01"];
@@ -50,7 +54,8 @@ impl Round {
                 self.pick(&STRINGS)
             });
             if self.maybe(Toggle::Separators, 30) {
-                string = [string.as_str(), self.pick(&SEPARATORS), self.pick(&["", "b"])].concat().into();
+                let middle = if self.chance(50) { self.pick(&SEPARATORS) } else { self.pick(&SYNTAX) };
+                string = [string.as_str(), middle, self.pick(&["", "b"])].concat().into();
             }
             let number = if self.maybe(Toggle::Decimals, 60) || self.maybe(Toggle::Arithmetic, 30) {
                 self.pick(&DECIMALS)
@@ -154,8 +159,11 @@ impl Round {
 
     /// One of two values, so that entries tie.
     pub(super) fn index_key(&mut self, key: &Attribute) -> AttributeValue {
-        let at =
-            if key.name == "g1" || self.chance(40) { usize::from(self.chance(25)) } else { self.below(4) };
+        let at = if matches!(key.name.as_str(), "g1" | "h1" | "h2") || self.chance(40) {
+            usize::from(self.chance(25))
+        } else {
+            self.below(4)
+        };
         let value = self.scalars[key.kind as usize][at].clone();
         self.respelled(&value)
     }
