@@ -39,8 +39,20 @@ pub(super) fn schemas() -> Vec<Schema> {
         table(NUMBERS, (N, Some(N)), of_numbers, Some(ViewType::NewImage)),
         table(BINARIES, (B, Some(B)), of_binaries, Some(ViewType::OldImage)),
         table(HASH, (S, None), of_hash, Some(ViewType::KeysOnly)),
-        table(COMPOSITE, (N, None), Vec::new(), None),
+        table(COMPOSITE, (N, None), composite_indexes(), None),
     ]
+}
+
+fn composite_indexes() -> Vec<Index> {
+    let first = key(("h1", S), Some(("r1", S)));
+    let pairs = KeySchema {
+        partition_rest: vec![attribute(("h2", S))],
+        sort_rest: vec![attribute(("r2", N))],
+        ..first.clone()
+    };
+    let longest = KeySchema { sort_rest: [("r2", N), ("r3", B), ("r4", S)].map(attribute).into(), ..first };
+
+    vec![index("pairs", pairs, Projection::All), index("longest", longest, Projection::KeysOnly)]
 }
 
 fn table(
@@ -57,6 +69,9 @@ fn index(name: &str, key: KeySchema, projection: Projection) -> Index {
 }
 
 fn key(partition: (&str, Type), sort: Option<(&str, Type)>) -> KeySchema {
-    let attribute = |(name, kind): (&str, Type)| Attribute { name: name.into(), kind };
-    KeySchema { partition: attribute(partition), sort: sort.map(attribute) }
+    KeySchema::new(attribute(partition), sort.map(attribute))
+}
+
+fn attribute((name, kind): (&str, Type)) -> Attribute {
+    Attribute { name: name.into(), kind }
 }
