@@ -4,7 +4,7 @@
     bench/end_to_end.py [--baseline BINARY] [--write]
 
 Builds growler and the program `histories`, writes a simulated run's history.jsonl (of items, and of transactions), and
-checks each some times over, on all cores and on one. The medians of wall-clock time and processor time, and the
+checks each some times over, on all cores (with --one-core, also on one). The medians of wall-clock time and CPU time, and the
 greatest peak of memory, are printed, and with --write put into docs/reference/benchmarks.md. With --baseline, another
 growler checks the same files in turns, and the table has the ratios to it: below 1 is better.
 """
@@ -56,6 +56,7 @@ def arguments():
     parser.add_argument("--passes", type=int, default=5, help="checks of each history (default 5)")
     parser.add_argument("--growler", type=Path, help="the program; it is built if not given")
     parser.add_argument("--baseline", type=Path, help="another growler to compare with")
+    parser.add_argument("--one-core", action="store_true", help="also check each history on one core")
     parser.add_argument("--only", default="", help="only the histories with this text in their names")
     parser.add_argument("--histories", type=Path, help="the program; it is built if not given")
     parser.add_argument("--write", action="store_true", help="rewrite the section of docs/reference/benchmarks.md")
@@ -89,6 +90,8 @@ def measure(options):
     growler = options.growler or build("growler") / "growler"
     histories = options.histories or build() / "histories"
     programs = [growler, options.baseline] if options.baseline else [growler]
+    available = os.sched_getaffinity(0)
+    core_sets = [available, {min(available)}] if options.one_core else [available]
     columns = ["history", "file", "cores", "wall", "CPU", "peak memory"]
     columns += ["CPU / baseline", "memory / baseline"] if options.baseline else []
     rows = [f"| {' | '.join(columns)} |", "|---" * len(columns) + "|"]
@@ -97,7 +100,7 @@ def measure(options):
             history = Path(folder) / "history.jsonl"
             subprocess.run([histories, *wanted, history], check=True)
             history = rewritten(history, style) if style else history
-            for cores in (os.sched_getaffinity(0), {min(os.sched_getaffinity(0))}):
+            for cores in core_sets:
                 turns = [[check(program, history, held, cores, expected) for program in programs] for _ in range(min(options.passes, most))]
                 (wall, spent, peak), *baseline = map(figures, zip(*turns))
                 row = f"{name} | {history.stat().st_size / 1e6:.0f} MB | {len(cores)} | {wall:.2f} s | {spent:.2f} s"
@@ -105,8 +108,9 @@ def measure(options):
                 rows.append(f"| {row} | {peak / 1e6:.0f} MB |{ratios}")
                 print(rows[-1], file=sys.stderr, flush=True)
     load, cores = os.getloadavg()[0], os.cpu_count()
-    busy = f"The load average was {load:.0f} on {cores} cores" + (": wall-clock times count others' work too." if load > cores else ".")
-    return "\n".join(rows) + f"\n\n{busy}"
+    if load > cores:
+        rows.append(f"\nThe load average was {load:.0f} on {cores} cores: wall-clock times count others' work too.")
+    return "\n".join(rows)
 
 
 if __name__ == "__main__":
