@@ -28,7 +28,8 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-GUIDE = Path(__file__).resolve().parents[2] / "docs/guides/testing-a-server.md"
+ROOT = Path(__file__).resolve().parents[2]
+GUIDE = ROOT / "docs/guides/testing-a-server.md"
 AWS_MODES = "latency,slow-table,slow-index=900,slow-recovery,slow-replica,conflicts,throttle,describe-limit,empty-pages"
 AWS_URL = re.compile(r"https://dynamodb\.([a-z0-9-]+)\.amazonaws\.com")
 URL = re.compile(r"https?://[^\s\"]+")
@@ -45,11 +46,12 @@ COMPLAINTS = ("warning: this run may not", "warning: this audit may", "LEFT BEHI
 
 
 def guide_commands() -> list[str]:
-    """The lines of the shell blocks from the section on Amazon DynamoDB on, without comments and with variables expanded."""
+    """The lines of the shell blocks on Amazon DynamoDB, Alternator and its model, without comments and with variables expanded."""
     _, sections = GUIDE.read_text().split("\n## Amazon DynamoDB\n")
+    _, model = (ROOT / "CONTRIBUTING.md").read_text().split("\n### The model of Alternator\n")
     variables: dict[str, str] = {}
     commands = []
-    for block in re.findall(r"```sh\n(.*?)```", sections, re.DOTALL):
+    for block in re.findall(r"```sh\n(.*?)```", sections + model, re.DOTALL):
         for line in block.replace("\\\n", "").splitlines():
             line = re.sub(r"\$(\w+)", lambda name: variables[name[1]], line)
             if assignment := re.fullmatch(r'(\w+)="(.*)"', line):
@@ -148,7 +150,7 @@ class Bench:
         return AWS_URL.sub(lambda url: proxies[url[1]], command), list(nodes.values())
 
     def as_alternator(self, command: str, commands: list[str]) -> tuple[str, list[str]]:
-        """The same behind the guide's model. One proxy stands for all nodes, since a mode's state is not shared."""
+        """The same behind the model of Alternator. One proxy stands for all nodes, since a mode's state is not shared."""
         store = next(one for one in commands if one.startswith("growler store"))
         modes = next(one for one in commands if one.startswith(START_PROXY)).split("--mode ")[1]
         nodes = self.start_store(shlex.split(store.replace("--port 8000", ""))[1:], 1)
