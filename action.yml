@@ -9,6 +9,12 @@ inputs:
       `test`, `audit`, `app`, `suite` or `merge` with its arguments, quoted as in a shell, but never expanded.
       `install` only puts growler on the PATH.
     required: true
+  baseline:
+    description: For `test`, `audit` and `suite`, the file of known defects. The step then fails only on what is new.
+    default: ""
+  baseline-update:
+    description: With `true`, the results are recorded in `baseline` instead of failing the step, and the file is uploaded with them.
+    default: "false"
   package:
     description: Path or URL of a growler binary or release archive. By default, growler is built once and cached.
     default: ""
@@ -16,7 +22,7 @@ inputs:
     description: The checksum that `package` must have.
     default: ""
   upload:
-    description: When to upload the results, `failure`, `always` or `never`. By default `failure`, or `always` for a shard.
+    description: When to upload the results, `failure`, `always` or `never`. By default `failure`, or `always` for a shard or an update.
     default: ""
   artifact:
     description: The artifact's name, unique in the workflow run. By default, `growler-COMMAND-` and a random suffix.
@@ -73,6 +79,8 @@ runs:
       env:
         INPUT_BINARY: ${{ steps.install.outputs.binary }}
         INPUT_COMMAND: ${{ inputs.command }}
+        INPUT_BASELINE: ${{ inputs.baseline }}
+        INPUT_BASELINE_UPDATE: ${{ inputs.baseline-update }}
         INPUT_UPLOAD: ${{ inputs.upload }}
         INPUT_ARTIFACT: ${{ inputs.artifact }}
 

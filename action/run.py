@@ -58,6 +58,14 @@ def parse_command(text: str) -> list[str]:
     return arguments
 
 
+def baseline_options(baseline: str, update: str) -> list[str]:
+    """The options for the inputs `baseline` and `baseline-update`."""
+    if update.lower() not in ("", "true", "false"):
+        raise UsageError("'baseline-update' must be true or false")
+    options = [f"--baseline={baseline}"] if baseline else []
+    return [*options, "--baseline-update"] if update.lower() == "true" else options
+
+
 def run(command: list[str], summary: Path) -> tuple[int, list[str]]:
     """Returns the exit code and the last lines of output. Passes signals on, so that a cancelled run cleans up."""
     environment = {**os.environ, "GITHUB_STEP_SUMMARY": str(summary)}
@@ -156,7 +164,10 @@ def set_outputs(outputs: dict[str, object]) -> None:
 
 def main() -> int:
     arguments = parse_command(os.environ.get("INPUT_COMMAND", ""))
-    upload = os.environ.get("INPUT_UPLOAD") or ("always" if has_option(arguments, "--shard") else "failure")
+    baseline = os.environ.get("INPUT_BASELINE", "")
+    arguments[1:1] = baseline_options(baseline, os.environ.get("INPUT_BASELINE_UPDATE", ""))
+    is_update = has_option(arguments, "--baseline-update")
+    upload = os.environ.get("INPUT_UPLOAD") or ("always" if is_update or has_option(arguments, "--shard") else "failure")
     if upload not in ("failure", "always", "never"):
         raise UsageError("'upload' must be failure, always or never")
     artifact = os.environ.get("INPUT_ARTIFACT") or f"growler-{arguments[0]}-{secrets.token_hex(4)}"
@@ -178,6 +189,8 @@ def main() -> int:
 
     footer = ""
     try:
+        if is_update and os.path.isfile(baseline) and out.is_dir():
+            shutil.copy(baseline, out)
         if (upload == "always" or (upload == "failure" and code != 0)) and out.is_dir() and stage(out, scratch / "artifact"):
             set_outputs({"artifact": artifact, "staged": scratch / "artifact"})
             download = f"gh run download {os.environ.get('GITHUB_RUN_ID', 'RUN_ID')} --name {artifact} --dir {out}"

@@ -4,6 +4,7 @@ mod action;
 mod applications;
 mod audit;
 mod bad_input;
+mod baseline;
 mod bursts;
 mod cases;
 mod clean;

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod api_findings;
+mod baseline;
 mod cause;
 mod comparison;
 mod contradictions;

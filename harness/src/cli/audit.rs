@@ -88,6 +88,7 @@ impl AuditCommand {
             self.known.baseline.clone_from(&self.expect_file);
         }
         let given = self.known.read().usage()?;
+        self.known.resolve_links();
         let cluster = self.cluster.as_deref().map(|path| ClusterFile::read(path, &[])).transpose().usage()?;
         let has_client = self.client.is_some() || crate::linked::INSTALLED.get().is_some();
         if has_client || cluster.as_ref().is_some_and(|cluster| cluster.client.is_some()) {

@@ -61,10 +61,11 @@ pub(crate) struct SuiteCommand {
 }
 
 impl SuiteCommand {
-    pub(crate) fn run(self) -> Result<Verdict, CommandError> {
+    pub(crate) fn run(mut self) -> Result<Verdict, CommandError> {
         if self.parallel == Some(0) {
             return Err(anyhow!("--parallel 0: at least one run at a time is needed")).usage();
         }
+        self.known.resolve_links();
         let mut overrides = Overrides {
             seeds: self.seeds,
             parallel: self.parallel,

@@ -366,7 +366,10 @@ mod tests {
     #[test]
     fn the_options_that_name_files_are_known() {
         let names = Arguments::samples().filter(|(name, arguments)| arguments.paths().contains(name));
-        assert_eq!(Vec::from_iter(names.map(|(name, _)| name)), ["cluster", "cacert", "plan", "out"]);
+        assert_eq!(
+            Vec::from_iter(names.map(|(name, _)| name)),
+            ["cluster", "cacert", "plan", "baseline", "out"]
+        );
     }
 
     #[test]

@@ -38,6 +38,16 @@ impl BaselineOptions {
         file.into_iter().chain(self.baseline_update.then_some(("baseline-update", json!(true))))
     }
 
+    /// Keeps the path valid for later runs: `runs/latest` moves as soon as a suite starts.
+    pub(crate) fn resolve_links(&mut self) {
+        if let Some(path) = &mut self.baseline
+            && path.parent().is_some_and(|directory| directory.ends_with("latest"))
+            && let Ok(resolved) = path.canonicalize()
+        {
+            *path = resolved;
+        }
+    }
+
     /// The baseline, which is empty before the first update.
     pub(crate) fn read(&self) -> anyhow::Result<Option<BaselineFile>> {
         let Some(path) = &self.baseline else {

@@ -99,3 +99,20 @@ fn a_step_that_would_test_nothing_fails() {
     let step = Step::run(job.path(), &["bash", "install.sh", "install"], &[("INPUT_PACKAGE", "empty")]);
     assert_eq!((step.code, step.errors().len()), (Some(4), 1), "{}", step.log);
 }
+
+#[test]
+fn an_updated_baseline_is_uploaded() {
+    let job = tempfile::tempdir().unwrap();
+    let command = "test --workload cas-register --bug condition-ignored --nodes 1 --faults none --max-requests 400 --min-ok 1";
+    let inputs = [
+        ("INPUT_BINARY", env!("CARGO_BIN_EXE_growler")),
+        ("INPUT_COMMAND", command),
+        ("INPUT_BASELINE", "known defects.json"),
+        ("INPUT_BASELINE_UPDATE", "true"),
+    ];
+
+    let step = Step::run(job.path(), &["python3", "run.py"], &inputs);
+    assert_eq!(step.code, Some(0), "{}", step.log);
+    let uploaded = fs::read_to_string(Path::new(step.output("staged")).join("known defects.json")).unwrap();
+    assert!(uploaded.contains("anomalies"), "{uploaded}");
+}

@@ -187,3 +187,19 @@ fn a_summary_that_cannot_be_written_changes_every_output() {
         assert!(text.contains("environment") && text.contains("append the summary"), "{name}");
     }
 }
+
+#[test]
+fn a_guarantee_of_the_baseline_must_be_offered_until_an_update_removes_it() {
+    let store = Store::start(&["--nodes", "1"]);
+    let out = tempfile::tempdir().unwrap();
+    let url = rejecting(&store, &[".Transact"], "UnknownOperationException");
+    let file = out.path().join("b.json");
+    std::fs::write(&file, r#"{"workloads": {"bank": {}, "set": {}}}"#).unwrap();
+
+    let mut options = vec!["--baseline", file.to_str().unwrap(), "--only", "bank"];
+    audit(&url, out.path(), &options, "violation");
+
+    options.extend("--only counter --time 2m --max-requests 4000 --timeout 30s --baseline-update".split(' '));
+    audit(&url, out.path(), &options, "pass");
+    assert_eq!(json(&file)["workloads"].to_string(), r#"{"counter":{},"set":{}}"#);
+}

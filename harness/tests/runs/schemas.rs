@@ -135,6 +135,13 @@ fn schemas_are_those_of_the_types_that_are_written() {
                 "docs/reference/interface.md#applications",
             ),
         ),
+        (
+            "baseline",
+            derived::<growler_results::internal::BaselineFile>(
+                "a baseline",
+                "docs/guides/suites-and-ci.md#baselines",
+            ),
+        ),
         ("runs", derived::<Listing>("growler runs --json", "docs/reference/interface.md#commands")),
         (
             "comparison",

@@ -10,9 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::changes::{Change, Changes};
 use super::marking;
-use super::record::{Failure, Record, case_outcomes, failure_of};
-
-const CHECK_OF_CASES: &str = "api";
+use super::record::{CHECK_OF_CASES, Failure, Record, case_outcomes, failure_of};
 
 /// The baseline of a run, as it was when the run began. With it, `growler check` needs no other file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::case_set;
 
+pub(super) const CHECK_OF_CASES: &str = "api";
 const SERVER_CRASH: &str = "server-crash";
 
 /// The results of one workload. Lists of cases hold patterns: `a/{b,c}` stands for `a/b` and `a/c`.
@@ -152,7 +153,12 @@ fn anomalies(evaluation: &Evaluation) -> BTreeSet<String> {
     let groups: BTreeSet<_> = failures.map(|failure| &failure.group).filter(|ops| !ops.is_empty()).collect();
 
     let mut names = BTreeSet::new();
-    for report in evaluation.reports.values() {
+    for (check, report) in &evaluation.reports {
+        // If a limit ended that check, its findings have cases that are not known.
+        if check == CHECK_OF_CASES && cases_of(evaluation).is_none() {
+            continue;
+        }
+
         let caseless = report.findings.iter().filter(|finding| !groups.contains(&finding.anomaly.ops));
 
         names.extend(caseless.filter(|finding| is_recordable(finding)).map(|one| one.name().to_owned()));

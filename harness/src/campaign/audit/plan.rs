@@ -414,6 +414,16 @@ mod tests {
     }
 
     #[test]
+    fn api_runs_last_and_alone_on_a_server_that_it_may_crash() {
+        let plan = |overlap| {
+            let selection = Selection { only: vec!["register".into(), "api".into()], ..Selection::default() };
+            let plan = Plan::new(selection.guarantees(), Some(Duration::from_secs(30)), overlap);
+            (plan.last, plan.load.as_secs())
+        };
+        assert_eq!([plan(Overlap::BesideExpiry), plan(Overlap::Parallel)], [(Some(0), 10), (None, 20)]);
+    }
+
+    #[test]
     fn a_run_takes_load_from_others_but_does_not_outlast_the_audit() {
         let options = RunOptions(vec![
             ("endpoint", Sharing::Same, "http://127.0.0.1:1".into()),

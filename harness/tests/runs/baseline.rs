@@ -1,0 +1,156 @@
+//! `--baseline`, `--baseline-update` and `--case` from the command line. `results/tests/baseline.rs` has the rules.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::support::ports::reserve_address;
+use crate::support::schema::Schema;
+use crate::support::store::Store;
+use crate::support::{code, growler, json, latest, stderr, stdout};
+
+const FLOORS: &str = "--min-ok 1 --min-exposure 0 --min-sensitivity 0 --timeout 30s";
+
+/// Runs growler in `directory`, asserts its exit code, and returns its standard output and error.
+fn exits_with(expected: i32, directory: &Path, line: &str) -> String {
+    let output = growler(&Vec::from_iter(line.split_whitespace())).current_dir(directory).output().unwrap();
+    let text = stdout(&output) + &stderr(&output);
+    assert_eq!(code(output.status), expected, "{line}: {text}");
+    text
+}
+
+fn report(directory: &Path, name: &str) -> String {
+    fs::read_to_string(latest(&directory.join("runs")).join(name)).unwrap()
+}
+
+/// Removes a violation from a record, as if its case had passed, and returns the case.
+fn forget_violation(record: &mut Value) -> String {
+    let failures = record["failures"].as_object_mut().unwrap();
+    let case = failures.iter().find(|(_, failure)| failure["warning"].is_null()).unwrap().0.clone();
+    failures.remove(&case);
+    case
+}
+
+#[test]
+fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
+    let directory = tempfile::tempdir().unwrap();
+    let here = directory.path();
+    let file = here.join("b.json");
+    let store = Store::start(&["--nodes", "1", "--bug", "condition-ignored"]);
+    let test = format!("test --endpoint {} --workload api --baseline b.json {FLOORS}", store.url());
+
+    exits_with(0, here, &format!("{test} --time 5m --max-requests 1200 --baseline-update"));
+    let mut stored = json(&file);
+    let schema = json(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/schemas/baseline.schema.json"));
+    assert_eq!(Schema { root: schema }.fault(&stored), None);
+
+    let unchanged = exits_with(0, here, &format!("{test} --time 1s --rate 400 --max-requests 1200"));
+    assert!(unchanged.contains("b.json: 0 new") && unchanged.contains("the baseline lacks"), "{unchanged}");
+    exits_with(2, here, &format!("{test} --max-requests 100 --baseline-update"));
+    assert_eq!(json(&file), stored);
+
+    let case = forget_violation(&mut stored["workloads"]["api"]);
+    fs::write(&file, stored.to_string()).unwrap();
+    let printed = exits_with(1, here, &format!("{test} --time 1s"));
+    assert!(printed.lines().nth(2).unwrap().starts_with(&format!("  new: {case}: ")), "{printed}");
+    for name in ["summary.md", "junit.xml", "index.html"] {
+        let text = report(here, name);
+        assert!(text.contains("b.json: 1 new") && text.contains("--case="), "{name}: {text}");
+    }
+
+    fs::remove_file(&file).unwrap();
+    assert!(exits_with(1, here, "check runs/latest").contains("b.json: 1 new"));
+
+    let results: Value = serde_json::from_str(&report(here, "results.json")).unwrap();
+    exits_with(1, here, results["rerun"].as_str().unwrap().strip_prefix("growler ").unwrap());
+    exits_with(0, here, &format!("test --workload api --nodes 1 --time 1h --timeout 30s --case {case}"));
+}
+
+#[test]
+fn an_audit_is_the_baseline_of_the_next() {
+    let directory = tempfile::tempdir().unwrap();
+    let here = directory.path();
+    let store = Store::start(&["--nodes", "1", "--bug", "condition-ignored"]);
+    let audit = format!("audit --endpoint {} --only api --time 5m --max-requests 1200 {FLOORS}", store.url());
+
+    exits_with(1, here, &audit);
+    let mut earlier: Value = serde_json::from_str(&report(here, "audit.json")).unwrap();
+    let case = forget_violation(&mut earlier["baseline"]["api"]);
+    fs::write(here.join("a.json"), earlier.to_string()).unwrap();
+    exits_with(254, here, &format!("{audit} --baseline a.json --baseline-update"));
+
+    let printed = exits_with(1, here, &format!("{audit} --seed 2 --expect-file a.json"));
+    assert!(printed.contains(&format!("new: {case}: ")), "{printed}");
+    for name in ["summary.md", "junit.xml", "audit.html"] {
+        assert!(report(here, name).contains("a.json: 1 new"), "{name}");
+    }
+
+    // The link moves to the next audit as soon as that starts.
+    let printed = exits_with(0, here, &format!("{audit} --seed 3 --expect-file runs/latest/audit.json"));
+    assert!(printed.contains("1 broken") && printed.contains("cause 1 (known)"), "{printed}");
+}
+
+#[test]
+fn parallel_rows_update_one_file_except_those_that_must_fail() {
+    let directory = tempfile::tempdir().unwrap();
+    let here = directory.path();
+    let suite = r#"
+        name = "s"
+        parallel = 3
+        defaults = { nodes = 1, faults = "none", time = "5m", max-requests = 400, min-ok = 1, min-exposure = 0, min-sensitivity = 0, timeout = "30s", bug = "condition-ignored" }
+        test = [
+          { name = "gate", matrix = { workload = ["cas-register", "counter"] } },
+          { name = "planted", expect-verdict = "violation", options = { workload = "upsert" } },
+        ]"#;
+    fs::write(here.join("s.toml"), suite).unwrap();
+    fs::write(here.join("b.json"), json!({"workloads": {"counter": {"anomalies": ["G0"]}}}).to_string())
+        .unwrap();
+
+    let printed = exits_with(1, here, "suite s.toml --baseline b.json");
+    assert!(printed.contains("violation: new: ") && printed.contains("not seen: G0"), "{printed}");
+
+    exits_with(0, here, "suite s.toml --baseline b.json --baseline-update");
+    let workloads = &json(&here.join("b.json"))["workloads"];
+    assert!(
+        workloads["cas-register"]["anomalies"][0].is_string() && workloads["upsert"].is_null(),
+        "{workloads}"
+    );
+    assert_eq!(workloads["counter"]["anomalies"], json!(["G0"]));
+}
+
+#[test]
+fn mistakes_and_runs_that_cannot_be_trusted_write_nothing() {
+    let directory = tempfile::tempdir().unwrap();
+    let here = directory.path();
+    let update = "--baseline b.json --baseline-update";
+    let row = "name = 's'\n[[test]]\nname = 't'\noptions.workload = 'api'\n";
+    fs::write(here.join("two.toml"), format!("{row}matrix.bug = ['condition-ignored', 'split-brain']"))
+        .unwrap();
+    fs::write(here.join("always.toml"), format!("{row}options.baseline-update = true")).unwrap();
+
+    for (line, why) in [
+        ("test --baseline b.json", "--baseline-update creates it"),
+        ("audit --baseline-update", "needs --baseline"),
+        ("test --baseline no/b.json --baseline-update", "does not exist"),
+        ("test --baseline two.toml --baseline-update", "not a baseline"),
+        (&format!("test {update} --fail-fast"), "--fail-fast"),
+        (&format!("watch {update}"), "a watch has none"),
+        (&format!("suite two.toml {update}"), "one system"),
+        ("suite always.toml", "could never fail"),
+        ("test --case condition", "needs --workload api"),
+        ("test --workload api --case condition", "the nearest is `condition/"),
+    ] {
+        let printed = exits_with(254, here, line);
+        assert!(printed.contains(why), "{line}: {printed}");
+    }
+
+    exits_with(0, here, &format!("test {update} --dry-run"));
+    exits_with(4, here, &format!("test {update} --endpoint http://{}", reserve_address()));
+    let vacuous = exits_with(3, here, &format!("test {update} --nodes 1 --faults none --time 1s --rate 20"));
+    assert!(vacuous.contains("not updated"), "{vacuous}");
+    assert!(!here.join("b.json").exists());
+
+    let replay = exits_with(0, here, "replay runs/latest --dry-run --without baseline");
+    assert!(!replay.contains("--baseline-update"), "{replay}");
+}

@@ -1,0 +1,243 @@
+//! What a baseline lets pass, and its file.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use growler_checker::anomaly::admits;
+use growler_checker::finding::{BaselineStatus, Facts, Finding};
+use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, Cases};
+use growler_checker::internal::{Finished, Progress, Report};
+use growler_checker::verdict::{Anomaly, Validity};
+use growler_results::Verdict::{Pass, Unknown, Vacuous, Violation};
+use growler_results::internal::{BaselineFile, Digest, Gate, Record, VerdictInput};
+use growler_results::verdict::{OpCounts, RunEnd};
+use growler_results::{Results, TestFile, junit};
+use proptest::prelude::*;
+use serde_json::json;
+
+const SWEEP: [&str; 3] = ["a", "b", "c"];
+
+fn finding(check: &str, name: &str, op: u64) -> Finding {
+    let mut finding = Finding::of(Anomaly::claim(name, &[op]), Facts::Unstated);
+    check.clone_into(&mut finding.check);
+    finding
+}
+
+fn run_with(check: &'static str, findings: Vec<Finding>, cases: Option<Cases>) -> VerdictInput {
+    let valid = if findings.is_empty() { Validity::Valid } else { Validity::Invalid };
+    let stats = OpCounts { ops: 1, ok: 1, ..OpCounts::default() };
+
+    let mut input = VerdictInput { stats, run: Some(RunEnd::default()), ..VerdictInput::default() };
+    input
+        .evaluation
+        .finished(check, Finished { cases, ..Report { valid, findings, ..Report::valid() }.into() });
+    input
+}
+
+/// A run of `api`, written as `ID` for a pass and `ID=RESULT` otherwise. All violations share one finding.
+fn cases(text: &str) -> VerdictInput {
+    let mut findings = Vec::new();
+    let mut outcomes = Vec::new();
+    for (op, word) in (1..).zip(text.split_whitespace()) {
+        let (id, result) = word.split_once('=').unwrap_or((word, ""));
+        let status = status(result, op);
+        if matches!(&status, CaseStatus::Failed(failure) if failure.is_violation) {
+            findings = vec![finding("api", "wrong-item", 0)];
+        }
+        outcomes.push(CaseOutcome { id: id.to_owned(), is_random: id == "random", status });
+    }
+    run_with("api", findings, Some(Cases { sweep_size: SWEEP.len(), outcomes }))
+}
+
+fn status(result: &str, op: u64) -> CaseStatus {
+    let name = match result {
+        "" => return CaseStatus::Passed,
+        "undecided" => return CaseStatus::Undecided,
+        "unsupported" => return CaseStatus::Unsupported,
+        "warning" => "valid-request-rejected",
+        "crash" => "server-crash",
+        _ => "wrong-item",
+    };
+    let is_violation = result != "warning";
+    CaseStatus::Failed(Box::new(CaseFailure {
+        step: 2,
+        name: name.to_owned(),
+        is_violation,
+        result: result.to_owned(),
+        group: if is_violation { vec![0] } else { Vec::new() },
+        finding: Some(finding("api", name, op)),
+    }))
+}
+
+fn races(names: &str) -> VerdictInput {
+    let findings = names.split_whitespace().zip(0..).map(|(name, op)| finding("linearizable", name, op));
+    run_with("linearizable", findings.collect(), None)
+}
+
+fn record(run: &VerdictInput) -> Record {
+    Results::decide(run, &admits).observed
+}
+
+fn gate(before: &VerdictInput, now: VerdictInput, sweep: &[&str]) -> Results {
+    let gate = Gate::new("b.json".to_owned(), "w", Some(record(before)), &sweep.iter().copied().collect());
+    Results::decide(&VerdictInput { baseline: Some(gate), ..now }, &admits)
+}
+
+fn totals(results: &Results) -> String {
+    Digest::of(results.baseline.as_slice()).unwrap().headline.replace("baseline b.json: ", "")
+}
+
+#[test]
+fn a_gate_fails_only_if_a_case_got_worse() {
+    for (before, now, verdict, expected) in [
+        ("a=1 b c", "a=1 b c", Pass, "0 new, 1 known"),
+        ("a=1 b c", "a b c", Pass, "0 new, 1 fixed, 0 known"),
+        ("a=1 b c", "a=2 b c", Violation, "1 new, 0 known"),
+        ("a=1 b c", "a=1 b=1 c", Violation, "1 new, 1 known"),
+        ("a=1 b c", "a b=1 c", Violation, "1 new, 1 fixed, 0 known"),
+        ("a b c", "a=warning b c", Violation, "1 new, 0 known"),
+        ("a=warning b c", "a=warning b c", Pass, "0 new, 1 known"),
+        ("a b c", "a=unsupported b c", Violation, "1 new, 0 known"),
+        ("a=1 b c", "a=undecided b", Unknown, "0 new, 2 undecided, 0 known"),
+        ("a b", "a b c=undecided", Pass, "0 new, 0 known"),
+        ("a=crash b c", "b c random=1", Pass, "0 new, 1 unrecorded, 0 known"),
+        ("a b c retired=1", "a b c", Pass, "0 new, 0 known"),
+        ("retired", "a b c=1", Vacuous, "0 new, 1 unrecorded, 0 known"),
+        // Unrecorded violations count only against the whole sweep without a violation.
+        ("a b", "a b c=1 random=1", Pass, "0 new, 2 unrecorded, 0 known"),
+        ("a=1 b c", "a=1 b c random=2", Pass, "0 new, 1 unrecorded, 1 known"),
+        ("a b c", "a b c random=warning", Pass, "0 new, 1 unrecorded, 0 known"),
+        ("a=warning b c=unsupported", "a=warning b random=1", Violation, "0 new, 1 unrecorded, 1 known"),
+    ] {
+        let results = gate(&cases(before), cases(now), &SWEEP);
+        assert_eq!((results.verdict, totals(&results).as_str()), (verdict, expected), "{before} → {now}");
+
+        let xml = junit::render(&results, &TestFile::default()).unwrap();
+        assert_eq!(xml.contains("<failure"), verdict == Violation, "{xml}");
+        assert_eq!(xml.contains("<error"), matches!(verdict, Unknown | Vacuous), "{xml}");
+    }
+}
+
+#[test]
+fn a_new_case_leads_even_if_it_is_grouped_with_known_ones() {
+    let results = gate(&cases("a=1 b c=1"), cases("a=1 b=1 c=1"), &SWEEP);
+
+    let findings = results.findings.iter().map(|one| (one.baseline.unwrap(), one.anomaly.ops[0], one.count));
+    assert_eq!(Vec::from_iter(findings), [(BaselineStatus::New, 2, 1), (BaselineStatus::Known, 1, 2)]);
+    assert_eq!(results.reasons[0], "new: b: wrong-item at step 2: 1");
+}
+
+#[test]
+fn allow_still_applies_and_an_unfinished_check_names_nothing_as_new() {
+    let mut allowing = cases("a=1 b c");
+    allowing.expectations.allow.push("wrong-item".to_owned());
+    assert_eq!(gate(&cases("a b c"), allowing, &SWEEP).verdict, Pass);
+
+    let unfinished = run_with("api", vec![finding("api", "wrong-item", 0)], None);
+    let results = gate(&cases("a=1 b c"), unfinished, &SWEEP);
+    assert_eq!((results.verdict, totals(&results).as_str()), (Unknown, "0 new, 3 undecided, 0 known"));
+}
+
+#[test]
+fn a_race_is_known_by_its_own_name_and_never_fixed() {
+    for (before, now, verdict, expected) in [
+        ("stale-read", "stale-read", Pass, "0 new, 1 known"),
+        ("stale-read", "", Pass, "0 new, 1 not seen, 0 known"),
+        ("stale-read", "stale-read lost-write", Violation, "1 new, 1 known"),
+        ("nonlinearizable", "lost-write", Violation, "1 new, 1 not seen, 0 known"),
+        ("slo-missed", "slo-missed", Violation, "0 new, 0 known"),
+    ] {
+        let results = gate(&races(before), races(now), &[]);
+        assert_eq!((results.verdict, totals(&results).as_str()), (verdict, expected), "{before} → {now}");
+    }
+
+    let mut short = races("stale-read");
+    short.run.as_mut().unwrap().coverage.min_ok = 2;
+    assert_eq!(gate(&races("stale-read"), short, &[]).verdict, Vacuous);
+}
+
+#[test]
+fn an_update_replaces_cases_and_accumulates_races() {
+    let mut stored = record(&cases("a=1 b=1 c=1"));
+    for later in [races("stale-read"), races("lost-write"), cases("a b=undecided c=unsupported random=1")] {
+        stored.absorb(&record(&later));
+    }
+
+    let expected = json!({
+        "anomalies": ["lost-write", "stale-read"],
+        "failures": {"b": {"name": "wrong-item", "result": "1", "step": 2}},
+        "recorded": ["a", "b"],
+        "unsupported": ["c"],
+    });
+    assert_eq!(json!(stored), expected);
+}
+
+#[test]
+fn the_file_has_a_line_for_each_entry_and_keeps_what_others_wrote() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("b.json");
+    fs::write(&path, "\u{feff}{\"schema\": 1,\r\n\"workloads\": {}, \"zone\": 1}\r\n").unwrap();
+
+    let stored = record(&cases("x/b/1 x/b/2=7 x/a/1 x/a/2"));
+    BaselineFile::update(&path, |file| drop(file.workloads.insert("api".to_owned(), stored))).unwrap();
+
+    let expected = r#"{
+  "schema": 1,
+  "workloads": {
+    "api": {
+      "failures": {
+        "x/b/2": {"name": "wrong-item", "result": "7", "step": 2}
+      },
+      "recorded": [
+        "x/{a,b}/{1,2}"
+      ]
+    }
+  },
+  "zone": 1
+}
+"#;
+    assert_eq!(fs::read_to_string(&path).unwrap(), expected.replace('\n', "\r\n"));
+}
+
+#[test]
+fn concurrent_updates_lose_nothing_and_leave_no_other_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = &directory.path().join("b.json");
+    std::thread::scope(|scope| {
+        for name in 0..16 {
+            scope.spawn(move || {
+                BaselineFile::update(path, |file| _ = file.workloads.entry(name.to_string()).or_default())
+            });
+        }
+    });
+
+    assert_eq!(BaselineFile::read(path).unwrap().unwrap().workloads.len(), 16);
+    assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
+}
+
+#[test]
+fn a_file_that_cannot_be_read_is_not_overwritten() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let skipping = |pattern: &str| json!({"workloads": {"api": {"skip": [pattern]}}}).to_string();
+    for (text, why) in [
+        (json!({"name": "a package"}).to_string(), "missing field `workloads`"),
+        (json!({"schema": 2}).to_string(), "update growler"),
+        ("{\n<<<<<<< HEAD".to_owned(), "line 2"),
+        (skipping("a/{b,c"), "between its slashes"),
+        (skipping(&["{a,b}"; 40].join("/")), "too many cases"),
+    ] {
+        fs::write(&file, &text).unwrap();
+        let error = BaselineFile::update(file.path(), |_| ()).unwrap_err().to_string();
+        assert!(error.contains(why), "{error}");
+        assert_eq!(fs::read_to_string(&file).unwrap(), text);
+    }
+}
+
+proptest! {
+    #[test]
+    fn patterns_name_exactly_their_cases(ids in prop::collection::vec("[ab](/[abc]){0,3}", 0..60)) {
+        let mut stored = Record::default();
+        stored.recorded = BTreeSet::from_iter(ids);
+        prop_assert_eq!(&serde_json::from_value::<Record>(json!(stored)).unwrap(), &stored);
+    }
+}
