@@ -31,9 +31,13 @@ use crate::anomaly::admits;
 use crate::finding::{Finding, Note, Verification};
 use crate::history::History;
 use crate::initial::Begun;
+use crate::linearizability::budget::{StepCost, shrinking_steps};
 use crate::verdict::cases::Cases;
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
+
+/// A check of a part of the history gets this many times the steps for shrinking one proof.
+const RECHECK_FACTOR: u64 = 10;
 
 /// Checks a history, as `growler check` does. The [crate's front page](crate) has an example.
 ///
@@ -281,7 +285,7 @@ impl Plan {
             histories.conclude(&mut report, |report| {
                 let mut examine =
                     |rest: &History<'_>| self.examine_again(check, rest, budget, &mut later_defects);
-                final_state::name_stale_final_reads(history, self.setting(history), report, &mut examine);
+                final_state::name_wrong_final_reads(history, self.setting(history), report, &mut examine);
             });
             details::complete_all(&mut report.findings, self.setting(histories.given));
         });
@@ -297,7 +301,10 @@ impl Plan {
         budget: &Budget,
         defects: &mut Vec<String>,
     ) -> Report {
-        let mut report = check.examine(part, budget);
+        // Fewer reads can make a search much harder, and the violation is already known.
+        let steps = shrinking_steps(0, part.operations().len(), StepCost::Computation);
+        let mut report =
+            check.examine(part, &Budget { steps: budget.steps.min(RECHECK_FACTOR * steps), ..*budget });
         for finding in &mut report.findings {
             check.name().clone_into(&mut finding.check);
         }

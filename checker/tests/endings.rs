@@ -273,7 +273,9 @@ fn an_integer_that_is_recorded_as_a_float_is_no_violation() {
 fn final_dequeues_that_take_every_element_reach_the_end() {
     let taken = call("dequeue", (), 1).marked("n1");
     assert!(evaluated("queue", &[write("enqueue", 1), taken.clone()]).passes(&[]));
-    assert!(!evaluated("queue", &[write("enqueue", 1), write("enqueue", 2), taken]).passes(&[]));
+    assert!(!evaluated("queue", &[write("enqueue", 1), write("enqueue", 2), taken.clone()]).passes(&[]));
+    let twice = [write("enqueue", 1), write("enqueue", 2), taken.clone(), taken];
+    assert!(!evaluated("queue", &twice).passes(&["double-dequeue"]));
 }
 
 #[test]
@@ -285,6 +287,15 @@ fn a_stale_read_proves_a_loss_only_once_the_system_has_settled() {
     assert_eq!(names(&ending(&[nemesis("start-partition"), read(1).late()])), ["stale-read"]);
     assert_eq!(names(&ending(&[read(1).marked("n1"), read(2).marked("n1")])), ["stale-read"]);
     assert_eq!(names(&ending(&[read(1).late()])), ["lost-write"]);
+
+    assert_eq!(names(&ending(&[read(1).marked("n1"), read(2).with("node", "n1")])), ["stale-read"]);
+    assert_eq!(
+        names(&ending(&[read(2).marked("n1"), read(1).marked("n2"), read(1).marked("n3")])),
+        ["diverged"]
+    );
+
+    let behind = [write("write", 3), read(1).marked("n1"), read(2).marked("n2")];
+    assert_eq!(names(&ending(&behind)), ["lost-write"]);
 
     let diverged = ending(&[read(1).marked("n1"), read(2).marked("n2")]);
     assert_eq!(names(&diverged), ["diverged"]);
@@ -301,4 +312,12 @@ fn a_partial_reset_does_not_end_a_skew_of_unnamed_clocks() {
     assert!(names(&evaluated("leased-mutex", &during)).is_empty());
     let after = [nemesis("bump-clock"), reset("n1"), reset("n2"), acquire(1), acquire(2)];
     assert_eq!(names(&evaluated("leased-mutex", &after)), ["lock-held-twice"]);
+}
+
+#[test]
+fn an_earlier_stale_read_hides_no_divergence_over_an_indeterminate_write() {
+    let add = write("add", 1).with("type", "info").with("process", 1);
+    let evaluation =
+        evaluated("counter", &[add, read(1), read(0), read(0).marked("n2"), read(1).marked("n1")]);
+    assert_eq!(names(&evaluation), ["stale-read", "diverged"]);
 }

@@ -1,108 +1,105 @@
 //! The rule for the final state, under consistency models that promise real-time order.
 //!
 //! Their checks refute a wrong final read like any other, and may call it stale. But the system had settled, so the state
-//! is permanent. This step only changes names: it runs for a history that is already invalid.
+//! is permanent: a divergence or a loss. This step only decides names, since it runs for a history that is already invalid.
 
-use std::collections::BTreeMap;
+mod reads;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use serde_json::Value;
 
 use super::details::{Setting, details_of};
-use crate::accounting::accesses::{Object, each_access, load_end_ns, writes};
 use crate::anomaly::{self, DIVERGED, PHANTOM_VALUE, STALE_READ};
-use crate::convergence::final_reads::{QuietPeriods, SETTLE, Timing};
 use crate::finding::cause::name_in_final_state;
 use crate::finding::facts::isolation::IsolationFacts;
 use crate::finding::facts::object::ObjectFacts;
-use crate::finding::{Facts, Finding, Op};
-use crate::history::{Event, History, Operation, Outcome, elements};
+use crate::finding::{Facts, Finding, Op, Severity};
+use crate::history::{Event, History, Operation};
 use crate::model::built_in;
-use crate::model::descriptor::FinalState;
+use crate::model::descriptor::{Descriptor, FinalState};
 use crate::promise::{constrains_final_state, reads_may_lag};
-use crate::provenance::ObjectKind;
 use crate::verdict::Report;
+use reads::FinalReads;
 
-/// The index of each settled final read, with that of another one that disagrees with it.
-type FinalReads = BTreeMap<u64, Option<u64>>;
+/// How many of each key's last ordinary reads each further check keeps. They show which indeterminate writes were applied,
+/// but a check finds only a few stale ones among them at a time.
+const KEPT_READS: [usize; 7] = [usize::MAX, 16, 8, 4, 2, 1, 0];
 
-/// Renames the findings that call a settled final read stale. `examine` runs the report's check on another history.
-pub(super) fn name_stale_final_reads(
-    history: &History<'_>,
-    setting: Setting<'_, '_>,
+/// Runs a report's check on a part of the history.
+type Examine<'a> = &'a mut dyn FnMut(&History<'_>) -> Report;
+
+struct Ending<'a, 'h> {
+    history: &'a History<'h>,
+    setting: Setting<'a, 'h>,
+    finals: FinalReads<'h>,
+}
+
+/// Names the findings about settled final reads by the rule, and adds those that other stale reads had hidden.
+pub(super) fn name_wrong_final_reads<'h>(
+    history: &History<'h>,
+    setting: Setting<'_, 'h>,
     report: &mut Report,
-    examine: &mut dyn FnMut(&History<'_>) -> Report,
+    examine: Examine<'_>,
 ) {
-    let Some(state) = compared_state(setting) else { return };
-    if !report.findings.iter().any(may_be_lag) {
-        return;
-    }
-    let finals = final_reads(history, state, setting.model);
-    if finals.is_empty() {
+    let Some(model) = compared_model(setting).filter(|_| !report.findings.is_empty()) else { return };
+    let mut ending = Ending { history, setting, finals: FinalReads::of(history, model) };
+    if ending.finals.are_unanimous() {
         return;
     }
 
+    let again = ending.without_stale_reads(&report.findings, examine);
+    for finding in report.findings.iter().chain(again.iter().flat_map(|again| &again.findings)) {
+        if let [Some(read), missed] = ending.culprit(finding) {
+            ending.finals.blame(&read, missed.as_ref());
+        }
+    }
     for finding in &mut report.findings {
-        rename(finding, &finals, setting);
+        ending.rename(finding);
     }
 
-    // A check that meets many stale reads stops telling them apart, so the final ones are checked again by themselves.
-    let events = without_other_reads(history, state, &finals);
-    let Ok(mut rest) = History::new(&events) else { return };
-    rest.initial_process = history.initial_process;
-    let again = examine(&rest);
+    let Some(again) = again else { return };
     if report.unknown.is_empty() {
         report.unknown = again.unknown;
     }
     for mut finding in again.findings {
-        let is_final = rename(&mut finding, &finals, setting).is_some();
-        if is_final && !report.findings.iter().any(|known| explains(known, &finding)) {
+        if ending.rename(&mut finding) && !report.findings.iter().any(|known| explains(known, &finding)) {
             report.findings.push(finding);
         }
     }
 }
 
-/// Whether a finding of the whole history accounts for a wrong final state. It had more evidence of the cause.
-fn explains(known: &Finding, of_final_reads: &Finding) -> bool {
-    let changes_state = !may_be_lag(known) && known.name() != PHANTOM_VALUE;
-    let is_alike = (known.name() == DIVERGED) == (of_final_reads.name() == DIVERGED);
-    known.anomaly.key == of_final_reads.anomaly.key && changes_state && is_alike
-}
-
-/// How the model's final state is read, if this rule applies to it.
-fn compared_state(setting: Setting<'_, '_>) -> Option<FinalState<'static>> {
-    let state = built_in(setting.model)?.final_state;
+/// The data model, if this rule applies to it.
+fn compared_model(setting: Setting<'_, '_>) -> Option<&'static Descriptor> {
     let is_real_time =
         constrains_final_state(setting.model, setting.promise) && !reads_may_lag(setting.promise);
-    (is_real_time && matches!(state, FinalState::Reads(_) | FinalState::Transactions)).then_some(state)
+    built_in(setting.model).filter(|model| {
+        is_real_time && matches!(model.final_state, FinalState::Reads(_) | FinalState::Transactions)
+    })
 }
 
 /// Transactions name a stale read after the cycle that it closes.
-fn may_be_lag(finding: &Finding) -> bool {
+fn is_lag(finding: &Finding) -> bool {
     let is_cycle = matches!(finding.facts, Facts::Isolation(IsolationFacts::DependencyCycle { .. }));
-    finding.name() == STALE_READ || (is_cycle && finding.diagnosis.is_unstated())
+    finding.name() == STALE_READ || (is_cycle && finding.also_fits.iter().any(|name| name == STALE_READ))
 }
 
-/// Renames a finding if its stale response is a final read, and returns that read.
-fn rename(finding: &mut Finding, finals: &FinalReads, setting: Setting<'_, '_>) -> Option<u64> {
-    if !may_be_lag(finding) {
-        return None;
-    }
-    let details = details_of(&finding.check, &finding.anomaly, Some(finding), setting, false);
-    let read = details.wrong?;
-    let other = *finals.get(&read)?;
+/// Whether a finding of the whole history accounts for a wrong final state. It had more evidence of the cause.
+fn explains(known: &Finding, of_final_read: &Finding) -> bool {
+    let changes_state = Severity::of(known.name()) >= Severity::Corrupt && known.name() != PHANTOM_VALUE;
+    let is_alike = (known.name() == DIVERGED) == (of_final_read.name() == DIVERGED);
+    known.anomaly.key == of_final_read.anomaly.key && changes_state && is_alike
+}
 
-    let name = name_in_final_state(other.is_some(), &finding.also_fits).to_owned();
-    finding.general_names = most_general(finding.name()).into_iter().map(str::to_owned).collect();
-    finding.also_fits.retain(|fitting| *fitting != name && fitting != STALE_READ);
-    finding.anomaly.kind = name;
-    finding.diagnosis = Facts::Object(ObjectFacts::StaleFinalRead {
-        read: Op::Index(read),
-        missed: details.contradicts.map(Op::Index),
-        other: other.map(Op::Index),
-    });
-    *finding = finding.clone().with_context(other);
-    Some(read)
+/// Whether `other` has the write that a finding calls lost. Transactions cite the write's last sighting, and the other
+/// models the first read that missed it.
+fn has_lost_write(finding: &Finding, read: &Operation<'_>, other: &Operation<'_>) -> bool {
+    match finding.facts {
+        Facts::Isolation(_) => {
+            finding.anomaly.ops.iter().chain(&finding.anomaly.context).any(|&cited| cited == other.index)
+        }
+        // A write that did not reach one region of a global table is lost there.
+        Facts::Copies(_) => false,
+        _ => other.ret < Some(read.call),
+    }
 }
 
 fn most_general(name: &str) -> Option<&'static str> {
@@ -110,77 +107,92 @@ fn most_general(name: &str) -> Option<&'static str> {
     most_general(parent).or(Some(parent))
 }
 
-#[derive(Default)]
-struct Accesses<'o, 'h> {
-    reads: Vec<&'o Operation<'h>>,
-    writes: Vec<&'o Operation<'h>>,
-}
+impl<'h> Ending<'_, 'h> {
+    fn operation(&self, index: u64) -> Option<Operation<'h>> {
+        let operations = self.history.operations();
+        operations.binary_search_by_key(&index, |operation| operation.index).ok().map(|at| operations[at])
+    }
 
-fn final_reads(history: &History<'_>, state: FinalState<'_>, model: &str) -> FinalReads {
-    let quiet = QuietPeriods::new(history.events(), SETTLE);
-    let load_end_ns = load_end_ns(state, history.operations());
-    let is_set = built_in(model).is_some_and(|model| model.provenance == Some(ObjectKind::Elements));
+    /// The wrong response, and the operation that it missed.
+    fn culprit(&self, finding: &Finding) -> [Option<Operation<'h>>; 2] {
+        let details = details_of(&finding.check, &finding.anomaly, Some(finding), self.setting, false);
+        [details.wrong, details.contradicts].map(|index| self.operation(index?))
+    }
 
-    let mut objects: FxHashMap<Object<'_>, Accesses<'_, '_>> = FxHashMap::default();
-    for operation in history.operations().iter().filter(|operation| operation.outcome() != Outcome::Fail) {
-        let is_late = operation.is_marked_final() || quiet.is_settled(operation, load_end_ns);
-        let may_be_final = is_late && is_strong_read(state, operation);
-        each_access(state, operation, |object, is_write| {
-            if is_write {
-                objects.entry(object).or_default().writes.push(operation);
-            } else if may_be_final {
-                objects.entry(object).or_default().reads.push(operation);
+    /// Applies the rule to a finding. Returns whether it is about a write that a final read missed.
+    fn rename(&self, finding: &mut Finding) -> bool {
+        let is_loss = Severity::of(finding.name()) == Severity::Lost;
+        if !is_lag(finding) && !is_loss {
+            return false;
+        }
+        let [Some(read), missed] = self.culprit(finding) else { return false };
+        let Some(objects) = self.finals.objects_of(&read, missed.as_ref()) else { return false };
+        let other = objects.iter().find_map(|object| self.finals.disagreeing(object, &read));
+        if is_loss && !other.is_some_and(|other| has_lost_write(finding, &read, other)) {
+            return true;
+        }
+
+        let name = name_in_final_state(other.is_some(), &finding.also_fits).to_owned();
+        let general = finding.names().filter_map(most_general).last();
+        finding.general_names = general.into_iter().map(str::to_owned).collect();
+        finding.also_fits.retain(|fitting| *fitting != name && fitting != STALE_READ);
+        finding.anomaly.kind = name;
+        finding.diagnosis =
+            Facts::Object(ObjectFacts::WrongFinalRead { read: Op::from(&read), other: other.map(Op::from) });
+        *finding = finding.clone().with_context(other.map(|other| other.index)).caused_by(read.index);
+        true
+    }
+
+    /// A check merges stale reads, and stops telling them apart when they are many. So it is repeated until only final
+    /// reads are stale. None if that is so already.
+    fn without_stale_reads(&self, findings: &[Finding], examine: Examine<'_>) -> Option<Report> {
+        let mut stale = FxHashSet::default();
+        let mut last: Option<Report> = None;
+        for kept in KEPT_READS {
+            let found = self.stale_reads(last.as_ref().map_or(findings, |report| &report.findings));
+            if found.is_empty() {
+                break;
             }
-        });
-    }
+            stale.extend(found);
 
-    let mut finals = FinalReads::new();
-    for ((_, part), accesses) in objects {
-        let last = quiet.final_reads_among(accesses.reads, &accesses.writes);
-        if last.timing != Timing::Settled {
-            continue;
+            let events = self.events_without(&stale, kept);
+            let mut rest = History::new(&events).ok()?;
+            rest.initial_process = self.history.initial_process;
+            last = Some(examine(&rest));
         }
-        for read in &last.reads {
-            let other = last.reads.iter().find(|other| !agree(read, other, part.as_ref(), is_set));
-            let known = finals.entry(read.index).or_default();
-            *known = other.map(|other| other.index).max(*known);
+        last
+    }
+
+    /// The ordinary reads that these findings call stale.
+    fn stale_reads(&self, findings: &[Finding]) -> Vec<u64> {
+        let mut reads = Vec::new();
+        for finding in findings.iter().filter(|finding| is_lag(finding)) {
+            let [wrong, _] = self.culprit(finding);
+            reads.extend(wrong);
+            reads.extend(finding.anomaly.dropped.iter().filter_map(|dropped| self.operation(dropped.op?)));
         }
+        reads.into_iter().filter(|read| self.finals.is_ordinary_read(read)).map(|read| read.index).collect()
     }
-    finals
-}
 
-/// The read that sets up an initial state is none.
-fn is_strong_read(state: FinalState<'_>, operation: &Operation<'_>) -> bool {
-    let is_ignored = operation.is_eventual() || operation.is_replica_read() || operation.is_initial();
-    operation.outcome() == Outcome::Ok && !is_ignored && !writes(state, operation)
-}
+    /// The history without the `stale` reads, and with at most `kept` other ordinary reads of each key.
+    fn events_without(&self, stale: &FxHashSet<u64>, kept: usize) -> Vec<Event> {
+        let operations = self.history.operations();
+        // A bank takes its initial balances from a read that precedes all transfers.
+        let first = operations.iter().take_while(|operation| self.finals.is_ordinary_read(operation)).count();
 
-fn agree(one: &Operation<'_>, other: &Operation<'_>, part: Option<&Value>, is_set: bool) -> bool {
-    let (Some(one), Some(other)) = (shown(one, part), shown(other, part)) else { return true };
-    if is_set {
-        FxHashSet::from_iter(elements(one)) == FxHashSet::from_iter(elements(other))
-    } else {
-        one == other
-    }
-}
-
-/// What a read returned for its object, or for one register or list of a transaction.
-fn shown<'h>(read: &Operation<'h>, part: Option<&Value>) -> Option<&'h Value> {
-    let result = read.result()?;
-    let Some(part) = part else { return Some(result) };
-    elements(result).iter().find(|step| step[1] == *part)?.get(2)
-}
-
-fn without_other_reads(history: &History<'_>, state: FinalState<'_>, finals: &FinalReads) -> Vec<Event> {
-    let mut is_kept = vec![true; history.events().len()];
-    // A bank takes its initial balances from a read that precedes all transfers.
-    let load = history.operations().iter().skip_while(|operation| !writes(state, operation));
-    for read in load.filter(|read| is_strong_read(state, read) && !finals.contains_key(&read.index)) {
-        for position in std::iter::once(read.call).chain(read.ret) {
-            is_kept[position] = false;
+        let mut later_reads: FxHashMap<_, usize> = FxHashMap::default();
+        let mut removed = FxHashSet::default();
+        for read in
+            operations[first..].iter().rev().filter(|operation| self.finals.is_ordinary_read(operation))
+        {
+            let later = later_reads.entry(read.key()).or_default();
+            if *later >= kept || stale.contains(&read.index) {
+                removed.extend(std::iter::once(read.call).chain(read.ret));
+            }
+            *later += 1;
         }
-    }
 
-    let events = history.events().iter().zip(is_kept);
-    events.filter(|(_, is_kept)| *is_kept).map(|(event, _)| event.clone()).collect()
+        let events = self.history.events().iter().enumerate();
+        events.filter(|(position, _)| !removed.contains(position)).map(|(_, event)| event.clone()).collect()
+    }
 }

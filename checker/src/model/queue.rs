@@ -41,7 +41,7 @@ use std::collections::{HashMap, HashSet};
 
 use drains::DrainedQueue;
 use occupancy::Occupancy;
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::descriptor::{
@@ -176,12 +176,19 @@ fn finds_empty(read: &Operation<'_>) -> bool {
     is_refused || (is_last && read.outcome() == Outcome::Ok)
 }
 
-/// Whether as many elements were dequeued as may have been enqueued.
+/// Whether each element was dequeued as often as it may have been enqueued.
 fn is_emptied(operations: &[Operation<'_>]) -> bool {
-    let enqueues = operations.iter().filter(|op| op.f() == "enqueue" && op.outcome() != Outcome::Fail);
-    let dequeues =
-        operations.iter().filter(|op| op.f() == "dequeue" && op.outcome() == Outcome::Ok && !finds_empty(op));
-    enqueues.count() == dequeues.count()
+    let mut left: FxHashMap<&Value, i64> = FxHashMap::default();
+    for operation in operations {
+        match (operation.f(), operation.outcome(), operation.result()) {
+            ("enqueue", Outcome::Ok | Outcome::Info, _) => {
+                *left.entry(operation.argument()).or_default() += 1
+            }
+            ("dequeue", Outcome::Ok, Some(element)) => *left.entry(element).or_default() -= 1,
+            _ => {}
+        }
+    }
+    left.values().all(|&count| count <= 0)
 }
 
 /// The same jobs on an unordered queue.

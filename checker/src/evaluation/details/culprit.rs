@@ -228,7 +228,7 @@ fn of_object(facts: &ObjectFacts, case: Case<'_, '_>) -> Option<Culprit> {
         | F::UndoneByFailedWrite { miss, .. } => (miss.read, Some(miss.write)),
         F::RepeatedElement { read, add: other, .. }
         | F::CounterOutOfBounds { read, earlier_read: other, .. } => (*read, *other),
-        F::StaleFinalRead { read, missed, other } => (*read, missed.or(*other)),
+        F::WrongFinalRead { read, other } => (*read, Some((*other)?)),
         F::RepeatedAppend { append, read, .. } => (*read, Some(*append)),
         F::ImpossibleSum { read: op, .. }
         | F::WrongFinalSum { read: op, .. }

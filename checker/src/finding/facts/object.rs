@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, Op, facts};
-use crate::finding::wording::{capitalised, quoted};
+use crate::finding::wording::{capitalised, clipped, quoted};
 use crate::history::{Operation, Outcome};
 
 /// A sentence describes no more operations of a proof than this: the last ones.
@@ -65,8 +65,8 @@ facts! {
         LaggingRead { read: Op, proof: Proof },
         /// This many `reads` show an `older` write again, which was indeterminate or retried.
         RepeatedWrite { miss: Miss, older: Op, reads: usize },
-        /// A settled final read lacks what `missed` wrote or saw. `other` is a final read that disagrees with it.
-        StaleFinalRead { read: Op, missed: Option<Op>, other: Option<Op> },
+        /// A diagnosis: the wrong response is a settled final read. `other` is one that disagrees with it.
+        WrongFinalRead { read: Op, other: Option<Op> },
     }
 
     /// A read that does not show a write. `value` is the element or the value written. An `earlier_read` showed it, if no
@@ -182,6 +182,9 @@ fn agreeing(reads: usize) -> String {
 
 impl ObjectFacts {
     pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
+        if let Self::WrongFinalRead { read, other } = self {
+            return about_final_read(text, *read, *other, anomaly);
+        }
         let sentence = self.about_write(text).or_else(|| self.about_counter(text));
         let sentence = sentence.map(|sentence| sentence + &self.rest_of_proof(text, anomaly));
         capitalised(&sentence.or_else(|| self.about_order(text)).unwrap_or_default())
@@ -320,21 +323,22 @@ impl ObjectFacts {
                 text,
                 "A read was stale: these results have an order only if reads may return an earlier state",
             ),
-            Self::StaleFinalRead { read, other: Some(other), .. } => format!(
-                "The final reads disagree: {}, but {}. The system had settled, so this is more than lag.",
-                text.clause(*other),
-                text.clause(*read)
-            ),
-            Self::StaleFinalRead { read, missed, other: None } => {
-                let before =
-                    missed.map(|missed| format!("{}, but then ", text.clause(missed))).unwrap_or_default();
-                format!(
-                    "A write is missing from the final state: {before}{}. The system had settled, so this is more than lag.",
-                    text.clause(*read)
-                )
-            }
             Self::Custom { why, proof } => format!("{why}: {}.", proof.clauses(text)),
             _ => return None,
         })
     }
+}
+
+fn about_final_read(text: &Narrator<'_, '_>, read: Op, other: Option<Op>, anomaly: &Anomaly) -> String {
+    let Some(other) = other else {
+        return format!(
+            "{} That was a final read, after the system had settled, so this state is permanent.",
+            anomaly.explanation
+        );
+    };
+    let [other, read] = [other, read].map(|op| match text.find(op).and_then(Operation::node) {
+        Some(node) => format!("through {}, {}", clipped(node), text.clause(op)),
+        None => text.clause(op),
+    });
+    format!("The final reads disagree, after the system had settled: {other}, but {read}.")
 }

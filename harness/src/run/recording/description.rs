@@ -185,7 +185,11 @@ mod tests {
             let is_resolved = resolved(&spec).iter().any(|(resolved, _)| *resolved == name);
             assert!(is_resolved || NOT_SETTINGS.contains(&name) || test.options[name] == *given, "--{name}");
             let replayed = Arguments::recorded(&test).unwrap().options().unwrap().to_json();
-            assert_eq!(replayed[name] == *given, !matches!(name, "out" | "json" | "baseline-update"), "--{name}");
+            assert_eq!(
+                replayed[name] == *given,
+                !matches!(name, "out" | "json" | "baseline-update"),
+                "--{name}"
+            );
         }
     }
 

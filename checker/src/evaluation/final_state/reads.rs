@@ -1,0 +1,160 @@
+//! The settled final reads of each object, and whether they agree.
+
+use std::collections::BTreeMap;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use serde_json::Value;
+
+use crate::accounting::accesses::{Object, each_access, load_end_ns, writes};
+use crate::convergence::final_reads::{QuietPeriods, Reader, SETTLE, Timing};
+use crate::finding::cause::Persistence;
+use crate::history::{History, Operation, Outcome, elements};
+use crate::model::descriptor::{Descriptor, FinalState};
+use crate::provenance::ObjectKind;
+
+pub(super) struct FinalReads<'h> {
+    state: FinalState<'static>,
+    is_set: bool,
+    /// In order of invocation.
+    by_object: FxHashMap<Object<'h>, Vec<Operation<'h>>>,
+    indexes: FxHashSet<u64>,
+    /// The final reads that are wrong about an object.
+    blamed: FxHashSet<(u64, Object<'h>)>,
+}
+
+#[derive(Default)]
+struct Accesses<'o, 'h> {
+    reads: Vec<&'o Operation<'h>>,
+    writes: Vec<&'o Operation<'h>>,
+}
+
+impl<'h> FinalReads<'h> {
+    pub(super) fn of(history: &History<'h>, model: &Descriptor) -> Self {
+        let state = model.final_state;
+        let quiet = QuietPeriods::new(history.events(), SETTLE);
+        let load_end_ns = load_end_ns(state, history.operations());
+
+        let mut objects: FxHashMap<Object<'h>, Accesses<'_, 'h>> = FxHashMap::default();
+        for operation in history.operations().iter().filter(|operation| operation.outcome() != Outcome::Fail)
+        {
+            let is_read = is_strong_read(state, operation);
+            each_access(state, operation, |object, is_write| {
+                let accesses = objects.entry(object).or_default();
+                accesses.writes.extend(is_write.then_some(operation));
+                accesses.reads.extend(is_read.then_some(operation));
+            });
+        }
+
+        let mut by_object = FxHashMap::default();
+        for (object, accesses) in objects {
+            let late = accesses
+                .reads
+                .iter()
+                .copied()
+                .filter(|read| read.is_marked_final() || quiet.is_settled(read, load_end_ns));
+            let last = quiet.final_reads_among(late.collect(), &accesses.writes);
+            if last.timing == Timing::Settled {
+                by_object.insert(object, accesses.latest(&last.reads));
+            }
+        }
+        let indexes = by_object.values().flatten().map(|read| read.index).collect();
+        Self {
+            state,
+            is_set: model.provenance == Some(ObjectKind::Elements),
+            by_object,
+            indexes,
+            blamed: FxHashSet::default(),
+        }
+    }
+
+    /// Whether an operation is a read that the checks examine, and no final one.
+    pub(super) fn is_ordinary_read(&self, operation: &Operation<'_>) -> bool {
+        is_strong_read(self.state, operation) && !self.indexes.contains(&operation.index)
+    }
+
+    /// Whether enough reads of each object agree for any check to take their state as permanent.
+    pub(super) fn are_unanimous(&self) -> bool {
+        self.by_object.iter().all(|(object, reads)| {
+            reads.len() >= Persistence::RESPONSES && self.disagreeing(object, &reads[0]).is_none()
+        })
+    }
+
+    /// The objects on which a read can have missed an operation. None unless it is a final read of them all.
+    pub(super) fn objects_of(
+        &self,
+        read: &Operation<'h>,
+        missed: Option<&Operation<'h>>,
+    ) -> Option<Vec<Object<'h>>> {
+        let mut objects = self.accessed(read);
+        if let Some(missed) = missed {
+            let shared = FxHashSet::from_iter(self.accessed(missed));
+            objects.retain(|object| shared.contains(object));
+        }
+        let is_final = !objects.is_empty()
+            && objects.iter().all(|object| self.reads(object).iter().any(|last| last.index == read.index));
+        is_final.then_some(objects)
+    }
+
+    /// Records that a read is wrong, so it does not show that a write survives. A wrong set may still have other elements.
+    pub(super) fn blame(&mut self, read: &Operation<'h>, missed: Option<&Operation<'h>>) {
+        let objects = self.objects_of(read, missed).filter(|_| !self.is_set);
+        self.blamed.extend(objects.into_iter().flatten().map(|object| (read.index, object)));
+    }
+
+    /// The first final read of an object that disagrees with this one, and is not blamed.
+    pub(super) fn disagreeing(&self, object: &Object<'h>, read: &Operation<'h>) -> Option<&Operation<'h>> {
+        let own = shown(read, object)?;
+        let mut trusted =
+            self.reads(object).iter().filter(|other| !self.blamed.contains(&(other.index, object.clone())));
+        trusted.find(|other| shown(other, object).is_some_and(|other| !self.are_equal(own, other)))
+    }
+
+    fn reads(&self, object: &Object<'h>) -> &[Operation<'h>] {
+        self.by_object.get(object).map_or(&[], Vec::as_slice)
+    }
+
+    fn accessed(&self, operation: &Operation<'h>) -> Vec<Object<'h>> {
+        let mut objects = Vec::new();
+        each_access(self.state, operation, |object, _| objects.push(object));
+        objects
+    }
+
+    fn are_equal(&self, one: &Value, other: &Value) -> bool {
+        one == other
+            || (self.is_set && FxHashSet::from_iter(elements(one)) == FxHashSet::from_iter(elements(other)))
+    }
+}
+
+impl<'h> Accesses<'_, 'h> {
+    /// Replaces each marked read with its reader's last one before the next write, which is no less settled.
+    fn latest(&self, finals: &[&Operation<'h>]) -> Vec<Operation<'h>> {
+        let start = finals.last().map_or(0, |read| read.call);
+        let end = self.writes.iter().map(|write| write.call).find(|&call| call > start).unwrap_or(usize::MAX);
+        let in_round = self.reads.iter().filter(|read| read.call < end);
+        let last: BTreeMap<_, _> = in_round.map(|&read| (Reader::of(read), read)).collect();
+
+        let mut latest = BTreeMap::new();
+        for &read in finals {
+            let later = last
+                .get(&Reader::of(read))
+                .copied()
+                .filter(|later| Some(later.call) > read.ret)
+                .unwrap_or(read);
+            latest.insert(later.call, *later);
+        }
+        latest.into_values().collect()
+    }
+}
+
+/// The read that sets up an initial state is none.
+fn is_strong_read(state: FinalState<'_>, operation: &Operation<'_>) -> bool {
+    let is_ignored = operation.is_eventual() || operation.is_replica_read() || operation.is_initial();
+    operation.outcome() == Outcome::Ok && !is_ignored && !writes(state, operation)
+}
+
+/// What a read returned for its key, or for one register or list of a transaction.
+fn shown<'h>(read: &Operation<'h>, (_, part): &Object<'_>) -> Option<&'h Value> {
+    let result = read.result()?;
+    let Some(part) = part else { return Some(result) };
+    elements(result).iter().find(|step| step[1] == *part)?.get(2)
+}
