@@ -13,11 +13,17 @@ use serde_json::{Value, json};
 
 use self::notation::{history, operation, sequential};
 
-const WARNINGS: [&str; 3] = ["invalid-request-accepted", "valid-request-rejected", "wrong-error-type"];
+const WARNINGS: [&str; 4] =
+    ["invalid-request-accepted", "valid-request-rejected", "wrong-error-type", "wrong-response-shape"];
 
 /// Each paragraph is a history. A line `VERDICT: STEP ; STEP` is one of its endings.
-const SCENARIOS: [&str; 3] =
-    [include_str!("api/items.txt"), include_str!("api/searches.txt"), include_str!("api/streams.txt")];
+const SCENARIOS: [&str; 5] = [
+    include_str!("api/items.txt"),
+    include_str!("api/searches.txt"),
+    include_str!("api/shapes.txt"),
+    include_str!("api/streams.txt"),
+    include_str!("api/tokens.txt"),
+];
 
 fn lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'))
@@ -50,7 +56,12 @@ fn expect(steps: &[&str], expected: &str) {
     let shown = format!("{}\n{:#?}", steps.join("\n"), exact.checks());
     assert_eq!(verdict(&exact), expected, "{shown}");
     let is_warning = WARNINGS.contains(&expected);
-    assert_eq!(verdict(&region), if is_warning { "valid" } else { expected }, "{shown}");
+    let violations: Vec<_> = expected.split(' ').filter(|name| !WARNINGS.contains(name)).collect();
+    assert_eq!(
+        verdict(&region),
+        if is_warning { "valid".to_owned() } else { violations.join(" ") },
+        "{shown}"
+    );
     if region.validity() == Validity::Valid {
         let warnings = region.notes().filter(|note| matches!(note.kind, NoteKind::Remark));
         assert_eq!(warnings.count(), usize::from(is_warning), "{shown}");
@@ -73,7 +84,7 @@ fn every_anomaly_has_a_scenario_and_is_in_the_manual() {
     let anomalies: Vec<_> = catalogue().iter().filter(|kind| kind.parent == Some("api-mismatch")).collect();
     assert!(anomalies.len() > WARNINGS.len());
     for name in anomalies.iter().map(|kind| kind.name) {
-        assert!(SCENARIOS.iter().any(|file| file.contains(&format!("\n{name}: "))), "{name}");
+        assert!(SCENARIOS.iter().any(|file| file.contains(&format!("{name}: "))), "{name}");
         assert!(
             include_str!("../../docs/checks/generated-requests.md").contains(&format!("| `{name}` |")),
             "{name}"

@@ -129,7 +129,7 @@ pub(super) fn request(short: &Value) -> Request {
 /// `[sequence number, old image, new image]`, and then the iterator's type if it is the first record from it.
 fn record(short: &Value) -> Value {
     let (name, image) = match (&short[1], &short[2]) {
-        (Value::Null, new) => ("INSERT", new),
+        (old, new) if old.get("sk").is_none() => ("INSERT", new),
         (old, Value::Null) => ("REMOVE", old),
         (old, _) => ("MODIFY", old),
     };
@@ -181,8 +181,10 @@ pub(super) fn history(
     let global = json!({"name": "global", "is_global": true, "key": {"partition": attribute("g", "S")},
         "projection": {"INCLUDE": ["a"]}});
     let local = json!({"name": "local", "is_global": false, "key": key("x"), "projection": "KEYS_ONLY"});
-    let table =
-        json!({"name": "t", "key": key("sk"), "indexes": [global, local], "stream": "NEW_AND_OLD_IMAGES"});
+    let mut composite = json!({"name": "composite", "is_global": true, "key": key("r"), "projection": "ALL"});
+    composite["key"]["partition_rest"] = json!([attribute("h", "N")]);
+    composite["key"]["sort_rest"] = json!([attribute("t", "N")]);
+    let table = json!({"name": "t", "key": key("sk"), "indexes": [global, local, composite], "stream": "NEW_AND_OLD_IMAGES"});
     let creation = [("invoke", json!({"request": {"call": {"create_table": table}}})), ("ok", json!({}))];
     let all = creation.into_iter().map(|(kind, value)| (0, kind, "CreateTable", value)).chain(events);
     let mut names = Names::default();

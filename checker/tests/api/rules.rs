@@ -6,7 +6,13 @@ use super::notation::{parse, request};
 use super::{expect, lines};
 
 /// Tells the model the state after an invalid write that was accepted.
-const SCAN: &str = r#"{"search": []} => {"Pages": [{}]}"#;
+fn scan(item: &Value) -> String {
+    format!(
+        "{} => {}",
+        json!({"search": []}),
+        json!({"Pages": [{"Items": Vec::from_iter(item.as_object())}]})
+    )
+}
 
 /// The columns of each row. The last one is the syntax, unless a row has its own.
 fn rows(table: &str) -> impl Iterator<Item = Vec<&str>> {
@@ -50,7 +56,7 @@ fn conditions() {
         };
         for (response, verdict) in verdicts {
             let mut steps = vec![format!("{update} => {response}")];
-            steps.extend((*verdict == "invalid-request-accepted").then(|| SCAN.to_owned()));
+            steps.extend((*verdict == "invalid-request-accepted").then(|| scan(&item)));
             expect_on(&item, &steps, verdict);
         }
         if let (Ok(holds), true) = (row[2].parse::<bool>(), item.is_object()) {
@@ -72,12 +78,60 @@ fn updates() {
         };
         if row[2] == "invalid" {
             expect_on(&item, &then_read("invalid", &item), "valid");
-            expect_on(&item, &[format!("{update} => ok"), SCAN.to_owned()], "invalid-request-accepted");
+            expect_on(&item, &[format!("{update} => ok"), scan(&item)], "invalid-request-accepted");
         } else {
             let after = keyed(row[2]);
             expect_on(&item, &then_read("ok", &after), "valid");
             expect_on(&item, &then_read("ok", &other_than(&after, &item)), "wrong-item");
         }
+    }
+}
+
+#[test]
+fn an_accepted_invalid_update_must_keep_what_it_does_not_give_up() {
+    for row in rows(include_str!("damage.txt")) {
+        let item = keyed(row[0]);
+        let update = format!("{} => ok", json!({"update": 1, "do": parse(row[1])}));
+
+        expect_on(&item, &[update.clone(), scan(&keyed(row[2]))], "invalid-request-accepted");
+        expect_on(
+            &item,
+            &[update, scan(&keyed(row[3]))],
+            "invalid-request-accepted invalid-write-destroyed-data",
+        );
+    }
+}
+
+#[test]
+fn limits_of_items() {
+    let nested = |levels| (1..levels).fold(json!(1), |inner, _| json!([inner]));
+    let pairs = [
+        ("a", nested(32), nested(33)),
+        ("a", json!("x".repeat(200_000)), json!("é".repeat(204_800))),
+        ("g", json!("x".repeat(2048)), json!("x".repeat(2049))),
+    ];
+
+    for (name, within, beyond) in pairs {
+        for (value, verdict) in [(within, "valid-request-rejected"), (beyond, "valid")] {
+            for write in
+                [json!({"put": {"sk": 1, name: value}}), json!({"update": 1, "do": [["set", name, value]]})]
+            {
+                expect(&[&format!("{write} => invalid")], verdict);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_page_ends_at_the_latest_with_the_item_that_exceeds_a_megabyte() {
+    for (first, verdict) in [(5, "valid"), (6, "valid"), (7, "wrong-response-shape")] {
+        let pages = [first, 7 - first].map(|count| json!({"Count": count, "ScannedCount": count}));
+        let mut steps: Vec<_> = (1..=7)
+            .map(|key| format!("{} => ok", json!({"put": {"sk": key, "a": "x".repeat(200_000)}})))
+            .collect();
+        steps.push(format!("{} => {}", json!({"search": [], "select": "COUNT"}), json!({"Pages": pages})));
+
+        expect_on(&Value::Null, &steps, verdict);
     }
 }
 

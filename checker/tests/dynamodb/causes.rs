@@ -342,6 +342,20 @@ fn stream_records_are_named_by_how_they_differ_from_the_writes() {
     ] {
         expect(names, "stream", &ops(records));
     }
+
+    // An item moves from shard A to C. Without all ancestors of C, nothing is known.
+    let first = with(with(record(1), "shard", "A"), "parents", json!({"A": "R", "R": null}));
+    for (names, parents) in [
+        ("", json!({"C": "A"})),
+        ("", json!({"C": "B", "B": "A"})),
+        ("", json!({"C": "trimmed"})),
+        ("wrong-stream-metadata", json!({"C": "R"})),
+        ("wrong-stream-metadata", json!({"C": null})),
+    ] {
+        let moved = with(with(record(3), "shard", "C"), "parents", parents);
+        expect(names, "stream", &ops(json!([first, with(record(2), "shard", "A"), moved])));
+    }
+
     // Before the deadline, a late record is not lost.
     let mut early = ops(json!([a, b]));
     early[3]["consistency"] = json!("eventual");

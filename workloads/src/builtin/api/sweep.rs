@@ -3,19 +3,24 @@
 //! Baselines record cases by their identity, so a released case never changes. Add a case with a new identity, or remove
 //! one that is wrong. An area forms its products freely, and [`syntax`] drops what a syntax cannot express.
 
+mod composite;
 mod conditions;
 mod hazards;
 mod indexes;
 mod invalid;
 mod keys;
+mod limits;
+mod literals;
 mod members;
 mod notation;
 mod pages;
 mod samples;
+mod spellings;
 mod streams;
 mod syntax;
 #[cfg(test)]
 mod tests;
+mod tokens;
 mod updates;
 mod values;
 
@@ -28,14 +33,19 @@ use super::case::{Case, Scope};
 use super::tables::{BINARIES, COMPOSITE, NUMBERS};
 
 const AREAS: &[fn(&mut Sweep)] = &[
+    composite::add,
     conditions::add,
     hazards::add,
     indexes::add,
     invalid::add,
     keys::add,
+    limits::add,
+    literals::add,
     members::add,
     pages::add,
+    spellings::add,
     streams::add,
+    tokens::add,
     updates::add,
     values::add,
 ];
