@@ -10,7 +10,7 @@
 
 #![allow(missing_docs, reason = "internal, and most names are DynamoDB's")]
 
-mod cause;
+mod cases;
 mod database;
 mod evaluation;
 mod expression;
@@ -21,6 +21,7 @@ mod number;
 mod read;
 mod request;
 mod response;
+mod role;
 mod search;
 mod stream;
 mod style;
@@ -31,7 +32,9 @@ mod value;
 mod wire;
 mod write;
 
-pub use cause::{Causes, Signature};
+pub use cases::{
+    CaseRecord, Ending, Exchange, Failure, Group, Ledger, Standing, group_by_features, group_cases,
+};
 pub use database::{Database, Verdict};
 pub use expression::{Action, Comparator, Condition, Operand, Path, Segment};
 pub use feature::{Feature, Features};
@@ -42,6 +45,7 @@ pub use request::{
     Write,
 };
 pub use response::{Outcome, Response};
+pub use role::{Attempt, Manifest, Purpose, RANDOM, Role};
 pub use search::CONFIRMATIONS;
 pub use stream::{ExpectedRecord, Record};
 pub use support::Support;

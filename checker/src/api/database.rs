@@ -69,7 +69,15 @@ impl Database {
     }
 
     pub fn create(&mut self, schema: &Schema) {
-        self.tables.insert(schema.name.clone(), Table::new(schema.clone()));
+        self.insert(Table::new(Arc::new(schema.clone())));
+    }
+
+    pub(super) fn insert(&mut self, table: Table) {
+        self.tables.insert(table.schema.name.clone(), table);
+    }
+
+    pub(super) fn into_tables(self) -> impl Iterator<Item = Table> {
+        self.tables.into_values()
     }
 
     /// Why a request is invalid whatever the items hold.

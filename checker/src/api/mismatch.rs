@@ -25,6 +25,7 @@ pub enum Kind {
     WrongIndexEntry,
     WrongStreamContent,
     MissingTable,
+    ServerCrash,
     InvalidRequestAccepted(Invalid),
     /// Also an option that was ignored without returning wrong data.
     ValidRequestRejected,

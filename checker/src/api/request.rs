@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::expression::{Action, Condition, Path};
+use super::role::Role;
 pub use super::style::Style;
 use super::value::{Item, Text, Type, canonical};
 
@@ -153,9 +154,11 @@ pub struct Recorded {
     pub request: Arc<Request>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<Trial>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<Role>,
 }
 
-/// The place of a request in an attempt to reproduce a mismatch.
+/// In a history without cases: the place of a request in an attempt to reproduce a mismatch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trial {
     /// The index of the operation that had the mismatch.
@@ -412,6 +415,14 @@ impl Request {
         };
         let written = self.writes().iter().map(|write| &write.table);
         own.into_iter().chain(written).chain(self.gets().iter().map(|get| &get.table))
+    }
+
+    #[must_use]
+    pub fn deadline(&self) -> Option<Deadline> {
+        match &self.call {
+            Call::Search(Search { deadline, .. }) | Call::Poll(Poll { deadline, .. }) => *deadline,
+            _ => None,
+        }
     }
 
     /// Whether it is a GetItem or Scan without options, which shows the stored items as they are.

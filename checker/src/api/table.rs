@@ -70,23 +70,22 @@ pub struct Table {
     /// Some item is unknown, and a plain Scan would show it.
     pub(super) has_unknown_item: bool,
     /// Hashes of all entries that its global indexes ever had to hold. A lagging index may show any of them.
-    entries: HashSet<u64>,
-    /// The keys that were out of date in the last unpaged Scan of each global index.
-    pub(super) lagging: BTreeMap<usize, BTreeSet<Item>>,
+    pub(super) entries: HashSet<u64>,
+
     pub(super) stream: Stream,
     /// A write had an unknown result, such as an invalid one that was accepted.
     pub(super) may_have_invalid_keys: bool,
 }
 
 impl Table {
-    pub(super) fn new(schema: Schema) -> Self {
+    pub(super) fn new(schema: Arc<Schema>) -> Self {
         Self {
-            schema: Arc::new(schema),
+            schema,
             cells: BTreeMap::new(),
             is_stale: false,
             has_unknown_item: false,
             entries: HashSet::new(),
-            lagging: BTreeMap::new(),
+
             stream: Stream::default(),
             may_have_invalid_keys: false,
         }
@@ -101,12 +100,6 @@ impl Table {
     #[must_use]
     pub fn needs_scan(&self) -> bool {
         self.is_stale || self.has_unknown_item
-    }
-
-    /// The number of keys that must not be written again.
-    #[must_use]
-    pub fn frozen(&self) -> usize {
-        self.cells.values().filter(|cell| cell.is_frozen).count()
     }
 
     /// Whether the item with this canonical key must not be written again.
@@ -124,18 +117,6 @@ impl Table {
     /// The items that certainly exist.
     pub fn items(&self) -> impl Iterator<Item = &Item> {
         self.cells.values().filter_map(|cell| cell.content.certain()?)
-    }
-
-    /// The keys of the items that may exist and can be deleted.
-    pub fn deletable(&self) -> impl Iterator<Item = &Item> {
-        let cells =
-            self.cells.iter().filter(|(_, cell)| !cell.is_frozen && cell.content.certain() != Some(None));
-        cells.map(|(key, _)| key)
-    }
-
-    /// The keys whose entries were out of date when a global index was last read.
-    pub fn lagging(&self) -> impl Iterator<Item = &Item> {
-        self.lagging.values().flatten()
     }
 
     /// The records that the stream has not delivered, in order for each item.

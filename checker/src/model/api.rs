@@ -1,12 +1,16 @@
 //! The models `api` and `api-concurrent`: DynamoDB's own operations, checked against the [reference model](crate::api).
 //!
-//! In `api`, an event's key names a client with tables of its own. In `api-concurrent`, it names an item.
+//! In `api`, each table has one request in flight at most. In `api-concurrent`, an event's key names an item that clients share.
 
+mod cases;
 mod concurrent;
+mod continuous;
 mod sequential;
+mod summary;
 
 use serde::de::Error as _;
 
+pub use self::summary::anomaly_name;
 use super::descriptor::{
     ANY, Access, Descriptor, FinalState, Function, Initial, READS_AND_WRITES, Staleness, one,
 };

@@ -124,6 +124,15 @@ impl Caps {
         self.ledger.lock().spent.map(|amount| amount.ceil() as u64)
     }
 
+    /// The largest share that is spent of what the load may use of a cap.
+    pub(crate) fn spent_share(&self) -> f64 {
+        let ledger = self.ledger.lock();
+        let limits = self.limits().into_iter().enumerate();
+        limits
+            .filter_map(|(at, limit)| Some(ledger.spent[at] / self.open_part(&ledger, at, limit? as f64)))
+            .fold(0.0, f64::max)
+    }
+
     fn limits(&self) -> [Option<u64>; 3] {
         [self.max_requests, self.max_write_units, self.max_read_units]
     }

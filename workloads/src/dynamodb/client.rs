@@ -257,6 +257,11 @@ impl Client {
         self.shared.caps.max_write_units.or(self.shared.caps.max_read_units).is_some()
     }
 
+    /// The largest share of any cap that the run has spent.
+    pub(crate) fn spent_share(&self) -> f64 {
+        self.shared.caps.spent_share()
+    }
+
     /// The deadline of a whole call.
     pub(crate) fn timeout(&self) -> Duration {
         self.shared.timeout

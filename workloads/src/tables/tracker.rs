@@ -52,6 +52,11 @@ impl Tracker {
         Self { limit, report: Arc::new(report), state: Arc::default() }
     }
 
+    /// The tracker of this task.
+    pub(crate) fn current() -> Option<Self> {
+        TRACKER.try_with(Clone::clone).ok()
+    }
+
     /// Runs `work` under this tracker.
     pub fn track<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
         TRACKER.scope(self.clone(), work)

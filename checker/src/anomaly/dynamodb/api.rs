@@ -56,6 +56,10 @@ anomalies! {
         about: "a table that was created and active was not found",
         parent: Some(API_MISMATCH), severity: Lost, cause: Inferred(Requests), outdated: false,
         formerly: &[], script: Replay, expected: Some("A table exists until it is deleted.");
+    SERVER_CRASH = "server-crash",
+        about: "the server went away during a request, while no other request or fault was active",
+        parent: Some(API_MISMATCH), severity: Lost, cause: Inferred(Requests), outdated: false, formerly: &[],
+        script: Replay, expected: Some("No request stops the server.");
     INVALID_REQUEST_ACCEPTED = "invalid-request-accepted",
         about: "a request that DynamoDB rejects was accepted; a violation only of dynamodb-exact",
         parent: Some(API_MISMATCH), severity: Inconsistent, cause: Inferred(Requests), outdated: false,

@@ -247,16 +247,9 @@ impl Database {
         (mismatch.sequence, mismatch.difference) = (others, difference);
     }
 
-    fn search_global(
-        &mut self,
-        request: &Arc<Request>,
-        search: &Search,
-        response: &Response,
-    ) -> Option<Verdict> {
+    fn search_global(&self, request: &Arc<Request>, search: &Search, response: &Response) -> Option<Verdict> {
         let table = self.table(&search.table)?;
-        let position =
-            table.schema.indexes.iter().position(|index| Some(&index.name) == search.index.as_ref())?;
-        let index = &table.schema.indexes[position];
+        let index = table.schema.index(search.index.as_ref()?)?;
         let mut snapshots: Vec<_> =
             response.snapshots.iter().map(|one| Snapshot::new(table, index, one)).collect();
         let wrong_entry = |snapshot: &Snapshot, key: &Item| {
@@ -289,7 +282,7 @@ impl Database {
             (None, _, Some(_)) => Verdict::Suspect,
             (None, _, None) => Verdict::Agrees,
         };
-        self.tables.get_mut(&search.table)?.lagging.insert(position, last.lagging);
+
         Some(verdict)
     }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::anomaly::Anomaly;
-use crate::api::{Aspect, Difference, ExpectedRecord, Feature, Features, Kind, Request, Schema};
+use crate::api::{Aspect, Difference, ExpectedRecord, Feature, Features, Kind, Request, Schema, Text};
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, facts};
 
@@ -31,6 +31,33 @@ pub struct Counterexample {
     /// If a stream is wrong: all records that these requests must cause in it, in order for each item.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub records: Vec<ExpectedRecord>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<Source>,
+}
+
+/// The cases that a counterexample stands for.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Source {
+    /// Their ids. It comes from the first.
+    pub cases: Vec<Text>,
+    /// A case that passed, and whose id differs from the first in one part.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub neighbour: Option<Text>,
+}
+
+impl Source {
+    fn sentence(&self) -> String {
+        let failing = match &self.cases[..] {
+            [] => return String::new(),
+            [only] => format!("The case {only} fails"),
+            [first, others @ ..] => format!("The case {first} and {} more fail", others.len()),
+        };
+
+        match &self.neighbour {
+            Some(neighbour) => format!(" {failing}, while {neighbour} passes."),
+            None => format!(" {failing}."),
+        }
+    }
 }
 
 impl Cites for Kind {}
@@ -40,15 +67,19 @@ impl Cites for Counterexample {}
 impl ApiFacts {
     pub(super) fn explain(&self, _: &Narrator<'_, '_>, _: &Anomaly) -> String {
         let Self::Mismatch { kind, features, reproduced, counterexample } = self;
-        let Counterexample { requests, difference, .. } = counterexample;
+        let Counterexample { requests, difference, source, .. } = counterexample;
+        let source = source.as_ref().map(Source::sentence).unwrap_or_default();
         let requests: Vec<_> = requests.iter().map(|request| clip(request.summary())).collect();
         let repeat = match reproduced {
             true => "",
             false if *kind == Kind::ValidRequestRejected => "",
+            false if *kind == Kind::ServerCrash => {
+                " No other request was in flight, and the server then stopped responding."
+            }
             false => " This was not reproduced, so it may depend on a fault, on timing or on other requests.",
         };
         format!(
-            "{}. Requests: {}. {}.{repeat}",
+            "{}. Requests: {}. {}.{source}{repeat}",
             headline(*kind, *features),
             requests.join("; "),
             compare(difference)
@@ -76,6 +107,7 @@ pub fn headline(kind: Kind, features: Features) -> String {
         }
         Kind::WrongResponseShape => format!("The response to {features} has the right data in another shape"),
         Kind::MissingTable => "A table is gone".to_owned(),
+        Kind::ServerCrash => format!("The server crashed on {features}"),
         Kind::InvalidRequestAccepted(reason) => format!("A request with {} was accepted", reason.describe()),
         Kind::ValidRequestRejected => format!("A valid {features} was rejected, or an option of it ignored"),
         Kind::WrongErrorType(Some(reason)) => {

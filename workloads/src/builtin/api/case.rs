@@ -1,6 +1,6 @@
 //! A short sequence of requests with a stable identity. It depends on neither time nor other cases.
 
-use growler_checker::internal::api::Request;
+use growler_checker::internal::api::{Call, Request};
 
 #[derive(Debug, Clone)]
 pub(super) struct Case {
@@ -18,4 +18,25 @@ pub(super) enum Scope {
     Items,
     /// Empty tables, because it reads across partitions or needs its exact keys.
     Table,
+}
+
+impl Case {
+    /// Whether it is known to crash some server.
+    pub(super) fn is_hazard(&self) -> bool {
+        self.id.starts_with("hazard/")
+    }
+
+    /// Whether its items cost hundreds of capacity units.
+    pub(super) fn is_large(&self) -> bool {
+        self.id.starts_with("limits/large")
+    }
+
+    pub(super) fn polls(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.call, Call::Poll(_)))
+    }
+}
+
+/// Whether a request may return the items of any partition.
+pub(super) fn reads_across_partitions(request: &Request) -> bool {
+    matches!(&request.call, Call::Search(search) if search.key.is_empty() || search.rounds > 0)
 }

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use growler_checker::internal::api::{
-    Call, Change, Get, Item, Outcome, Recorded, Request, Schema, Transition, Write, outcome, transition,
+    Call, Change, Get, Item, Outcome, Request, Schema, Transition, Write, outcome, transition,
 };
 
 use super::generator::invocation_of;
@@ -65,7 +65,7 @@ impl ConcurrentGenerator {
             schema.key.attributes().map(|key| (key.name.clone(), numbered(key.kind, number))).collect();
         let name = Key::from(format!("item-{number}"));
         let request = Arc::new(Call::Get(Get::new(&schema.name, key.clone())).into());
-        self.unread.push_back(invocation_of(name.clone(), &Recorded { request, trial: None }));
+        self.unread.push_back(invocation_of(request, None).on(name.clone()));
         let mut round = Round::new(self.rng.random());
         // Updates are what servers fail to make atomic.
         round.set(Toggle::Updates, true);
@@ -111,10 +111,7 @@ impl Generator for ConcurrentGenerator {
         }
         let item = &mut self.items[at];
         item.requests += 1;
-        Next::Op(invocation_of(
-            item.name.clone(),
-            &Recorded { request: Arc::new(item.request()), trial: None },
-        ))
+        Next::Op(invocation_of(Arc::new(item.request()), None).on(item.name.clone()))
     }
 
     fn update(&mut self, event: &Event) {

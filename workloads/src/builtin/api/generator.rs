@@ -1,113 +1,252 @@
-//! The generator of the workload `api`. A worker takes any session that has no request in flight.
+//! The generator of the workload `api`. A worker takes any job that has no request in flight.
+//!
+//! It runs the model as it goes, only to choose its next request. The check replays the history and decides.
 
+mod job;
+mod patience;
+mod pool;
+mod queue;
+mod schedule;
+mod slot;
+mod steps;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use growler_checker::internal::api::{self, Features, Outcome, Recorded, Schema, Support};
+use growler_checker::history::Process;
+use growler_checker::internal::api::{
+    self, Exchange, Ledger, Outcome, Recorded, Request, Role, Schema, Text,
+};
 
-use super::session::{Completed, Ending, Knowledge, Session};
+use self::job::{Job, Shared};
+use self::patience::Patience;
+use self::pool::Pool;
+pub(super) use self::pool::table_name;
+use self::schedule::Schedule;
+use self::slot::{KEPT, State};
+use super::placement::Prefixes;
+use super::selection::Selection;
+use super::tables::PLAIN;
+use crate::case_plan::CasePlan;
 use crate::generator::prelude::*;
 use crate::generator::refused_by_cap;
 use crate::workload::Deadline;
 
-pub(super) fn invocation_of(key: Key, recorded: &Recorded) -> Invocation {
-    invocation(recorded.request.operation(), json!(recorded)).on(key)
+/// After the load, so many requests in a row that the server does not evaluate end the run.
+const SILENCE_MAX: u32 = 100;
+
+pub(super) fn invocation_of(request: Arc<Request>, role: Option<Role>) -> Invocation {
+    invocation(request.operation(), json!(Recorded { request, trial: None, role }))
 }
 
-/// The key of a session's events.
-pub(super) fn session_key(number: usize) -> Key {
-    format!("client-{number}").into()
+pub(super) struct Settings {
+    pub(super) plan: CasePlan,
+    /// The start of the names of the run's tables.
+    pub(super) namespace: String,
+    /// Each table with its logical name.
+    pub(super) tables: Vec<(Text, Schema)>,
+    /// The most requests in flight.
+    pub(super) sessions: usize,
+    pub(super) has_unit_caps: bool,
+    /// Set once the run has spent what a recording may spend of a cap.
+    pub(super) is_near_cap: Arc<AtomicBool>,
 }
 
-struct Slot {
-    key: Key,
-    session: Session,
-    /// The index and features of the operation in flight.
-    open: (u64, Features),
-    is_done: bool,
+/// A job whose request is in flight.
+struct Sent {
+    job: Job,
+    request: Arc<Request>,
+    role: Role,
+    /// The process and index of its invocation, once that is recorded.
+    invoked: Option<(Process, u64)>,
 }
 
 pub(super) struct ApiGenerator {
-    slots: Vec<Slot>,
-    knowledge: Knowledge,
-    deadline: Deadline,
-    now: Duration,
-    is_finishing: bool,
-    ending: Option<Ending>,
+    schedule: Schedule,
+    shared: Shared,
+    waiting: VecDeque<Job>,
+    sent: Vec<Sent>,
+    sessions: usize,
+    is_near_cap: Arc<AtomicBool>,
+    /// A cap has refused a request in this phase of the run.
+    is_capped: bool,
+    is_final: bool,
+    silence: u32,
 }
 
 impl ApiGenerator {
-    /// `tables` has those of each session.
-    pub(super) fn new(tables: &[Vec<Schema>], seed: u64, deadline: Deadline) -> Self {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let slot = |(number, tables): (usize, &Vec<Schema>)| Slot {
-            key: session_key(number),
-            session: Session::new(tables, rng.random()),
-            open: (0, Features::NONE),
-            is_done: false,
+    pub(super) fn new(settings: &Settings, seed: u64, deadline: Deadline) -> Self {
+        let mut ledger = Ledger::default();
+        settings.tables.iter().for_each(|(_, schema)| ledger.create(schema));
+
+        let shared = Shared {
+            ledger,
+            pool: Pool::new(&settings.namespace, &settings.tables),
+            patience: Patience::new(deadline),
+            prefixes: Prefixes::default(),
+            attempts: 0,
+            now: Duration::ZERO,
         };
         Self {
-            slots: tables.iter().enumerate().map(slot).collect(),
-            knowledge: Knowledge::default(),
-            deadline,
-            now: Duration::ZERO,
-            is_finishing: false,
-            ending: None,
+            schedule: Schedule::new(
+                Selection::new(&settings.plan, &settings.tables),
+                seed,
+                settings.has_unit_caps,
+            ),
+            shared,
+            waiting: VecDeque::new(),
+            sent: Vec::new(),
+            sessions: if settings.plan.only.is_some() { 1 } else { settings.sessions },
+            is_near_cap: Arc::clone(&settings.is_near_cap),
+            is_capped: false,
+            is_final: false,
+            silence: 0,
         }
+    }
+
+    fn jobs(&self) -> impl Iterator<Item = &Job> {
+        self.waiting.iter().chain(self.sent.iter().map(|sent| &sent.job))
+    }
+
+    fn is_idle(&self) -> bool {
+        self.jobs().next().is_none()
+    }
+
+    /// A job for the final reads or the probe of a free table.
+    fn due_reads(&mut self) -> Option<Job> {
+        let mut slot = self
+            .shared
+            .pool
+            .take_if(|slot| !slot.due_reads.is_empty() || (self.is_final && !slot.has_final_reads))?;
+
+        if self.is_final && !slot.has_final_reads && slot.state != State::Lent {
+            let reads = self.shared.ledger.final_reads(&slot.schema.name);
+            slot.due_reads.extend(reads.into_iter().take(KEPT).map(|read| (read, Role::FinalRead)));
+            if slot.logical == PLAIN {
+                slot.probe();
+            }
+        }
+        slot.has_final_reads = self.is_final;
+        Some(Job::new(None, vec![slot]))
+    }
+
+    fn resumed_job(&mut self) -> Option<Job> {
+        let at = self.waiting.iter().position(|job| job.resumes <= self.shared.now)?;
+        self.waiting.remove(at)
+    }
+
+    fn new_job(&mut self) -> Option<Job> {
+        if self.is_capped {
+            return None;
+        }
+        if self.schedule.is_recording() && self.is_near_cap.load(Ordering::Relaxed) {
+            self.schedule.end_sweep();
+        }
+
+        let running =
+            self.jobs().filter(|job| !job.is_parked()).filter_map(|job| Some(job.task.as_ref()?.rank)).min();
+        self.schedule.refill(&self.shared.ledger, running, self.is_idle(), self.shared.now);
+
+        // The probe after a case that ran alone must come before its next attempt.
+        if self.jobs().any(|job| job.task.is_none()) {
+            return None;
+        }
+        let (task, slots) = self.schedule.queue.pop(&mut self.shared.pool)?;
+        Some(Job::new(Some(task), slots))
+    }
+
+    fn end(&mut self, job: Job) {
+        if let Some((task, ending)) = job.end(&mut self.shared) {
+            self.schedule.complete(task, ending.as_ref(), &self.shared.ledger, self.shared.now);
+        }
+    }
+
+    fn send(&mut self) -> Option<Invocation> {
+        loop {
+            let mut job = self.due_reads().or_else(|| self.resumed_job()).or_else(|| self.new_job())?;
+            let Some((request, role)) = job.next(&mut self.shared) else {
+                self.end(job);
+                continue;
+            };
+
+            let invocation = invocation_of(Arc::clone(&request), Some(role.clone()));
+            self.sent.push(Sent { job, request, role, invoked: None });
+            return Some(invocation);
+        }
+    }
+
+    fn complete(&mut self, Sent { mut job, request, role, .. }: Sent, op: u64, event: &Event) {
+        let outcome = api::outcome(Some(event)).unwrap_or(Outcome::Indeterminate);
+        let error = event.error_name();
+        // Faults are not shown to a generator, but there are none after the load.
+        let exchange =
+            Exchange { op, request: &request, role: &role, outcome: &outcome, error, is_calm: self.is_final };
+
+        self.shared.now = self.shared.now.max(Duration::from_nanos(event.time));
+        self.silence = if exchange.is_answered() || !self.is_final { 0 } else { self.silence + 1 };
+        self.is_capped |= refused_by_cap(event);
+        job.complete(&exchange, &mut self.shared);
+
+        if self.is_final && refused_by_cap(event) { self.end(job) } else { self.waiting.push_back(job) }
     }
 }
 
 impl Generator for ApiGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        self.now = context.time;
-        if self.is_finishing && self.ending.is_none() {
-            let deadline =
-                if self.deadline.is_bound { api::Deadline::MaxLag } else { api::Deadline::CatchUp };
-            self.ending = Some(Ending { began: self.now, wait: self.deadline.wait, deadline });
+        self.shared.now = self.shared.now.max(context.time);
+        if self.is_final {
+            self.shared.patience.load_end.get_or_insert(context.time);
         }
-        let (mut wait, count) = (IDLE, self.slots.len());
-        for at in (0..count).map(|offset| (context.client as usize + offset) % count) {
-            let slot = &mut self.slots[at];
-            if slot.is_done || slot.session.is_busy {
-                continue;
-            }
-            if slot.session.resumes > self.now {
-                wait = wait.min(slot.session.resumes - self.now);
-                continue;
-            }
-            match slot.session.next(self.now, self.ending, &mut self.knowledge) {
-                Some(recorded) => {
-                    slot.open.1 = Features::of(&recorded.request);
-                    return Next::Op(invocation_of(slot.key.clone(), &recorded));
-                }
-                None => slot.is_done = true,
-            }
+
+        if self.shared.ledger.has_crashed() || self.silence >= SILENCE_MAX {
+            return Next::Done;
         }
-        if self.slots.iter().all(|slot| slot.is_done) { Next::Done } else { Next::Wait(wait) }
+        if self.sent.len() >= self.sessions || (self.is_capped && !self.is_final) {
+            return Next::Wait(IDLE);
+        }
+
+        match self.send() {
+            Some(invocation) => Next::Op(invocation),
+            None if self.is_final && self.is_idle() => Next::Done,
+            None => Next::Wait(
+                self.waiting
+                    .iter()
+                    .map(|job| job.resumes.saturating_sub(context.time))
+                    .fold(IDLE, Duration::min),
+            ),
+        }
     }
 
     fn update(&mut self, event: &Event) {
-        let Some(slot) = self.slots.iter_mut().find(|slot| event.key.as_ref() == Some(&slot.key)) else {
-            return;
-        };
         if event.kind == EventType::Invoke {
-            return slot.open.0 = event.index;
+            if let Some(sent) = self.sent.iter_mut().find(|sent| sent.invoked.is_none()) {
+                sent.invoked = Some((event.process, event.index));
+            }
+            return;
         }
-        let outcome = api::outcome(Some(event)).unwrap_or(Outcome::Indeterminate);
-        let (op, features) = slot.open;
-        let now = self.now.max(Duration::from_nanos(event.time));
-        let is_server_error = event.error_name().is_some_and(Support::is_server_error);
-        slot.session.complete(
-            &Completed { op, outcome: &outcome, is_server_error, now },
-            self.ending,
-            &mut self.knowledge,
-        );
-        slot.is_done |= self.ending.is_some() && refused_by_cap(event);
-        if is_server_error || matches!(&outcome, Outcome::Response(response) if response.is_served()) {
-            self.knowledge.support.count(features, !is_server_error);
+
+        let mut invoked = self.sent.iter().enumerate().filter_map(|(at, sent)| Some((at, sent.invoked?)));
+        if let Some((at, (_, op))) = invoked.find(|(_, (process, _))| *process == event.process) {
+            let sent = self.sent.remove(at);
+            self.complete(sent, op, event);
         }
     }
 
+    fn owed_cases(&self) -> usize {
+        self.schedule.len() + self.jobs().filter(|job| job.task.is_some()).count()
+    }
+
+    fn is_exhausted(&self) -> bool {
+        self.schedule.has_one_case()
+            && self.schedule.queue.first_rank().is_none()
+            && self.jobs().all(Job::is_parked)
+    }
+
     fn finish(&mut self) {
-        self.is_finishing = true;
+        self.is_final = true;
+        self.is_capped = false;
+        self.schedule.end_load();
     }
 }

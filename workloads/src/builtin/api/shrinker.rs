@@ -1,168 +1,139 @@
-//! Searches for the fewest and simplest requests that still show a mismatch on the live server.
+//! Confirms a failing case on fresh keys, and searches for the fewest and simplest requests that still fail.
 //!
-//! It first tries the model's own suggestion, and then the whole round. From the first that works it removes requests and
-//! simplifies them, one step at a time, until no step works or the budget ends. The session sends each trial to its emptied
-//! tables as ordinary operations, so the caps apply and the check sees them.
+//! It removes and simplifies requests one step at a time, until no step works or the budget ends. A trial may use keys that
+//! were used before, so the result counts only once it is confirmed too. All attempts are ordinary operations, so the caps
+//! apply and the check sees them.
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use growler_checker::internal::api::{
-    Call, Change, Database, Get, Item, Kind, Mismatch, Request, Search, Signature, Text, Write,
+    Call, Database, Ending, Failure, Get, Kind, Purpose, Request, Search, Write,
 };
 
-use super::grammar::numbered;
-use super::simplify;
+use super::case::{Case, Scope, reads_across_partitions};
+use super::{hazard, placement, simplify};
 
-pub(super) type Sequence = Vec<Arc<Request>>;
+type Sequence = Vec<Arc<Request>>;
 
-/// The time for one mismatch.
-const TIME: Duration = Duration::from_secs(15);
-
+/// Trials for one failure.
+const TRIALS_MAX: u32 = 200;
+/// Confirmations of one failure that a fault may disturb.
+const DISTURBANCES_MAX: u32 = 3;
 /// Requests that are simplified one by one.
 const SHORT: usize = 8;
 
 pub(super) struct Shrinker {
-    /// The index of the operation that had the mismatch.
-    pub(super) op: u64,
-    pub(super) original: Signature,
-    pub(super) trials: u32,
-    ends: Duration,
-    /// The last trial that showed it, up to the request that did.
-    best: Option<(Sequence, Box<Mismatch>)>,
-    /// Trials that come before the steps from `best`, the next one last.
-    proposals: Vec<Sequence>,
+    id: String,
+    scope: Scope,
+    /// The simplest requests that have failed, and how they did.
+    best: Sequence,
+    failure: Failure,
+    /// The attempt that is due, and its requests.
+    purpose: Purpose,
+    current: Sequence,
+    is_last: bool,
     /// The steps from `best`, and the next to try. Continuing from there keeps a pass linear.
     steps: Vec<Sequence>,
     cursor: usize,
     tried: HashSet<Sequence>,
-    is_finished: bool,
+    trials: u32,
+    disturbances: u32,
 }
 
 impl Shrinker {
-    pub(super) fn new(op: u64, mismatch: &Mismatch, round: &[Arc<Request>], now: Duration) -> Self {
-        let once = |request: &Arc<Request>| match &request.call {
-            Call::Search(search) if search.rounds > 1 => {
-                Arc::new(Request { call: Call::Search(Search { rounds: 1, ..search.clone() }), ..**request })
-            }
-            _ => Arc::clone(request),
-        };
-        let proposals = [round, &mismatch.sequence[..]].map(|requests| requests.iter().map(once).collect());
+    /// Warnings and known failures are only confirmed. So are those whose trials would be slow, costly or dangerous.
+    pub(super) fn new(case: &Case, failure: &Failure, is_known: bool) -> Self {
+        let best: Sequence = case.steps.iter().take(failure.step + 1).cloned().map(Arc::new).collect();
+        let is_unsuitable =
+            failure.is_at_deadline() || case.is_large() || case.steps.iter().any(hazard::may_crash);
+
         Self {
-            op,
-            original: Signature::of(mismatch),
-            trials: 0,
-            ends: now + TIME,
-            best: None,
-            proposals: proposals.into(),
+            id: case.id.clone(),
+            scope: if placement::needs_empty_tables(case) { Scope::Table } else { Scope::Items },
+            current: best.clone(),
+            best,
+            failure: failure.clone(),
+            purpose: Purpose::Confirmation,
+            is_last: is_known || is_unsuitable || !failure.kind.is_violation(),
             steps: Vec::new(),
             cursor: 0,
             tried: HashSet::new(),
-            is_finished: false,
+            trials: 0,
+            disturbances: 0,
         }
     }
 
-    /// Warnings get few trials: a lenient server has dozens.
-    fn budget(&self) -> u32 {
-        match self.original.kind {
-            Kind::ValidRequestRejected | Kind::WrongErrorType(None) => 30,
-            kind if kind.is_violation() => 200,
-            _ => 6,
-        }
+    pub(super) fn purpose(&self) -> Purpose {
+        self.purpose
     }
 
-    /// The next trial, which is one that the session `can_send`.
-    pub(super) fn next(
-        &mut self,
-        database: &Database,
-        now: Duration,
-        can_send: impl Fn(&Request) -> bool,
-    ) -> Option<Sequence> {
-        let is_new = |trial: &Sequence| {
-            !trial.is_empty() && !self.tried.contains(trial) && trial.iter().all(|request| can_send(request))
-        };
-        if self.is_finished {
-            return None;
-        }
-        let mut next = None;
-        if self.trials < self.budget() && now < self.ends {
-            next = std::iter::from_fn(|| self.proposals.pop()).find(is_new).or_else(|| {
-                let (before, after) = (0..self.cursor.min(self.steps.len()), self.cursor..self.steps.len());
-                self.cursor = after.chain(before).find(|at| is_new(&self.steps[*at]))?;
-                Some(self.steps[self.cursor].clone())
-            });
-        }
-        self.is_finished = next.is_none();
-        let next =
-            next.or_else(|| self.completed(database).filter(|trial| trial.iter().all(|one| can_send(one))))?;
-        self.tried.insert(next.clone());
-        self.trials += 1;
-        Some(self.rekeyed(database, next, (self.op as usize * 256 + self.trials as usize) * 64))
+    pub(super) fn failure(&self) -> &Failure {
+        &self.failure
     }
 
-    /// These requests of the current trial showed the mismatch.
-    pub(super) fn reproduced(&mut self, database: &Database, requests: Sequence, mismatch: Box<Mismatch>) {
-        let requests = self.rekeyed(database, requests, 0);
-        self.steps = steps(database, &requests, mismatch.kind);
-        self.tried.insert(requests.clone());
-        self.proposals.clear();
-        if mismatch.sequence.len() < requests.len() {
-            self.proposals.push(self.rekeyed(database, mismatch.sequence.clone(), 0));
-        }
-        self.best = Some((requests, mismatch));
+    /// What to send next.
+    pub(super) fn case(&self) -> Case {
+        let steps = self.current.iter().map(|request| Request::clone(request)).collect();
+        Case { id: self.id.clone(), scope: self.scope, steps }
     }
 
-    /// Gives a trial of a stream its own partition keys, numbered from `first`. Deleting an item does not delete its records.
-    fn rekeyed(&self, database: &Database, mut requests: Sequence, first: usize) -> Sequence {
-        let mut known = Vec::new();
-        let mut rekey = |table: &Text, key: &mut Item| {
-            let partition = &database.table(table)?.schema.key.partition;
-            let value = key.get_mut(&partition.name).filter(|value| value.kind() == partition.kind)?;
-            let at = known.iter().position(|one| *one == value.canonical()).unwrap_or(known.len());
-            known.extend((at == known.len()).then(|| value.canonical()));
-            *value = numbered(partition.kind, first + at);
-            Some(())
-        };
-        for request in requests.iter_mut().filter(|_| self.original.kind == Kind::WrongStreamContent) {
-            match &mut Arc::make_mut(request).call {
-                Call::Write(Write { table, key, .. }) | Call::Get(Get { table, key, .. }) => {
-                    _ = rekey(table, key);
-                }
-                Call::BatchWrite(writes) | Call::TransactWrite(writes) => {
-                    writes.iter_mut().for_each(|write| _ = rekey(&write.table, &mut write.key));
-                }
-                _ => {}
+    /// Takes the result of the last attempt. Returns whether another is due. `tables` are the logical ones.
+    pub(super) fn advance(&mut self, ending: Option<&Ending>, tables: &Database, has_time: bool) -> bool {
+        let sound = ending.filter(|ending| !ending.is_disturbed && ending.error.is_none());
+        let shown = sound
+            .and_then(|ending| ending.failure.as_ref())
+            .filter(|failure| failure.reproduces(&self.failure));
+
+        if self.purpose != Purpose::Trial {
+            if ending.is_none_or(|ending| ending.is_disturbed) {
+                self.disturbances += 1;
+                return self.disturbances < DISTURBANCES_MAX;
+            }
+
+            // Without the step that got a server error, the others may still fail.
+            if self.is_last || !has_time || (sound.is_some() && shown.is_none()) {
+                return false;
             }
         }
-        requests
+
+        if let Some(failure) = shown {
+            self.best = self.current.iter().take(failure.step + 1).cloned().collect();
+            self.failure = failure.clone();
+        }
+        if shown.is_some() || self.trials == 0 {
+            self.tried.insert(self.best.clone());
+            self.steps = steps(tables, &self.best, self.failure.kind);
+        }
+
+        self.choose(has_time);
+        true
     }
 
-    /// What it shrank to, if it recurred at all.
-    pub(super) fn result(&self) -> Option<Signature> {
-        self.best.as_ref().map(|(_, mismatch)| Signature::of(mismatch))
+    fn choose(&mut self, has_time: bool) {
+        let start = self.cursor.min(self.steps.len());
+        let next =
+            (start..self.steps.len()).chain(0..start).find(|at| self.is_worth_a_trial(&self.steps[*at]));
+
+        if let Some(at) = next.filter(|_| has_time && self.trials < TRIALS_MAX) {
+            self.purpose = Purpose::Trial;
+            self.current.clone_from(&self.steps[at]);
+            self.tried.insert(self.current.clone());
+            self.cursor = at;
+            self.trials += 1;
+        } else {
+            self.purpose = if next.is_none() { Purpose::Minimal } else { Purpose::Confirmation };
+            self.current.clone_from(&self.best);
+            self.is_last = true;
+        }
     }
 
-    /// The best trial with a put of an item that it returned and never wrote. A server may remember such a key from earlier
-    /// trials, and the counterexample must work in a new table.
-    fn completed(&self, database: &Database) -> Option<Sequence> {
-        let (requests, mismatch) = self.best.as_ref()?;
-        let schema = &database.table(requests.last()?.tables().next()?)?.schema;
-        let actual = &mismatch.difference.actual;
-        let items = actual.as_array().map_or(std::slice::from_ref(actual), Vec::as_slice);
-        let keys = items
-            .iter()
-            .filter_map(|item| Some(schema.key.extract(&serde_json::from_value(item.clone()).ok()?)));
-        let is_written =
-            |key: &Item| requests.iter().flat_map(|one| one.writes()).any(|one| one.canonical_key() == *key);
-        let key =
-            keys.filter(|key| key.len() == schema.key.attributes().count()).find(|key| !is_written(key))?;
-        let put: Arc<Request> =
-            Arc::new(Call::Write(Write::new(&schema.name, key, Change::Put(Item::new()))).into());
-        database
-            .invalidity(&put)
-            .is_none()
-            .then(|| [put].into_iter().chain(requests.iter().cloned()).collect())
+    fn is_worth_a_trial(&self, trial: &Sequence) -> bool {
+        let leaves_scope =
+            self.scope == Scope::Items && trial.iter().any(|request| reads_across_partitions(request));
+        !leaves_scope
+            && !self.tried.contains(trial)
+            && !trial.iter().any(|request| hazard::may_crash(request))
     }
 }
 
@@ -179,7 +150,7 @@ fn steps(database: &Database, requests: &[Arc<Request>], kind: Kind) -> Vec<Sequ
         steps.extend((0..rest.len()).step_by(length).map(without));
         length /= 2;
     }
-    // A long round is cut down first.
+    // A long case is cut down first.
     let is_as_valid = |trial: &Sequence| {
         trial.iter().zip(requests).all(|(new, old)| database.invalidity(new) == database.invalidity(old))
     };

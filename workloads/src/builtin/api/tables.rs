@@ -43,6 +43,11 @@ pub(super) fn schemas() -> Vec<Schema> {
     ]
 }
 
+/// The tables of `api-concurrent`: one with a sort key, and one without.
+pub(super) fn shared() -> Vec<Schema> {
+    vec![table(PLAIN, (S, Some(S)), Vec::new(), None), table(HASH, (N, None), Vec::new(), None)]
+}
+
 fn composite_indexes() -> Vec<Index> {
     let first = key(("h1", S), Some(("r1", S)));
     let pairs = KeySchema {

@@ -1,0 +1,47 @@
+//! A request, and how it ended.
+
+use std::sync::Arc;
+
+use crate::api::request::Request;
+use crate::api::response::Outcome;
+use crate::api::role::Role;
+use crate::api::support::Support;
+use crate::api::value::Item;
+
+#[derive(Debug, Clone, Copy)]
+pub struct Exchange<'a> {
+    /// The index of its operation.
+    pub op: u64,
+    pub request: &'a Arc<Request>,
+    pub role: &'a Role,
+    pub outcome: &'a Outcome,
+    /// The history's name for its error, if it got no response.
+    pub error: Option<&'a str>,
+    /// It came before the first fault, or after the last.
+    pub is_calm: bool,
+}
+
+impl Exchange<'_> {
+    /// Whether the request itself may have caused its error, unlike throttling or a timeout.
+    #[must_use]
+    pub fn has_server_error(&self) -> bool {
+        self.error.is_some_and(Support::is_server_error) || self.has_lost_connection()
+    }
+
+    /// The items of a Scan that reached its end, as the server spells them.
+    #[must_use]
+    pub fn scanned_items(&self) -> Option<Vec<Item>> {
+        let Outcome::Response(response) = self.outcome else { return None };
+        let read = response.reads.first().filter(|read| !read.unfinished)?;
+        Some(read.pages.iter().flat_map(|page| &page.items).cloned().collect())
+    }
+
+    pub(super) fn has_lost_connection(&self) -> bool {
+        matches!(self.error, Some("connection-lost" | "truncated-answer"))
+    }
+
+    #[must_use]
+    pub fn is_answered(&self) -> bool {
+        matches!(self.outcome, Outcome::Response(_))
+    }
+}

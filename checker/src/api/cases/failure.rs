@@ -1,0 +1,178 @@
+//! A wrong response with the requests that led to it, and the form in which two runs can compare it.
+
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+
+use crate::api::database::Database;
+use crate::api::feature::Features;
+use crate::api::mismatch::{Aspect, Difference, Kind, Mismatch};
+use crate::api::request::{Call, Request, Schema};
+use crate::api::value::Text;
+
+/// Characters of a wrong result that are kept. A digest stands for the rest.
+const RESULT_MAX: usize = 100;
+
+#[derive(Debug, Clone)]
+pub struct Failure {
+    /// The step that got the response, from 0.
+    pub step: usize,
+    pub kind: Kind,
+    pub difference: Difference,
+    /// Those of the request at fault.
+    pub features: Features,
+    pub tables: Vec<Arc<Schema>>,
+    /// The last one got the response.
+    pub requests: Vec<Arc<Request>>,
+    pub ops: Vec<u64>,
+    pub prefix: Option<Text>,
+    /// An index or stream lacked something at a deadline that is no bound.
+    pub is_overdue: bool,
+    /// These requests showed it again on fresh keys.
+    pub is_reproduced: bool,
+    /// None of them can be left out.
+    pub is_minimal: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Severity {
+    Warning,
+    Overdue,
+    Violation,
+    Crash,
+}
+
+impl Failure {
+    #[must_use]
+    pub fn new(database: &Database, mismatch: &Mismatch, requests: Vec<Arc<Request>>, ops: Vec<u64>) -> Self {
+        let schemas = database.tables().map(|table| &table.schema);
+        let used = schemas.filter(|schema| {
+            requests.iter().flat_map(|request| request.tables()).any(|name| *name == schema.name)
+        });
+
+        Self {
+            step: 0,
+            kind: mismatch.kind,
+            difference: mismatch.difference.clone(),
+            features: mismatch.features,
+            tables: used.cloned().collect(),
+            requests,
+            ops,
+            prefix: None,
+            is_overdue: false,
+            is_reproduced: false,
+            is_minimal: false,
+        }
+    }
+
+    pub(super) fn severity(&self) -> Severity {
+        match self.kind {
+            Kind::ServerCrash => Severity::Crash,
+            _ if self.is_overdue => Severity::Overdue,
+            kind if kind.is_violation() => Severity::Violation,
+            _ => Severity::Warning,
+        }
+    }
+
+    /// Whether it shows the `original` one again. A wrong item may show in several ways.
+    #[must_use]
+    pub fn reproduces(&self, original: &Self) -> bool {
+        let is_stored = matches!(self.kind, Kind::WrongItem | Kind::RejectedRequestApplied);
+        let is_symptom = matches!(
+            original.kind,
+            Kind::WrongConditionResult
+                | Kind::WrongWriteResult
+                | Kind::WrongReadResult
+                | Kind::WrongIndexEntry
+                | Kind::WrongStreamContent
+        );
+        !self.is_overdue && (self.kind == original.kind || (is_stored && is_symptom))
+    }
+
+    /// Whether it showed only when the wait for an index or stream ended.
+    #[must_use]
+    pub fn is_at_deadline(&self) -> bool {
+        self.requests.last().is_some_and(|request| request.deadline().is_some())
+    }
+
+    /// The item is right without the last write, so that did the damage, whichever key it names.
+    pub(super) fn blame_last_write(&mut self) {
+        let last_write = self.requests.iter().rfind(|request| !request.writes().is_empty());
+        if let Some(request) = last_write.filter(|_| self.kind == Kind::WrongItem) {
+            self.features = Features::of(request);
+        }
+    }
+
+    /// The wrong result in one short line, which is the same on any keys and tables.
+    #[must_use]
+    pub fn result(&self) -> String {
+        let Difference { aspect, member, actual, .. } = &self.difference;
+        let value = match actual {
+            Value::String(outcome) => outcome.clone(),
+            _ if self.depends_on_placement() => deviation(&self.difference).to_owned(),
+            _ => self.without_prefix(actual.to_string()),
+        };
+
+        let aspect = json!(aspect);
+        let member = member.map(|at| format!(" of member {}", at + 1)).unwrap_or_default();
+        abridged(format!("{}{member}: {value}", aspect.as_str().unwrap_or_default()))
+    }
+
+    /// Which items a broken page or segment holds depends on the order of a Scan, or of equal index keys.
+    fn depends_on_placement(&self) -> bool {
+        let Some(Call::Search(search)) = self.requests.last().map(|request| &request.call) else {
+            return false;
+        };
+        let has_free_order = search.key.is_empty() || search.index.is_some();
+        let is_divided = search.limit.is_some() || search.segments.is_some();
+
+        match self.difference.aspect {
+            Aspect::Items | Aspect::Count | Aspect::ScannedCount | Aspect::PageSize => {
+                has_free_order && is_divided
+            }
+            Aspect::Order => has_free_order,
+            _ => false,
+        }
+    }
+
+    fn without_prefix(&self, json: String) -> String {
+        match &self.prefix {
+            Some(prefix) => {
+                json.replace(prefix.as_str(), "").replace(&STANDARD.encode(prefix.as_bytes()), "")
+            }
+            None => json,
+        }
+    }
+}
+
+/// In which direction a list or a count is wrong.
+pub(super) fn deviation(difference: &Difference) -> &'static str {
+    match size(&difference.actual).cmp(&difference.expected.first().map_or(0, size)) {
+        std::cmp::Ordering::Less => "too few",
+        std::cmp::Ordering::Equal => "different",
+        std::cmp::Ordering::Greater => "too many",
+    }
+}
+
+fn size(value: &Value) -> u64 {
+    match value {
+        Value::Array(list) => list.len() as u64,
+        Value::Object(members) => members.len() as u64,
+        other => other.as_u64().unwrap_or(0),
+    }
+}
+
+fn abridged(mut text: String) -> String {
+    if let Some((end, _)) = text.char_indices().nth(RESULT_MAX) {
+        let digest = fnv1a(&text);
+        text.replace_range(end.., &format!("… {digest:08x}"));
+    }
+    text
+}
+
+/// Baselines store this hash, so it must never change.
+fn fnv1a(text: &str) -> u32 {
+    text.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
+}

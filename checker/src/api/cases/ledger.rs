@@ -1,0 +1,214 @@
+//! Follows the attempts of a run, and keeps the record of each case.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::exchange::Exchange;
+use super::failure::Failure;
+use super::outage::Outage;
+use super::past::Past;
+use super::record::{CaseRecord, Standing};
+use super::replay::{Ending, Replay};
+use super::traits::Traits;
+use crate::api::database::{Database, Verdict};
+use crate::api::mismatch::Kind;
+use crate::api::request::{Call, Request, Schema, Write};
+use crate::api::response::Outcome;
+use crate::api::role::{Attempt, Purpose, Role};
+use crate::api::value::Text;
+
+/// The attempts in which a server error must recur to be the failure of its case.
+const ERROR_REPEATS: u32 = 3;
+/// The same on a server whose errors also come and go.
+const ERROR_REPEATS_IF_FLAKY: u32 = 8;
+
+#[derive(Debug, Default)]
+pub struct Ledger {
+    tables: BTreeMap<Text, Past>,
+    /// By the number of their attempt.
+    open: BTreeMap<u64, Replay>,
+    cases: BTreeMap<Text, CaseRecord>,
+    /// The final reads that showed another item than their case had read.
+    changed_items: Vec<Failure>,
+    outage: Outage,
+    is_flaky: bool,
+    has_crashed: bool,
+}
+
+impl Ledger {
+    pub fn create(&mut self, schema: &Schema) {
+        self.tables.insert(schema.name.clone(), Past::new(schema));
+    }
+
+    /// Checks a request. Those on one table must come in their order.
+    pub fn observe(&mut self, exchange: &Exchange<'_>) -> Verdict {
+        self.hand_over(exchange);
+        let verdict = match exchange.role {
+            Role::Step { attempt, step } | Role::Resync { attempt, step } => {
+                self.check_step(exchange, attempt, *step)
+            }
+            Role::FinalRead => self.check_final_read(exchange).unwrap_or(Verdict::Unchecked),
+            Role::Start(_) | Role::Upkeep | Role::Replace(_) => Verdict::Unchecked,
+        };
+        self.note_effects(exchange);
+
+        if let Some((case, failure)) = self.outage.observe(exchange) {
+            self.cases.entry(case).or_default().fail(&failure);
+            self.has_crashed = true;
+        }
+        verdict
+    }
+
+    /// An attempt has ended once another request uses one of its tables.
+    fn hand_over(&mut self, exchange: &Exchange<'_>) {
+        let number = exchange.role.attempt().map(|attempt| attempt.number);
+        for name in exchange.request.tables() {
+            let earlier =
+                self.tables.get_mut(name).and_then(|past| std::mem::replace(&mut past.occupant, number));
+            if let Some(earlier) = earlier.filter(|earlier| Some(*earlier) != number) {
+                self.close(earlier);
+            }
+        }
+    }
+
+    fn check_step(&mut self, exchange: &Exchange<'_>, attempt: &Arc<Attempt>, step: usize) -> Verdict {
+        let replay = self.open.entry(attempt.number).or_insert_with(|| Replay::new(attempt));
+        let verdict = replay.observe(exchange, step, &mut self.tables);
+
+        if attempt.is_alone
+            && exchange.has_lost_connection()
+            && self.outage.suspect.is_none()
+            && !self.outage.is_server_gone
+        {
+            let crash = Failure { kind: Kind::ServerCrash, ..replay.error_of(exchange, step) };
+            self.outage.suspect = Some((attempt.case.clone(), crash));
+        }
+        verdict
+    }
+
+    fn check_final_read(&mut self, exchange: &Exchange<'_>) -> Option<Verdict> {
+        let get = exchange.request.gets().first()?;
+        let past = self.tables.get(&get.table)?;
+        let resting = past.resting.get(&past.schema.key.extract(&get.key))?;
+
+        let mut database = Database::default();
+        database.create(&past.schema);
+        database.assume(&Arc::new(Call::Write(Write::put(&past.schema, &resting.item)).into()));
+        let verdict = database.observe(exchange.op, exchange.request, exchange.outcome);
+
+        if let Verdict::Mismatch(mismatch) = &verdict {
+            let ops = vec![resting.op, exchange.op];
+            self.changed_items.push(Failure::new(&database, mismatch, mismatch.sequence.clone(), ops));
+        }
+        Some(verdict)
+    }
+
+    fn note_effects(&mut self, exchange: &Exchange<'_>) {
+        for write in exchange.request.writes() {
+            if let Some(past) = self.tables.get_mut(&write.table) {
+                past.note_write(&write.key);
+            }
+        }
+
+        if let (Call::CreateTable(schema), Outcome::Response(_)) = (&exchange.request.call, exchange.outcome)
+        {
+            self.create(schema);
+        }
+    }
+
+    /// Ends an attempt. None if it has sent nothing, or has ended before.
+    pub fn close(&mut self, number: u64) -> Option<Ending> {
+        let mut replay = self.open.remove(&number)?;
+        let attempt = Arc::clone(&replay.attempt);
+        let last_read = replay.last_read.take();
+        let used: Vec<Text> = replay.database.tables().map(|table| table.schema.name.clone()).collect();
+        self.is_flaky |= replay.has_passing_error;
+
+        let record = self.cases.entry(attempt.case.clone()).or_default();
+        if attempt.purpose == Purpose::Test {
+            record.traits = Traits::of(replay.sent.iter().map(|(_, request)| &**request));
+        }
+        let ending = replay.end(&mut self.tables);
+        record.add(&attempt, &ending);
+        self.is_flaky |= record.has_passing_error();
+
+        if ending.is_complete {
+            self.outage.interrupted.retain(|case| *case != attempt.case);
+        }
+
+        for (name, past) in self.tables.iter_mut().filter(|(name, _)| used.contains(name)) {
+            // Whatever went wrong may have damaged other items too, and has been reported.
+            if ending.failure.is_some() {
+                past.resting.clear();
+            } else if ending.is_complete
+                && attempt.prefix.is_some()
+                && let Some(resting) = last_read.as_ref().filter(|resting| resting.read.tables().eq([name]))
+            {
+                past.resting.insert(past.schema.key.extract(&resting.item), resting.clone());
+            }
+        }
+        Some(ending)
+    }
+
+    pub fn close_all(&mut self) {
+        while let Some(&number) = self.open.keys().next() {
+            self.close(number);
+        }
+    }
+
+    #[must_use]
+    pub fn has_table(&self, name: &str) -> bool {
+        self.tables.contains_key(name)
+    }
+
+    /// The model of an open attempt.
+    #[must_use]
+    pub fn database(&self, number: u64) -> Option<&Database> {
+        self.open.get(&number).map(|replay| &replay.database)
+    }
+
+    /// Whether a request has named the partition of this write.
+    #[must_use]
+    pub fn has_written(&self, table: &str, write: &Write) -> bool {
+        self.tables.get(table).is_some_and(|past| past.partitions.contains(&past.partition(&write.key)))
+    }
+
+    /// The reads whose items must still be the same, the oldest first.
+    #[must_use]
+    pub fn final_reads(&self, table: &str) -> Vec<Arc<Request>> {
+        let resting = self.tables.get(table).into_iter().flat_map(|past| past.resting.values());
+        let by_age: BTreeMap<u64, _> = resting.map(|one| (one.op, Arc::clone(&one.read))).collect();
+        by_age.into_values().collect()
+    }
+
+    #[must_use]
+    pub fn error_repeats(&self) -> u32 {
+        if self.is_flaky { ERROR_REPEATS_IF_FLAKY } else { ERROR_REPEATS }
+    }
+
+    #[must_use]
+    pub fn standing(&self, case: &str) -> Standing<'_> {
+        self.cases.get(case).map_or(Standing::Undecided(None), |record| record.standing(self.error_repeats()))
+    }
+
+    /// Sorted by id.
+    pub fn cases(&self) -> impl Iterator<Item = (&Text, &CaseRecord, Standing<'_>)> {
+        self.cases.iter().map(|(id, record)| (id, record, record.standing(self.error_repeats())))
+    }
+
+    #[must_use]
+    pub fn changed_items(&self) -> &[Failure] {
+        &self.changed_items
+    }
+
+    #[must_use]
+    pub fn has_crashed(&self) -> bool {
+        self.has_crashed
+    }
+
+    /// The cases that were in flight when the server went away for good, unless one is known to have crashed it.
+    #[must_use]
+    pub fn crash_suspects(&self) -> &[Text] {
+        if self.outage.is_server_gone && !self.has_crashed { &self.outage.interrupted } else { &[] }
+    }
+}

@@ -1,0 +1,132 @@
+//! The outcome of a case, from all attempts at it.
+
+use super::failure::{Failure, Severity};
+use super::replay::Ending;
+use super::traits::Traits;
+use crate::api::role::{Attempt, Purpose};
+
+#[derive(Debug, Default)]
+pub struct CaseRecord {
+    /// Those of its requests, as far as they were sent.
+    pub(super) traits: Traits,
+    pub expects_loss: bool,
+    /// Its most severe failure, or the first of those.
+    failure: Option<Failure>,
+    /// Whether all steps of one attempt were judged.
+    is_complete: bool,
+    error: Option<RecurringError>,
+    /// The last requests that showed its failure again.
+    confirmed: Option<Failure>,
+}
+
+/// The same server error in the same step, in attempts on different keys.
+#[derive(Debug)]
+struct RecurringError {
+    failure: Failure,
+    count: u32,
+    /// Those that were free of faults.
+    calm: u32,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub enum Standing<'a> {
+    Passed,
+    /// With the warning that it has got so far.
+    Undecided(Option<&'a Failure>),
+    Failed(&'a Failure),
+}
+
+impl<'a> Standing<'a> {
+    #[must_use]
+    pub fn failure(self) -> Option<&'a Failure> {
+        match self {
+            Self::Passed => None,
+            Self::Undecided(warning) => warning,
+            Self::Failed(failure) => Some(failure),
+        }
+    }
+}
+
+impl CaseRecord {
+    pub(super) fn add(&mut self, attempt: &Attempt, ending: &Ending) {
+        if attempt.purpose != Purpose::Test {
+            return self.add_trial(attempt.purpose, ending);
+        }
+
+        self.expects_loss = attempt.expects_loss;
+        self.is_complete |= ending.is_complete;
+        if let Some(failure) = &ending.failure {
+            self.fail(failure);
+        }
+        if let Some(error) = ending.error.as_ref().filter(|_| !ending.is_disturbed) {
+            self.add_error(error, ending.is_calm);
+        }
+    }
+
+    fn add_trial(&mut self, purpose: Purpose, ending: &Ending) {
+        let Some(failure) = ending.failure.as_ref().filter(|failure| !failure.is_overdue) else { return };
+        let is_same = self.failure.as_ref().is_some_and(|original| failure.reproduces(original));
+        // A script cannot repeat a request whose effect is unknown.
+        let is_repeatable = ending.error.is_none() && !ending.is_disturbed;
+
+        if is_same && is_repeatable && purpose.needs_fresh_keys() {
+            let is_minimal = purpose == Purpose::Minimal;
+            let confirmed =
+                self.confirmed.insert(Failure { is_reproduced: true, is_minimal, ..failure.clone() });
+            if is_minimal {
+                confirmed.blame_last_write();
+            }
+        } else if failure.severity() == Severity::Violation {
+            self.fail(failure);
+        }
+    }
+
+    pub(super) fn fail(&mut self, failure: &Failure) {
+        if self.failure.as_ref().is_none_or(|earlier| failure.severity() > earlier.severity()) {
+            self.failure = Some(failure.clone());
+            self.confirmed = None;
+        }
+    }
+
+    fn add_error(&mut self, failure: &Failure, is_calm: bool) {
+        match &mut self.error {
+            Some(earlier)
+                if (earlier.failure.step, &earlier.failure.difference)
+                    == (failure.step, &failure.difference) =>
+            {
+                earlier.count += 1;
+                earlier.calm += u32::from(is_calm);
+                earlier.failure.is_reproduced = true;
+            }
+            _ => {
+                self.error = Some(RecurringError { failure: failure.clone(), count: 1, calm: is_calm.into() })
+            }
+        }
+    }
+
+    /// Whether a server error went away in another attempt.
+    pub(super) fn has_passing_error(&self) -> bool {
+        self.is_complete && self.error.is_some()
+    }
+
+    /// A server error is the case's failure once it has come in so many `repeats`, about half of them without a fault.
+    pub(super) fn standing(&self, repeats: u32) -> Standing<'_> {
+        let error = self.error.as_ref().filter(|error| error.count >= repeats && error.calm >= repeats / 2);
+
+        match (&self.failure, error) {
+            (Some(failure), _) if self.is_complete || failure.kind.is_violation() => {
+                Standing::Failed(failure)
+            }
+            (None, _) if self.is_complete => Standing::Passed,
+            (Some(warning), Some(error)) if warning.step < error.failure.step => Standing::Failed(warning),
+            (_, Some(error)) => Standing::Failed(&error.failure),
+            (warning, None) => Standing::Undecided(warning.as_ref()),
+        }
+    }
+
+    /// The best counterexample for the failure in its standing.
+    #[must_use]
+    pub fn example<'a>(&'a self, failure: &'a Failure) -> &'a Failure {
+        self.confirmed.as_ref().filter(|confirmed| confirmed.reproduces(failure)).unwrap_or(failure)
+    }
+}

@@ -1,0 +1,230 @@
+//! One attempt at a case, in a model that knows only its items.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::exchange::Exchange;
+use super::failure::Failure;
+use super::past::{Past, Resting};
+use crate::api::database::{Database, Verdict};
+use crate::api::feature::Features;
+use crate::api::mismatch::{Aspect, Difference, Kind, Mismatch, SUCCESS};
+use crate::api::request::{Call, Request};
+use crate::api::response::Outcome;
+use crate::api::role::{Attempt, Role};
+use crate::api::table::Table;
+use crate::api::value::{AttributeValue, Text};
+
+/// What an attempt showed.
+#[derive(Debug, Clone)]
+pub struct Ending {
+    /// Its first violation, or else its first warning.
+    pub failure: Option<Failure>,
+    /// Those of all its mismatches.
+    pub kinds: BTreeSet<Kind>,
+    /// The first step that got only server errors. It is a failure if it recurs.
+    pub error: Option<Failure>,
+    /// Whether every step was judged.
+    pub is_complete: bool,
+    /// Whether it was free of faults.
+    pub is_calm: bool,
+    /// Whether a step stayed unjudged for a reason that passes, such as a timeout or lag.
+    pub is_disturbed: bool,
+}
+
+#[derive(Debug)]
+enum StepState {
+    Judged,
+    ServerError(Box<Failure>),
+    Open,
+}
+
+#[derive(Debug)]
+pub(super) struct Replay {
+    pub(super) attempt: Arc<Attempt>,
+    pub(super) database: Database,
+    /// The requests that may have had an effect, each with its operation.
+    pub(super) sent: Vec<(u64, Arc<Request>)>,
+    /// The item that its last request read, if that was a plain GetItem.
+    pub(super) last_read: Option<Resting>,
+    /// Whether a step got a response after a server error.
+    pub(super) has_passing_error: bool,
+    partitions: BTreeSet<Option<AttributeValue>>,
+    steps: BTreeMap<usize, StepState>,
+    failure: Option<Failure>,
+    kinds: BTreeSet<Kind>,
+    is_calm: bool,
+}
+
+impl Replay {
+    pub(super) fn new(attempt: &Arc<Attempt>) -> Self {
+        Self {
+            attempt: Arc::clone(attempt),
+            database: Database::default(),
+            sent: Vec::new(),
+            last_read: None,
+            has_passing_error: false,
+            partitions: BTreeSet::new(),
+            steps: BTreeMap::new(),
+            failure: None,
+            kinds: BTreeSet::new(),
+            is_calm: true,
+        }
+    }
+
+    pub(super) fn observe(
+        &mut self,
+        exchange: &Exchange<'_>,
+        step: usize,
+        tables: &mut BTreeMap<Text, Past>,
+    ) -> Verdict {
+        self.claim(exchange.request, tables);
+        let outcome = self.own_part(exchange, tables);
+        let verdict = self.database.observe(exchange.op, exchange.request, &outcome);
+
+        self.is_calm &= exchange.is_calm;
+        self.last_read = read_item(exchange);
+        self.note_request(exchange);
+        match &verdict {
+            Verdict::Mismatch(mismatch) => self.fail(self.failure_of(step, mismatch)),
+            Verdict::Overdue(mismatch) => {
+                self.fail(Failure { is_overdue: true, ..self.failure_of(step, mismatch) })
+            }
+            Verdict::Agrees | Verdict::Unchecked | Verdict::Lagging | Verdict::Suspect => {}
+        }
+
+        if matches!(exchange.role, Role::Step { .. }) {
+            let state = self.state(exchange, step, &verdict);
+            let earlier = self.steps.insert(step, state);
+            self.has_passing_error |=
+                exchange.is_answered() && matches!(earlier, Some(StepState::ServerError(_)));
+        }
+        verdict
+    }
+
+    /// Adds the tables and partitions of a request to its own.
+    fn claim(&mut self, request: &Request, tables: &mut BTreeMap<Text, Past>) {
+        for name in request.tables() {
+            if let Some(past) = tables.get_mut(name).filter(|_| self.database.table(name).is_none()) {
+                let mut table = Table::new(Arc::clone(&past.schema));
+                table.entries = std::mem::take(&mut past.entries);
+                self.database.insert(table);
+            }
+        }
+
+        for write in request.writes() {
+            self.partitions.extend(tables.get(&write.table).map(|past| past.partition(&write.key)));
+        }
+    }
+
+    /// An outcome without the items and stream records of earlier cases.
+    fn own_part<'a>(&self, exchange: &Exchange<'a>, tables: &BTreeMap<Text, Past>) -> Cow<'a, Outcome> {
+        let is_shared_scan = matches!(exchange.role, Role::Resync { .. }) && self.attempt.prefix.is_some();
+        let is_poll = matches!(exchange.request.call, Call::Poll(_));
+        let past = exchange.request.tables().next().and_then(|name| tables.get(name));
+        let (Outcome::Response(response), Some(past), true) =
+            (exchange.outcome, past, is_shared_scan || is_poll)
+        else {
+            return Cow::Borrowed(exchange.outcome);
+        };
+
+        let mut response = response.clone();
+        response.records.retain(|record| {
+            let partition = past.partition(&record.keys);
+            self.partitions.contains(&partition) || !past.partitions.contains(&partition)
+        });
+        for page in response.reads.iter_mut().flat_map(|read| &mut read.pages) {
+            page.items.retain(|item| self.partitions.contains(&past.partition(item)));
+            page.count = None;
+            page.scanned_count = None;
+        }
+        Cow::Owned(Outcome::Response(response))
+    }
+
+    /// A step that was repeated is listed once.
+    fn note_request(&mut self, exchange: &Exchange<'_>) {
+        let mut request = Arc::clone(exchange.request);
+        let is_repeat = matches!(exchange.role, Role::Step { step, .. } if self.steps.contains_key(step));
+
+        if let Some((_, first)) = self.sent.pop_if(|_| is_repeat)
+            && let Call::Poll(first) = &first.call
+            && let Call::Poll(poll) = &mut Arc::make_mut(&mut request).call
+        {
+            poll.iterator = first.iterator;
+        }
+        self.sent.push((exchange.op, request));
+    }
+
+    fn state(&self, exchange: &Exchange<'_>, step: usize, verdict: &Verdict) -> StepState {
+        if exchange.has_server_error() {
+            return StepState::ServerError(Box::new(self.error_of(exchange, step)));
+        }
+
+        let is_waiting = matches!(verdict, Verdict::Lagging | Verdict::Suspect);
+        if exchange.is_answered() && !is_waiting { StepState::Judged } else { StepState::Open }
+    }
+
+    /// The failure of a request whose error is its own doing.
+    pub(super) fn error_of(&self, exchange: &Exchange<'_>, step: usize) -> Failure {
+        let (kind, expected) = match self.database.invalidity(exchange.request) {
+            Some(reason) => (Kind::WrongErrorType(Some(reason)), reason.error()),
+            None => (Kind::ValidRequestRejected, SUCCESS),
+        };
+        let difference = Difference::new(Aspect::Outcome, [expected], exchange.error);
+        let features = Features::of(exchange.request);
+
+        self.failure_of(step, &Mismatch { kind, difference, origin: None, features, sequence: Vec::new() })
+    }
+
+    fn failure_of(&self, step: usize, mismatch: &Mismatch) -> Failure {
+        let (ops, requests) = self.sent.iter().cloned().unzip();
+        Failure {
+            step,
+            prefix: self.attempt.prefix.clone(),
+            ..Failure::new(&self.database, mismatch, requests, ops)
+        }
+    }
+
+    fn fail(&mut self, failure: Failure) {
+        self.kinds.insert(failure.kind);
+        if self.failure.as_ref().is_none_or(|earlier| failure.severity() > earlier.severity()) {
+            self.failure = Some(failure);
+        }
+    }
+
+    pub(super) fn end(self, tables: &mut BTreeMap<Text, Past>) -> Ending {
+        for table in self.database.into_tables() {
+            if let Some(past) = tables.get_mut(&table.schema.name) {
+                past.entries = table.entries;
+            }
+        }
+
+        let judged = self.steps.values().filter(|state| matches!(state, StepState::Judged)).count();
+        let is_disturbed = self.steps.values().any(|state| matches!(state, StepState::Open));
+        let error = self.steps.into_values().find_map(|state| match state {
+            StepState::ServerError(failure) => Some(*failure),
+            StepState::Judged | StepState::Open => None,
+        });
+
+        Ending {
+            failure: self.failure,
+            kinds: self.kinds,
+            error,
+            is_complete: judged == self.attempt.steps,
+            is_calm: self.is_calm,
+            is_disturbed,
+        }
+    }
+}
+
+fn read_item(exchange: &Exchange<'_>) -> Option<Resting> {
+    let Outcome::Response(response) = exchange.outcome else { return None };
+    let is_get = exchange.request.is_plain_read() && matches!(exchange.request.call, Call::Get(_));
+
+    Some(Resting {
+        op: exchange.op,
+        read: Arc::clone(exchange.request),
+        item: response.item().filter(|_| is_get)?,
+    })
+}

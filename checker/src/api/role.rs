@@ -1,0 +1,88 @@
+//! Why the workload `api` sent a request, as a history records it (`docs/checks/generated-requests.md#histories`).
+
+use std::ops::Not;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::value::Text;
+
+/// The start of the id of each random case.
+pub const RANDOM: &str = "random/";
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Role {
+    /// The first CreateTable also describes the sweep.
+    Start(Manifest),
+    /// A step of a case, from 0. A request that failed, or a read that waits for an index or stream, repeats its step.
+    Step { attempt: Arc<Attempt>, step: usize },
+    /// A Scan before this step, which shows the model the result of a write that it could not predict.
+    Resync { attempt: Arc<Attempt>, step: usize },
+    /// It creates, empties or probes a table between two cases, and is not checked.
+    Upkeep,
+    /// A CreateTable, after which the client deletes these tables.
+    Replace(Vec<Text>),
+    /// It repeats a GetItem of a case that passed.
+    FinalRead,
+}
+
+/// The size of the sweep, and the cases that a run leaves out.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Manifest {
+    pub sweep_size: usize,
+    pub skipped: Vec<Text>,
+    pub unsupported: Vec<Text>,
+}
+
+/// One execution of a case, or of a simpler form of it. It has its tables to itself.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Attempt {
+    pub case: Text,
+    /// Unique in the history.
+    pub number: u64,
+    pub steps: usize,
+    pub purpose: Purpose,
+    /// The start of its partition keys. Without one, its tables were verified to be empty.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub prefix: Option<Text>,
+    /// No other request is in flight meanwhile.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub is_alone: bool,
+    /// A baseline says that the server loses index entries or stream records, so one that is missing is no open question.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub expects_loss: bool,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Purpose {
+    /// It decides the case's outcome.
+    #[default]
+    Test,
+    /// It tries simpler requests, perhaps on keys that were used before.
+    Trial,
+    /// It shows a failure again, on keys that were never used.
+    Confirmation,
+    /// The same, with requests of which none can be left out.
+    Minimal,
+}
+
+impl Purpose {
+    #[must_use]
+    pub fn needs_fresh_keys(self) -> bool {
+        matches!(self, Self::Confirmation | Self::Minimal)
+    }
+}
+
+impl Role {
+    #[must_use]
+    pub fn attempt(&self) -> Option<&Arc<Attempt>> {
+        match self {
+            Self::Step { attempt, .. } | Self::Resync { attempt, .. } => Some(attempt),
+            Self::Start(_) | Self::Upkeep | Self::Replace(_) | Self::FinalRead => None,
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! Turns the failures of the check `api` into findings and notes.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::outcome;
+use crate::anomaly::dynamodb as names;
+use crate::api::{
+    Call, Database, ExpectedRecord, Failure, Features, Kind, Outcome, Request, Support, Verdict,
+};
+use crate::finding::Finding;
+use crate::finding::facts::api::{ApiFacts, Counterexample, Source, compare, headline};
+use crate::history::{History, Key, Operation, Process};
+use crate::verdict::collector::Findings;
+use crate::verdict::{Report, Usage};
+
+/// The name of the anomaly or warning.
+#[must_use]
+pub fn anomaly_name(kind: Kind) -> &'static str {
+    match kind {
+        Kind::WrongItem => names::WRONG_ITEM,
+        Kind::RejectedRequestApplied => names::REJECTED_REQUEST_APPLIED,
+        Kind::InvalidWriteDestroyedData(_) => names::INVALID_WRITE_DESTROYED_DATA,
+        Kind::WrongConditionResult => names::WRONG_CONDITION_RESULT,
+        Kind::WrongWriteResult => names::WRONG_WRITE_RESULT,
+        Kind::WrongReadResult => names::WRONG_READ_RESULT,
+        Kind::WrongIndexEntry => names::WRONG_INDEX_ENTRY,
+        Kind::WrongStreamContent => names::WRONG_STREAM_CONTENT,
+        Kind::MissingTable => names::MISSING_TABLE,
+        Kind::ServerCrash => names::SERVER_CRASH,
+        Kind::InvalidRequestAccepted(_) => names::INVALID_REQUEST_ACCEPTED,
+        Kind::ValidRequestRejected => names::VALID_REQUEST_REJECTED,
+        Kind::WrongErrorType(_) => names::WRONG_ERROR_TYPE,
+        Kind::WrongResponseShape => names::WRONG_RESPONSE_SHAPE,
+    }
+}
+
+pub(super) struct Summary {
+    pub(super) findings: Findings,
+    pub(super) support: Support,
+    pub(super) shrinking_requests: u64,
+    /// The indexes of the nemesis' first and last events.
+    pub(super) faults: Option<[u64; 2]>,
+    /// Whether warnings are violations.
+    is_exact: bool,
+    /// The count of each warning, by the title of its note.
+    warnings: BTreeMap<&'static str, BTreeMap<String, u64>>,
+    usage: Usage,
+}
+
+impl Summary {
+    pub(super) fn new(history: &History<'_>, is_exact: bool) -> Self {
+        let mut of_nemesis = history.events().iter().filter(|event| event.process == Process::Nemesis);
+        let faults =
+            of_nemesis.next().map(|first| [first.index, of_nemesis.next_back().unwrap_or(first).index]);
+
+        Self {
+            findings: Findings::new(),
+            support: Support::default(),
+            shrinking_requests: 0,
+            faults,
+            is_exact,
+            warnings: BTreeMap::new(),
+            usage: Usage::default(),
+        }
+    }
+
+    /// How an operation ended. A malformed response is undecided.
+    pub(super) fn outcome(&mut self, operation: &Operation<'_>) -> Outcome {
+        outcome(operation.completion).unwrap_or_else(|error| {
+            let reason =
+                format!("event {}: the response to {} is malformed: {error}", operation.index, operation.f());
+            self.findings.undecided(reason);
+            Outcome::Indeterminate
+        })
+    }
+
+    pub(super) fn count(&mut self, request: &Request, outcome: &Outcome, verdict: &Verdict) {
+        let is_checked = !matches!(verdict, Verdict::Unchecked);
+        self.usage.examined += u64::from(is_checked);
+        self.usage.context += u64::from(!is_checked && !matches!(outcome, Outcome::Failed));
+
+        if matches!(outcome, Outcome::Response(response) if response.is_served()) {
+            self.support.count(Features::of(request), true);
+        }
+    }
+
+    pub(super) fn is_after_a_fault(&self, index: u64) -> bool {
+        self.faults.is_some_and(|[first, _]| index > first)
+    }
+
+    pub(super) fn is_violation(&self, failure: &Failure) -> bool {
+        !failure.is_overdue && (self.is_exact || failure.kind.is_violation())
+    }
+
+    /// A fault may have changed the item, unless the rejected request did so again.
+    pub(super) fn certain_kind(&self, failure: &Failure) -> Kind {
+        let is_doubtful =
+            !failure.is_reproduced && failure.ops.last().is_some_and(|op| self.is_after_a_fault(*op));
+        if failure.kind == Kind::RejectedRequestApplied && is_doubtful {
+            Kind::WrongItem
+        } else {
+            failure.kind
+        }
+    }
+
+    pub(super) fn finding(&self, failure: &Failure, key: Option<&Key>, source: Option<Source>) -> Finding {
+        let counterexample = Counterexample {
+            tables: failure.tables.iter().map(|schema| (**schema).clone()).collect(),
+            requests: failure.requests.clone(),
+            difference: failure.difference.clone(),
+            records: expected_records(failure).unwrap_or_default(),
+            source,
+        };
+
+        let kind = self.certain_kind(failure);
+        let facts = ApiFacts::Mismatch {
+            kind,
+            features: failure.features,
+            reproduced: failure.is_reproduced,
+            counterexample,
+        };
+        Finding::new(anomaly_name(kind), key, failure.ops.clone(), facts)
+    }
+
+    /// Reports a failure that stands for so many.
+    pub(super) fn add(&mut self, failure: &Failure, count: u64, key: Option<&Key>, source: Option<Source>) {
+        if self.is_violation(failure) {
+            self.findings.list(Finding { count, ..self.finding(failure, key, source) });
+        } else {
+            let (title, entry) = warning(failure);
+            self.warn(title, entry, count);
+        }
+    }
+
+    pub(super) fn warn(&mut self, title: &'static str, entry: String, count: u64) {
+        *self.warnings.entry(title).or_default().entry(entry).or_default() += count;
+    }
+
+    pub(super) fn add_overdue(&mut self, failure: &Failure) {
+        self.findings.undecided(format!(
+            "event {}: {} of table {} had not caught up at the deadline. It may only be late: --catch-up waits \
+             longer, and --max-lag makes this a violation. {}",
+            failure.ops.last().unwrap_or(&0),
+            if failure.kind == Kind::WrongIndexEntry { "a global index" } else { "the stream" },
+            failure.requests.last().and_then(|read| read.tables().next()).map_or("", |table| table),
+            compare(&failure.difference),
+        ));
+    }
+
+    pub(super) fn report(mut self) -> Report {
+        for (title, entries) in self.warnings {
+            let entries: Vec<_> = entries.iter().map(|(entry, count)| format!("{entry} ({count})")).collect();
+            self.findings.warning(format!("{title}: {}", entries.join("; ")));
+        }
+
+        let served = self.support.served().into_iter().map(|(feature, count)| (feature.name(), count));
+        self.findings.stat("features", served.collect::<Value>());
+        self.findings.stat("shrinking_requests", self.shrinking_requests);
+        Report { usage: Some(self.usage), ..self.findings.report() }
+    }
+}
+
+/// If the last request reads a stream: the records that the requests must cause in it.
+fn expected_records(failure: &Failure) -> Option<Vec<ExpectedRecord>> {
+    let Call::Poll(poll) = &failure.requests.last()?.call else { return None };
+    let mut fresh = Database::default();
+    failure.tables.iter().for_each(|schema| fresh.create(schema));
+
+    let is_specified = failure.requests.iter().all(|request| fresh.assume(request));
+    Some(fresh.table(&poll.table).filter(|_| is_specified)?.pending_records().cloned().collect())
+}
+
+/// The title of its list of warnings, and its entry there.
+fn warning(failure: &Failure) -> (&'static str, String) {
+    const OTHER_ERRORS: &str = "errors of another type than DynamoDB's";
+    let actual = failure.difference.actual.as_str().unwrap_or("ignored");
+    let operation = failure.requests.last().map_or("", |request| request.operation());
+
+    match failure.kind {
+        Kind::InvalidRequestAccepted(reason) => {
+            ("invalid requests that were accepted", format!("{operation} with {}", reason.describe()))
+        }
+        Kind::ValidRequestRejected => {
+            ("valid requests that were rejected", format!("{}: {actual}", failure.features))
+        }
+        Kind::WrongResponseShape => (
+            "responses of another shape than DynamoDB's",
+            format!("{operation}: {}", compare(&failure.difference)),
+        ),
+        Kind::WrongErrorType(Some(reason)) => {
+            (OTHER_ERRORS, format!("{operation} with {}: {actual}", reason.describe()))
+        }
+        kind => (OTHER_ERRORS, format!("{}: {actual}", headline(kind, failure.features))),
+    }
+}

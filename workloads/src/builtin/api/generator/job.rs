@@ -1,0 +1,209 @@
+//! A task and the tables that it holds: first their upkeep, and then one attempt.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use growler_checker::internal::api::{
+    Attempt, Call, Ending, Exchange, Item, Kind, Ledger, Outcome, Request, Role, Schema,
+};
+
+use super::patience::{Patience, pause};
+use super::pool::Pool;
+use super::queue::Task;
+use super::slot::{Need, Slot, State, Upkeep};
+use super::steps::Steps;
+use crate::builtin::api::placement::{Placement, Prefixes, needs_empty_tables, takes_prefix};
+
+/// Requests of the upkeep that may fail in a row.
+const FAILURES_MAX: u32 = 8;
+/// The pause after a request without a response grows by this much each time.
+const BACK_OFF: Duration = Duration::from_millis(25);
+
+/// What all jobs share.
+pub(super) struct Shared {
+    pub(super) ledger: Ledger,
+    pub(super) pool: Pool,
+    pub(super) patience: Patience,
+    pub(super) prefixes: Prefixes,
+    pub(super) attempts: u64,
+    pub(super) now: Duration,
+}
+
+pub(super) struct Job {
+    /// None if it only sends the reads that are due on a table.
+    pub(super) task: Option<Task>,
+    /// It sends nothing before this time.
+    pub(super) resumes: Duration,
+    slots: Vec<Slot>,
+    /// The number of slots that are ready.
+    ready: usize,
+    /// Since when the next one waits for an index.
+    waiting_since: Option<Duration>,
+    /// Requests in a row without a response.
+    failures: u32,
+    steps: Option<Steps>,
+}
+
+impl Job {
+    pub(super) fn new(task: Option<Task>, slots: Vec<Slot>) -> Self {
+        Self { task, resumes: Duration::ZERO, slots, ready: 0, waiting_since: None, failures: 0, steps: None }
+    }
+
+    pub(super) fn is_parked(&self) -> bool {
+        self.steps.as_ref().is_some_and(|steps| steps.is_parked)
+    }
+
+    /// Its next request. None once it has ended.
+    pub(super) fn next(&mut self, shared: &mut Shared) -> Option<(Arc<Request>, Role)> {
+        if self.failures >= FAILURES_MAX && self.steps.is_none() {
+            return None;
+        }
+
+        while let Some(slot) = self.slots.get(self.ready) {
+            let need = self.task.as_ref().map(|task| need(task, slot, &shared.ledger));
+            match slot.upkeep(need.as_ref()) {
+                Some(Upkeep::Send(request, role)) => return Some((request, role)),
+                Some(Upkeep::Replace) => return Some(replacement(slot, &mut shared.pool)),
+                None => self.ready += 1,
+            }
+        }
+
+        let task = self.task.as_ref()?;
+        let steps = self.steps.get_or_insert_with(|| begin(task, &self.slots, shared));
+        steps.next(shared.ledger.database(steps.attempt.number))
+    }
+
+    pub(super) fn complete(&mut self, exchange: &Exchange<'_>, shared: &mut Shared) {
+        let verdict = shared.ledger.observe(exchange);
+        let was_parked = self.is_parked();
+
+        let wait = match &mut self.steps {
+            Some(steps) => steps.complete(exchange, &verdict, &mut shared.patience, shared.now),
+            None => self.complete_upkeep(exchange, shared),
+        };
+        self.failures = if exchange.is_answered() { 0 } else { self.failures + 1 };
+        self.resumes = shared.now + wait + BACK_OFF * self.failures.saturating_sub(1);
+
+        for slot in &mut self.slots {
+            let is_written = exchange.request.writes().iter().any(|write| write.table == slot.schema.name);
+            slot.may_get_late_write |= is_written && matches!(exchange.outcome, Outcome::Indeterminate);
+        }
+        if self.is_parked() && !was_parked {
+            shared.patience.parked += 1;
+            self.slots
+                .iter()
+                .for_each(|slot| shared.pool.give_back(slot.successor(&slot.schema, State::Lent)));
+        }
+    }
+
+    fn complete_upkeep(&mut self, exchange: &Exchange<'_>, shared: &mut Shared) -> Duration {
+        let since = self.waiting_since.take().unwrap_or(shared.now);
+        let waited = shared.now.saturating_sub(since);
+        let left = shared.patience.brief(exchange.request).saturating_sub(waited);
+
+        if !self.slots[self.ready].complete(exchange, left) {
+            return Duration::ZERO;
+        }
+        self.waiting_since = Some(since);
+        pause(waited)
+    }
+
+    /// Gives its tables back. Returns its task, and what the attempt showed if it began.
+    pub(super) fn end(mut self, shared: &mut Shared) -> Option<(Task, Option<Ending>)> {
+        self.slots.iter_mut().for_each(|slot| slot.due_reads.clear());
+        let ending = self.close(&mut shared.ledger);
+
+        if self.is_parked() {
+            shared.patience.parked -= 1;
+            shared.pool.retired.extend(self.slots.into_iter().map(|slot| slot.schema.name));
+        } else {
+            self.slots.into_iter().for_each(|slot| shared.pool.give_back(slot));
+        }
+        Some((self.task?, ending))
+    }
+
+    fn close(&mut self, ledger: &mut Ledger) -> Option<Ending> {
+        let attempt = &self.steps.as_ref()?.attempt;
+        let case = &self.task.as_ref()?.case;
+        let keys: Vec<_> = self.slots.iter().map(|slot| known_keys(ledger, attempt, &slot.schema)).collect();
+        let ending = ledger.close(attempt.number)?;
+
+        // Large items would make every later Scan costly.
+        let state = if may_leave_strays(&ending) || case.is_large() { State::Doubtful } else { State::Used };
+        for (slot, keys) in self.slots.iter_mut().zip(keys) {
+            slot.note_use(keys, state, attempt.prefix.is_some());
+            if attempt.is_alone {
+                slot.probe();
+            }
+        }
+        Some(ending)
+    }
+}
+
+fn known_keys(ledger: &Ledger, attempt: &Attempt, schema: &Schema) -> Vec<Item> {
+    let table = ledger.database(attempt.number).and_then(|model| model.table(&schema.name));
+    table.into_iter().flat_map(|table| table.items()).map(|item| schema.key.extract(item)).collect()
+}
+
+fn may_leave_strays(ending: &Ending) -> bool {
+    ending.error.is_some()
+        || ending
+            .kinds
+            .iter()
+            .any(|kind| kind.is_violation() || matches!(kind, Kind::InvalidRequestAccepted(_)))
+}
+
+fn need(task: &Task, slot: &Slot, ledger: &Ledger) -> Need {
+    let case = &task.case;
+    let mut need = Need { is_empty: needs_empty_tables(case), ..Need::default() };
+    for step in &case.steps {
+        match &step.call {
+            Call::Search(search) if search.table == slot.logical && need.is_empty => {
+                need.indexes.extend(search.index.clone().filter(|name| slot.schema.index(name).is_some()));
+            }
+            Call::Poll(poll) => need.is_drained |= poll.table == slot.logical,
+            _ => {}
+        }
+    }
+
+    // The server remembers the stream records and the idempotency tokens of a key.
+    let is_remembered = need.is_drained || case.steps.iter().any(|step| step.token.is_some());
+    let mut writes = case.steps.iter().flat_map(Request::writes);
+    let reuses_keys = is_remembered
+        && !takes_prefix(case)
+        && writes.any(|write| ledger.has_written(&slot.schema.name, write));
+
+    need.is_unused = reuses_keys || (need.is_empty && task.purpose().needs_fresh_keys());
+    need
+}
+
+fn replacement(slot: &Slot, pool: &mut Pool) -> (Arc<Request>, Role) {
+    let mut retired = std::mem::take(&mut pool.retired);
+    retired.extend((slot.state != State::Lent).then(|| slot.schema.name.clone()));
+
+    let schema = Schema { name: pool.fresh_name(), ..slot.schema.clone() };
+    (Arc::new(Call::CreateTable(schema).into()), Role::Replace(retired))
+}
+
+fn begin(task: &Task, slots: &[Slot], shared: &mut Shared) -> Steps {
+    let case = &task.case;
+    shared.attempts += 1;
+    let attempt = Attempt {
+        case: case.id.as_str().into(),
+        number: shared.attempts,
+        steps: case.steps.len(),
+        purpose: task.purpose(),
+        prefix: takes_prefix(case).then(|| shared.prefixes.fresh(&case.id)),
+        is_alone: task.is_alone,
+        expects_loss: task.expects_loss,
+    };
+
+    let placement = Placement {
+        tables: slots.iter().map(|slot| (&slot.logical, &slot.schema.name)).collect(),
+        namespace: &shared.pool.namespace,
+        prefix: attempt.prefix.as_deref(),
+    };
+    let requests = case.steps.iter().map(|step| Arc::new(placement.apply(step))).collect();
+    let needs_deadline = task.shrinker.as_ref().is_some_and(|shrinker| shrinker.failure().is_at_deadline());
+    Steps::new(attempt, requests, needs_deadline)
+}

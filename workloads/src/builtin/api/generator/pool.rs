@@ -1,0 +1,90 @@
+//! The real tables of a run. Each serves one case at a time, so a server's races cannot change an outcome.
+
+use std::collections::BTreeSet;
+
+use growler_checker::internal::api::{Schema, Text};
+
+use super::slot::Slot;
+
+/// The tables that a case needs.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Demand {
+    /// Logical names.
+    pub(super) tables: BTreeSet<Text>,
+    pub(super) needs_empty: bool,
+}
+
+pub(super) struct Pool {
+    /// The start of every real name.
+    pub(super) namespace: String,
+    /// The logical name at each position.
+    logical: Vec<Text>,
+    /// None while a job has it.
+    slots: Vec<Option<Slot>>,
+    /// The tables that were named so far.
+    named: usize,
+    /// The tables that are no longer used, and still have to be deleted.
+    pub(super) retired: Vec<Text>,
+}
+
+/// The real name of a run's table with this number.
+pub(in super::super) fn table_name(namespace: &str, number: usize) -> Text {
+    format!("{namespace}-{number}").into()
+}
+
+impl Pool {
+    /// Each table comes with its logical name.
+    pub(super) fn new(namespace: &str, tables: &[(Text, Schema)]) -> Self {
+        let slots = tables
+            .iter()
+            .enumerate()
+            .map(|(position, (logical, schema))| Some(Slot::new(position, logical, schema)));
+        Self {
+            namespace: namespace.to_owned(),
+            logical: tables.iter().map(|(logical, _)| logical.clone()).collect(),
+            slots: slots.collect(),
+            named: tables.len(),
+            retired: Vec::new(),
+        }
+    }
+
+    pub(super) fn fresh_name(&mut self) -> Text {
+        self.named += 1;
+        table_name(&self.namespace, self.named - 1)
+    }
+
+    /// Cases that need an empty table take its first copy, and so follow each other in the same order in every run.
+    fn candidates(&self, logical: &Text, needs_empty: bool) -> Vec<usize> {
+        let mut copies: Vec<_> = (0..self.logical.len()).filter(|at| self.logical[*at] == *logical).collect();
+        if needs_empty {
+            copies.truncate(1);
+        } else if copies.len() > 1 {
+            copies.remove(0);
+        }
+        copies
+    }
+
+    /// Takes all tables of a demand, or else reserves the free ones, so that later demands cannot starve it.
+    pub(super) fn take(&mut self, demand: &Demand, reserved: &mut Vec<usize>) -> Option<Vec<Slot>> {
+        let mut free = Vec::new();
+        for logical in &demand.tables {
+            let mut candidates = self.candidates(logical, demand.needs_empty).into_iter();
+            free.extend(candidates.find(|at| self.slots[*at].is_some() && !reserved.contains(at)));
+        }
+
+        if free.len() < demand.tables.len() {
+            reserved.extend(free);
+            return None;
+        }
+        free.into_iter().map(|at| self.slots[at].take()).collect()
+    }
+
+    pub(super) fn take_if(&mut self, test: impl Fn(&Slot) -> bool) -> Option<Slot> {
+        self.slots.iter_mut().find_map(|slot| slot.take_if(|slot| test(slot)))
+    }
+
+    pub(super) fn give_back(&mut self, slot: Slot) {
+        let position = slot.position;
+        self.slots[position] = Some(slot);
+    }
+}

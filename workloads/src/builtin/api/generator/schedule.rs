@@ -1,0 +1,236 @@
+//! What a run sends next: recorded cases, the rest of the sweep, confirmations and trials, and then random cases.
+//!
+//! After the load come the recorded cases that are left, those that stayed undecided, the remaining confirmations, and last
+//! the hazards. So shrinking never takes time from the sweep, and a crash hides nothing else.
+
+use std::borrow::Cow;
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use growler_checker::internal::api::{
+    Ending, Failure, Kind, Ledger, Purpose, RANDOM, Standing, Text, group_cases,
+};
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+
+use super::queue::{Queue, Rank, Task};
+use crate::builtin::api::case::Case;
+use crate::builtin::api::selection::Selection;
+use crate::builtin::api::shrinker::Shrinker;
+
+/// Attempts at an undecided case during the load.
+const TRIES: u32 = 2;
+/// The same after it.
+const FINAL_TRIES: u32 = 4;
+/// How long shrinking goes on after the load and the recorded cases.
+const LATE_SHRINKING: Duration = Duration::from_secs(10);
+/// Failures that a baseline lacks are reported one by one, so this many are confirmed beside the example of each group.
+const NEW_FAILURES: usize = 10;
+/// Random cases are drawn while fewer tasks wait.
+const BACKLOG: usize = 8;
+
+pub(super) struct Schedule {
+    pub(super) queue: Queue,
+    selection: Selection,
+    rng: ChaCha8Rng,
+    places: u64,
+    /// The undecided cases that run again after the load.
+    postponed: Vec<Task>,
+    hazards: VecDeque<Task>,
+    /// The cases that were given a shrinker.
+    examined: BTreeSet<Text>,
+    /// Whether a case has failed since the failures were last grouped.
+    has_new_failures: bool,
+    is_final: bool,
+    shrinking_ends: Option<Duration>,
+}
+
+impl Schedule {
+    /// `saves_units`: large items come last, so that they do not use up a cap on capacity units.
+    pub(super) fn new(selection: Selection, seed: u64, saves_units: bool) -> Self {
+        let mut cases = selection.cases();
+        cases.sort_by_key(|case| saves_units && case.is_large());
+
+        let mut schedule = Self {
+            queue: Queue::default(),
+            selection,
+            rng: ChaCha8Rng::seed_from_u64(seed),
+            places: 0,
+            postponed: Vec::new(),
+            hazards: VecDeque::new(),
+            examined: BTreeSet::new(),
+            has_new_failures: false,
+            is_final: false,
+            shrinking_ends: None,
+        };
+        for case in cases {
+            let rank = if schedule.selection.is_owed(&case) { Rank::Recorded } else { Rank::Sweep };
+            let task = schedule.task(case, rank);
+            if !task.case.is_hazard() {
+                schedule.push(task);
+            } else if rank == Rank::Recorded || schedule.selection.risks_new_hazards() {
+                schedule.hazards.push_back(task);
+            }
+        }
+
+        schedule.hazards.make_contiguous().sort_by_key(|task| task.rank);
+        schedule
+    }
+
+    fn next_place(&mut self) -> u64 {
+        self.places += 1;
+        self.places
+    }
+
+    fn task(&mut self, case: Cow<'static, Case>, rank: Rank) -> Task {
+        let is_alone = case.is_hazard() || self.has_one_case();
+        let expects_loss = self.selection.expects_loss(&case);
+        Task { case, rank, place: self.next_place(), tries: 0, is_alone, expects_loss, shrinker: None }
+    }
+
+    fn push(&mut self, task: Task) {
+        self.queue.push(task, &self.selection.tables);
+    }
+
+    pub(super) fn has_one_case(&self) -> bool {
+        self.selection.plan.only.is_some()
+    }
+
+    pub(super) fn is_recording(&self) -> bool {
+        self.selection.plan.is_recording
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.queue.len() + self.postponed.len() + self.hazards.len()
+    }
+
+    /// Starts no further case of the sweep, except recorded ones.
+    pub(super) fn end_sweep(&mut self) {
+        let (begun, unreached): (Vec<_>, Vec<_>) =
+            self.queue.remove(Rank::Sweep).into_iter().partition(|task| task.tries > 0);
+        self.postponed.extend(begun);
+        if !unreached.is_empty() {
+            self.hazards.retain(|task| task.rank == Rank::Recorded);
+        }
+    }
+
+    pub(super) fn end_load(&mut self) {
+        self.is_final = true;
+        self.end_sweep();
+        self.queue.remove(Rank::Random);
+
+        for task in std::mem::take(&mut self.postponed) {
+            let rank = if task.rank == Rank::Recorded { Rank::Recorded } else { Rank::Retry };
+            self.push(Task { rank, tries: 0, ..task });
+        }
+    }
+
+    /// Adds the tasks whose turn has come. `running` is the most urgent rank in progress, and `is_idle` says that nothing is.
+    pub(super) fn refill(&mut self, ledger: &Ledger, running: Option<Rank>, is_idle: bool, now: Duration) {
+        let first = self.queue.first_rank().into_iter().chain(running).min();
+        if first.is_some_and(|rank| rank <= Rank::Sweep) {
+            return;
+        }
+
+        // Grouping takes time, so it waits for the retries unless nothing has been confirmed yet.
+        if self.has_new_failures && (self.examined.is_empty() || first.is_none_or(|rank| rank > Rank::Retry))
+        {
+            self.has_new_failures = false;
+            self.examine_groups(ledger);
+        }
+
+        if !self.is_final {
+            return self.draw_random_case();
+        }
+        if now >= *self.shrinking_ends.get_or_insert(now + LATE_SHRINKING) {
+            self.queue.remove(Rank::Warning);
+        }
+        if let Some(hazard) = self.hazards.pop_front_if(|_| is_idle && self.queue.first_rank().is_none()) {
+            self.push(hazard);
+        }
+    }
+
+    fn draw_random_case(&mut self) {
+        if self.queue.len() < BACKLOG && !self.has_one_case() {
+            let case = self.selection.random(self.rng.random());
+            let task = self.task(Cow::Owned(case), Rank::Random);
+            self.push(task);
+        }
+    }
+
+    fn examine_groups(&mut self, ledger: &Ledger) {
+        let mut spare = if self.selection.plan.recorded.is_empty() { 0 } else { NEW_FAILURES };
+        for group in group_cases(ledger) {
+            for (at, id) in group.cases.into_iter().enumerate() {
+                let Some(failure) = ledger.standing(id).failure() else { continue };
+                let is_new = spare > 0
+                    && self.selection.plan.recorded.contains(id.as_str())
+                    && !self.selection.is_known(id, failure);
+                spare -= usize::from(is_new);
+                if at == 0 || is_new {
+                    self.examine(id, failure);
+                }
+            }
+        }
+    }
+
+    /// Has a failure confirmed, and shrunk unless it is known.
+    fn examine(&mut self, id: &str, failure: &Failure) {
+        let is_settled = failure.is_reproduced || failure.is_overdue || failure.kind == Kind::ServerCrash;
+        if is_settled || !self.examined.insert(id.into()) {
+            return;
+        }
+
+        let Some(case) = self.selection.find(id) else { return };
+        let shrinker = Shrinker::new(&case, failure, self.selection.is_known(id, failure));
+        let rank = if failure.kind.is_violation() { Rank::Violation } else { Rank::Warning };
+        let task = self.task(Cow::Owned(shrinker.case()), rank);
+        self.push(Task { shrinker: Some(Box::new(shrinker)), is_alone: false, ..task });
+    }
+
+    /// Takes a task back, with what its attempt showed if it began.
+    pub(super) fn complete(
+        &mut self,
+        mut task: Task,
+        ending: Option<&Ending>,
+        ledger: &Ledger,
+        now: Duration,
+    ) {
+        if let Some(shrinker) = &mut task.shrinker {
+            let has_time = self.shrinking_ends.is_none_or(|end| now < end);
+            if shrinker.advance(ending, &self.selection.tables, has_time) {
+                task.case = Cow::Owned(shrinker.case());
+                task.rank = if shrinker.purpose() == Purpose::Trial { Rank::Shrinking } else { task.rank };
+                self.push(task);
+            }
+            return;
+        }
+
+        let is_random = task.case.id.starts_with(RANDOM) && !self.has_one_case();
+        match ledger.standing(&task.case.id) {
+            Standing::Failed(failure) if is_random && failure.kind.is_violation() => {
+                self.examine(&task.case.id, failure)
+            }
+            Standing::Failed(_) => self.has_new_failures |= !is_random,
+            Standing::Undecided(_) => self.retry(task, ending, ledger),
+            Standing::Passed => {}
+        }
+    }
+
+    fn retry(&mut self, mut task: Task, ending: Option<&Ending>, ledger: &Ledger) {
+        let has_error = ending.is_some_and(|ending| ending.error.is_some() && !ending.is_disturbed);
+        let repeats = if has_error { ledger.error_repeats() } else { 0 };
+        let most = if self.is_final { FINAL_TRIES + repeats } else { TRIES.max(repeats) };
+        let is_random = task.rank == Rank::Random;
+        task.tries += 1;
+
+        if task.tries < most && (has_error || !is_random) {
+            // A fault needs time to pass. A server error is repeated at once, to see whether it recurs.
+            let place = if has_error { task.place } else { self.next_place() };
+            let rank = if self.is_final && task.rank == Rank::Sweep { Rank::Retry } else { task.rank };
+            self.push(Task { rank, place, ..task });
+        } else if !self.is_final && !is_random {
+            self.postponed.push(task);
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! One real table, and the upkeep that makes it fit for the next case.
+//!
+//! Items under a prefix harm no later case, so they are deleted in full batches. A case that needs an empty table gets one
+//! whose Scan was empty. A table is replaced if it cannot be emptied, or if a write without a response may still arrive.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use growler_checker::internal::api::{
+    Call, Change, Exchange, Item, Poll, Request, Role, Schema, Search, Text, Write,
+};
+
+/// The most deletes in a BatchWriteItem.
+const BATCH: usize = 25;
+/// Server errors after which a table is taken to be broken.
+const ERRORS_MAX: u32 = 3;
+/// The items that a table keeps from its first cases, for the final reads.
+pub(super) const KEPT: usize = 2;
+
+/// What a case needs of one table.
+#[derive(Debug, Default)]
+pub(super) struct Need {
+    pub(super) is_empty: bool,
+    /// Nothing was ever written to it.
+    pub(super) is_unused: bool,
+    /// The indexes that must be empty too.
+    pub(super) indexes: BTreeSet<Text>,
+    /// Its stream has been read to the end.
+    pub(super) is_drained: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum State {
+    Unused,
+    Empty,
+    /// It holds the items of cases that went as the model says.
+    Used,
+    /// It may hold items that break the reads of other partitions, such as one with a key of the wrong type.
+    Doubtful,
+    /// The items that a Scan found have been deleted one by one.
+    Swept,
+    Broken,
+    /// A case that waits for an index or stream has kept it.
+    Lent,
+}
+
+pub(super) enum Upkeep {
+    Replace,
+    Send(Arc<Request>, Role),
+}
+
+#[derive(Debug)]
+pub(super) struct Slot {
+    pub(super) position: usize,
+    pub(super) logical: Text,
+    pub(super) schema: Schema,
+    pub(super) state: State,
+    pub(super) may_get_late_write: bool,
+    /// Reads that come before anything else, the next one last.
+    pub(super) due_reads: Vec<(Arc<Request>, Role)>,
+    pub(super) has_final_reads: bool,
+    /// The keys of the items that the model knows.
+    leftovers: Vec<Item>,
+    /// The keys of the items that a Scan found, as the server spells them.
+    strays: Vec<Item>,
+    kept: usize,
+    empty_indexes: BTreeSet<Text>,
+    is_drained: bool,
+    errors: u32,
+}
+
+impl Slot {
+    pub(super) fn new(position: usize, logical: &Text, schema: &Schema) -> Self {
+        Self {
+            position,
+            logical: logical.clone(),
+            schema: schema.clone(),
+            state: State::Unused,
+            may_get_late_write: false,
+            due_reads: Vec::new(),
+            has_final_reads: false,
+            leftovers: Vec::new(),
+            strays: Vec::new(),
+            kept: 0,
+            empty_indexes: BTreeSet::new(),
+            is_drained: false,
+            errors: 0,
+        }
+    }
+
+    /// The slot in its position, with this table.
+    pub(super) fn successor(&self, schema: &Schema, state: State) -> Self {
+        Self {
+            state,
+            has_final_reads: self.has_final_reads,
+            ..Self::new(self.position, &self.logical, schema)
+        }
+    }
+
+    /// A case has left the items with these keys. `may_keep`: they have a prefix.
+    pub(super) fn note_use(&mut self, keys: Vec<Item>, state: State, may_keep: bool) {
+        self.state = self.state.max(state);
+        self.empty_indexes.clear();
+        self.is_drained = false;
+
+        if may_keep && keys.len() == 1 && self.kept < KEPT {
+            self.kept += 1;
+        } else {
+            self.leftovers.extend(keys);
+        }
+    }
+
+    /// Has it scanned next, which shows whether the server responds.
+    pub(super) fn probe(&mut self) {
+        self.due_reads.push((Arc::new(self.scan(None).into()), Role::Upkeep));
+    }
+
+    /// What must happen before a case can start. None once the table is ready.
+    pub(super) fn upkeep(&self, need: Option<&Need>) -> Option<Upkeep> {
+        if let Some((request, role)) = self.due_reads.last() {
+            return Some(Upkeep::Send(Arc::clone(request), role.clone()));
+        }
+
+        let need = need?;
+        let is_unfit =
+            (need.is_empty && self.may_get_late_write) || (need.is_unused && self.state != State::Unused);
+        if is_unfit || self.state >= State::Broken {
+            return Some(Upkeep::Replace);
+        }
+        self.clean_up(need).map(|call| Upkeep::Send(Arc::new(call.into()), Role::Upkeep))
+    }
+
+    fn clean_up(&self, need: &Need) -> Option<Call> {
+        let must_verify = self.state > State::Used || (self.state == State::Used && need.is_empty);
+        let unverified =
+            need.indexes.difference(&self.empty_indexes).next().filter(|_| self.state != State::Unused);
+
+        if let Some(key) = self.strays.last() {
+            Some(Call::Write(self.delete(key)))
+        } else if self.leftovers.len() >= BATCH || (must_verify && !self.leftovers.is_empty()) {
+            Some(Call::BatchWrite(self.leftovers.iter().take(BATCH).map(|key| self.delete(key)).collect()))
+        } else if must_verify {
+            Some(self.scan(None))
+        } else if unverified.is_some() {
+            Some(self.scan(unverified))
+        } else {
+            (need.is_drained && !self.is_drained)
+                .then(|| Call::Poll(Poll { table: self.schema.name.clone(), ..Poll::default() }))
+        }
+    }
+
+    fn delete(&self, key: &Item) -> Write {
+        Write::new(&self.schema.name, key.clone(), Change::Delete)
+    }
+
+    fn scan(&self, index: Option<&Text>) -> Call {
+        let is_global = index.and_then(|name| self.schema.index(name)).is_some_and(|index| index.is_global);
+        Call::Search(Search {
+            index: index.cloned(),
+            rounds: is_global.into(),
+            ..Search::scan(&self.schema.name)
+        })
+    }
+
+    /// Takes the result of its upkeep. Returns whether it waits for an index, which has so much time `left`.
+    pub(super) fn complete(&mut self, exchange: &Exchange<'_>, left: Duration) -> bool {
+        if !self.due_reads.is_empty() {
+            self.due_reads.pop_if(|_| exchange.is_answered());
+            return false;
+        }
+
+        self.errors = if exchange.has_server_error() { self.errors + 1 } else { 0 };
+
+        if !exchange.is_answered() && self.errors < ERRORS_MAX {
+            return false;
+        }
+
+        self.errors = 0;
+        match &exchange.request.call {
+            Call::CreateTable(schema) if exchange.is_answered() => {
+                *self = self.successor(schema, State::Unused)
+            }
+            Call::Write(_) => drop(self.strays.pop()),
+            Call::BatchWrite(deletes) => drop(self.leftovers.drain(..deletes.len())),
+            Call::Poll(_) => self.is_drained = true,
+            Call::Search(Search { index: None, .. }) => self.note_items(exchange.scanned_items()),
+            Call::Search(Search { index: Some(index), .. }) => match exchange.scanned_items() {
+                Some(entries) if entries.is_empty() => _ = self.empty_indexes.insert(index.clone()),
+                Some(_) if !left.is_zero() => return true,
+                _ => self.state = State::Broken,
+            },
+            _ => {}
+        }
+        false
+    }
+
+    fn note_items(&mut self, items: Option<Vec<Item>>) {
+        self.state = match items {
+            Some(items) if items.is_empty() => State::Empty,
+            Some(mut items) if self.state != State::Swept => {
+                items.iter_mut().for_each(|item| item.retain(|name, _| self.schema.key.has(name)));
+                self.strays = items;
+                State::Swept
+            }
+            _ => State::Broken,
+        };
+    }
+}

@@ -1,0 +1,147 @@
+//! The tables that a run has on the server, with the consumers of their streams.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use growler_checker::internal::api::{Index, Schema, Text};
+use parking_lot::Mutex;
+
+use crate::builtin::stream::consumer::Consumer;
+use crate::descriptor::prelude::*;
+use crate::set_up::error::concerns_access;
+use crate::tables::{Tables, describe};
+
+type SharedConsumer = Arc<tokio::sync::Mutex<Consumer>>;
+
+pub(super) struct LiveTables {
+    workload: &'static str,
+    place: Tables,
+    /// Every table that may exist.
+    tables: Mutex<Vec<Arc<Table>>>,
+    consumers: Mutex<BTreeMap<Text, SharedConsumer>>,
+}
+
+impl LiveTables {
+    pub(super) fn new(workload: &'static str, place: &Tables) -> Self {
+        Self { workload, place: place.clone(), tables: Mutex::default(), consumers: Mutex::default() }
+    }
+
+    pub(super) fn consumer(&self, table: &str) -> Option<SharedConsumer> {
+        self.consumers.lock().get(table).cloned()
+    }
+
+    async fn create(&self, client: &Client, schema: &Schema) -> Result<(), PrepareError> {
+        let table = Arc::new(self.place.defined(self.workload, schema));
+        self.tables.lock().push(Arc::clone(&table));
+        table.create(client).await
+    }
+
+    /// Creates a table, without the stream or the indexes if the server rejects them. Returns what it lacks.
+    pub(super) async fn set_up(
+        &self,
+        client: &Client,
+        schema: &mut Schema,
+    ) -> Result<Vec<String>, PrepareError> {
+        let mut fallbacks = fallbacks(schema).into_iter();
+        let mut missing = None;
+        while let Err(error) = self.create(client, schema).await {
+            let Some((simpler, features)) = fallbacks.next().filter(|_| is_rejection(&error)) else {
+                return Err(error);
+            };
+            *schema = simpler;
+            missing = Some(format!("{features}, because the server rejects tables with them"));
+        }
+
+        let unreadable = self.open_stream(client, schema).await?;
+        if unreadable.is_some() {
+            schema.stream = None;
+        }
+        Ok(missing.into_iter().chain(unreadable).collect())
+    }
+
+    /// Returns why its stream cannot be read, if it cannot.
+    async fn open_stream(&self, client: &Client, schema: &Schema) -> Result<Option<String>, PrepareError> {
+        if schema.stream.is_none() {
+            return Ok(None);
+        }
+
+        let retrier = Retrier::new(client, self.workload);
+        let description = retrier
+            .repeat("DescribeTable", client.home(), |node| describe(client, node, &schema.name))
+            .await?;
+        let Some(mut consumer) = description.latest_stream_arn.map(Consumer::verbatim) else {
+            return Ok(Some("streams, because the server's tables have none".to_owned()));
+        };
+
+        while let Err(failure) = consumer.probe(client).await {
+            if failure.is_refusal() && !concerns_access(&failure) {
+                return Ok(Some(format!("streams, because reading one failed with {}", failure.error)));
+            }
+            retrier.give_up_or_wait(client.home(), "DescribeStream", failure).await?;
+        }
+        self.consumers.lock().insert(schema.name.clone(), Arc::new(consumer.into()));
+        Ok(None)
+    }
+
+    /// Creates a table during the load, and then deletes the `retired` ones. The error says why it cannot be used.
+    pub(super) async fn replace(
+        &self,
+        client: &Client,
+        schema: &Schema,
+        retired: &[Text],
+    ) -> Result<(), String> {
+        let result = self.add(client, schema).await;
+        let unused = if result.is_ok() { retired } else { std::slice::from_ref(&schema.name) };
+
+        self.consumers.lock().retain(|name, _| !unused.contains(name));
+        // The tear-down tries again, and reports a table that remains.
+        _ = self.delete(client, |name| unused.iter().any(|one| one == name)).await;
+        result
+    }
+
+    async fn add(&self, client: &Client, schema: &Schema) -> Result<(), String> {
+        self.create(client, schema).await.map_err(|error| error.released().to_string())?;
+        self.open_stream(client, schema)
+            .await
+            .map_err(|error| error.released().to_string())?
+            .map_or(Ok(()), Err)
+    }
+
+    pub(super) async fn delete(
+        &self,
+        client: &Client,
+        is_chosen: impl Fn(&str) -> bool,
+    ) -> Result<(), SetUpError> {
+        let chosen: Vec<_> =
+            self.tables.lock().iter().filter(|table| is_chosen(table.name())).cloned().collect();
+        join_all(chosen.iter().map(|table| table.delete(client))).await.into_iter().collect()
+    }
+}
+
+fn is_rejection(error: &PrepareError) -> bool {
+    matches!(
+        error,
+        PrepareError::Limited { .. }
+            | PrepareError::Other(SetUpError::Refused { .. } | SetUpError::Unsupported { .. })
+    )
+}
+
+/// Simpler tables to try in turn, each with what it lacks.
+fn fallbacks(whole: &Schema) -> Vec<(Schema, &'static str)> {
+    let without = |has_stream: bool, keeps: fn(&Index) -> bool| Schema {
+        stream: whole.stream.filter(|_| has_stream),
+        indexes: whole.indexes.iter().filter(|index| keeps(index)).cloned().collect(),
+        ..whole.clone()
+    };
+
+    let mut all = vec![
+        (without(true, |index| !index.key.is_composite()), "index keys of several attributes"),
+        (without(false, |_| true), "streams"),
+        (without(true, |index| index.is_global), "local indexes"),
+        (without(true, |_| false), "indexes"),
+        (without(false, |_| false), "streams and indexes"),
+    ];
+    all.retain(|(schema, _)| schema != whole);
+    all
+}

@@ -1,0 +1,130 @@
+//! Which cases a run can send, given its plan and the tables that the server has created.
+
+use std::borrow::Cow;
+
+use growler_checker::internal::api::{
+    Call, Database, Failure, Kind, Manifest, Request, Schema, Text, anomaly_name,
+};
+
+use super::case::Case;
+use super::{random, sweep, tables};
+use crate::case_plan::CasePlan;
+
+pub(super) struct Selection {
+    pub(super) plan: CasePlan,
+    /// The logical tables, without what the server rejected.
+    pub(super) tables: Database,
+    wanted: Vec<Schema>,
+    /// Whether the baseline has a failure of an index or a stream.
+    knows_loss: bool,
+}
+
+/// The case with this id, in the sweep or random.
+pub(super) fn find(id: &str) -> Option<Cow<'static, Case>> {
+    match random::number_of(id) {
+        Some(number) => Some(Cow::Owned(random::case(number))),
+        None => sweep::cases().iter().find(|case| case.id == id).map(Cow::Borrowed),
+    }
+}
+
+fn may_be_loss(name: &str) -> bool {
+    [Kind::WrongIndexEntry, Kind::WrongStreamContent].map(anomaly_name).contains(&name)
+}
+
+impl Selection {
+    /// Each of the `created` tables comes with its logical name.
+    pub(super) fn new(plan: &CasePlan, created: &[(Text, Schema)]) -> Self {
+        let mut tables = Database::default();
+        for (logical, schema) in created {
+            tables.create(&Schema { name: logical.clone(), ..schema.clone() });
+        }
+
+        let knows_loss = plan.known.values().any(|known| may_be_loss(&known.name));
+        Self { plan: plan.clone(), tables, wanted: tables::schemas(), knows_loss }
+    }
+
+    pub(super) fn manifest(&self) -> Manifest {
+        let mut manifest = Manifest { sweep_size: sweep::cases().len(), ..Manifest::default() };
+        for case in
+            sweep::cases().iter().filter(|case| self.plan.only.as_ref().is_none_or(|only| *only == case.id))
+        {
+            if self.is_skipped(case) {
+                manifest.skipped.push(case.id.as_str().into());
+            } else if !self.is_supported(case) {
+                manifest.unsupported.push(case.id.as_str().into());
+            }
+        }
+        manifest
+    }
+
+    /// The cases before the random ones, in running order.
+    pub(super) fn cases(&self) -> Vec<Cow<'static, Case>> {
+        let mut cases = match self.plan.only.as_deref() {
+            Some(id) => Vec::from_iter(self.find(id)),
+            None => sweep::cases().iter().map(Cow::Borrowed).collect(),
+        };
+        cases.retain(|case| self.is_supported(case) && !self.is_skipped(case));
+        cases
+    }
+
+    pub(super) fn find(&self, id: &str) -> Option<Cow<'static, Case>> {
+        random::number_of(id).map(|number| Cow::Owned(self.random(number))).or_else(|| find(id))
+    }
+
+    /// A random case, without the reads that the tables cannot serve.
+    pub(super) fn random(&self, number: u32) -> Case {
+        let mut case = random::case(number);
+        case.steps.retain(|step| self.can_serve(step));
+        case
+    }
+
+    fn is_skipped(&self, case: &Case) -> bool {
+        self.plan.only.is_none() && self.plan.skipped.contains(&case.id)
+    }
+
+    fn is_supported(&self, case: &Case) -> bool {
+        case.steps.iter().all(|step| self.can_serve(step))
+    }
+
+    fn can_serve(&self, request: &Request) -> bool {
+        let Some(created) = request.tables().next().and_then(|name| self.tables.table(name)) else {
+            return true;
+        };
+        let wanted = self.wanted.iter().find(|schema| schema.name == created.schema.name);
+
+        match &request.call {
+            Call::Poll(_) => created.schema.stream.is_some(),
+            Call::Search(search) => search.index.as_ref().is_none_or(|name| {
+                created.schema.index(name) == wanted.and_then(|schema| schema.index(name))
+            }),
+            _ => true,
+        }
+    }
+
+    /// Whether it must run even after the load has ended.
+    pub(super) fn is_owed(&self, case: &Case) -> bool {
+        self.plan.only.is_some() || self.plan.recorded.contains(&case.id)
+    }
+
+    /// A server that one hazard has crashed meets another only when its baseline is updated.
+    pub(super) fn risks_new_hazards(&self) -> bool {
+        self.plan.is_recording || !sweep::cases().iter().any(|case| case.is_hazard() && self.is_skipped(case))
+    }
+
+    pub(super) fn is_known(&self, id: &str, failure: &Failure) -> bool {
+        let known = self.plan.known.get(id).filter(|_| self.plan.only.is_none());
+        known.is_some_and(|known| {
+            known.step == failure.step + 1
+                && known.name == anomaly_name(failure.kind)
+                && known.result == failure.result()
+        })
+    }
+
+    /// Whether the full wait for its index or stream would tell nothing new.
+    pub(super) fn expects_loss(&self, case: &Case) -> bool {
+        match self.plan.known.get(&case.id) {
+            Some(known) => may_be_loss(&known.name),
+            None => self.knows_loss && !self.is_owed(case),
+        }
+    }
+}
