@@ -60,8 +60,8 @@ fn required(operand: &Operand, item: &Item) -> Result<AttributeValue, Obstacle> 
 
 fn size(value: &AttributeValue) -> Option<usize> {
     match value {
-        // Beyond ASCII, no suite has recorded the unit.
-        S(text) => text.is_ascii().then(|| text.len()),
+        // DynamoDB counts UTF-16 units. That is asserted only where these are the characters.
+        S(text) => text.chars().all(|one| one.len_utf16() == 1).then(|| text.chars().count()),
         B(binary) => Some(binary.0.len()),
         L(list) => Some(list.len()),
         M(members) => Some(members.len()),
@@ -82,7 +82,11 @@ pub(super) fn holds(condition: &Condition, item: &Item, syntax: Syntax) -> Optio
         Condition::And(_) => return Some(!parts()?.contains(&false)),
         Condition::Or(_) => return Some(parts()?.contains(&true)),
         Condition::Not(inner) => {
-            let is_open = syntax != Syntax::Expression && !is_comparable(inner, item);
+            let is_open = match syntax {
+                Syntax::Expression => false,
+                Syntax::Legacy => !inner.subject()?.resolve(item).is_some_and(is_container),
+                Syntax::Partiql => !is_comparable(inner, item),
+            };
             return if is_open { None } else { holds(inner, item, syntax).map(|holds| !holds) };
         }
         Condition::Exists(path) => return Some(path.resolve(item).is_some()),
@@ -123,7 +127,7 @@ pub(super) fn holds(condition: &Condition, item: &Item, syntax: Syntax) -> Optio
     })
 }
 
-/// The same for the legacy `Expected`, where more is recorded about `NOT_CONTAINS` than in filters.
+/// The same for the legacy `Expected`, where `NOT_CONTAINS` is false for a missing attribute.
 pub(super) fn holds_as_expected(condition: &Condition, item: &Item) -> Option<bool> {
     let parts: Vec<bool> =
         condition.parts().iter().map(|part| holds_as_expected(part, item)).collect::<Option<_>>()?;
@@ -131,13 +135,14 @@ pub(super) fn holds_as_expected(condition: &Condition, item: &Item) -> Option<bo
     match condition {
         Condition::And(_) => Some(!parts.contains(&false)),
         Condition::Or(_) => Some(parts.contains(&true)),
-        Condition::Not(inner) => match inner.subject()?.resolve(item) {
-            None => Some(false),
-            Some(S(_) | L(_)) => Some(!parts[0]),
-            Some(_) => holds(condition, item, Syntax::Legacy),
-        },
+        Condition::Not(inner) if inner.subject()?.resolve(item).is_none() => Some(false),
         _ => holds(condition, item, Syntax::Legacy),
     }
+}
+
+/// Whether `contains` can find anything in it.
+fn is_container(value: &AttributeValue) -> bool {
+    matches!(value, S(_) | B(_) | L(_)) || value.kind().is_set()
 }
 
 /// `begins_with` or `contains`.
@@ -157,8 +162,7 @@ fn includes(whole: &AttributeValue, part: &AttributeValue, is_prefix: bool) -> O
     }
 }
 
-/// Whether all operands exist and have types that fit. Otherwise negation is specified only for expressions: the legacy
-/// `NOT_CONTAINS` and PartiQL's `NOT` may be false too.
+/// Whether all operands exist and have types that fit. Otherwise PartiQL's `NOT` may be false too.
 fn is_comparable(condition: &Condition, item: &Item) -> bool {
     let kind = |operand: &Operand| value(operand, item).ok().flatten().map(|value| value.kind());
     let kinds: Vec<_> = condition.operands().into_iter().map(kind).collect();

@@ -241,9 +241,14 @@ fn hash(index: &Index, entry: &Item) -> u64 {
 }
 
 /// Whether a write that changes nothing must have no stream record. That is recorded neither for PartiQL, nor for all the
-/// ways in which equal collections may be stored differently.
+/// ways in which equal lists and sets may be stored differently.
 fn is_silent(request: &Request, item: Option<&Item>) -> bool {
-    let is_scalar =
-        |value: &AttributeValue| value.kind().is_ordered() || matches!(value.kind(), Type::Bool | Type::Null);
-    request.syntax != Syntax::Partiql && item.is_some_and(|item| item.values().all(is_scalar))
+    request.syntax != Syntax::Partiql && item.is_some_and(|item| item.values().all(is_scalar_or_map))
+}
+
+fn is_scalar_or_map(value: &AttributeValue) -> bool {
+    match value {
+        AttributeValue::M(members) => members.values().all(is_scalar_or_map),
+        other => other.kind() != Type::L && !other.kind().is_set(),
+    }
 }

@@ -45,6 +45,8 @@ async fn select_finds_what_where_says() {
         ("begins_with(\"v\", 'v') AND attribute_type(v, 'S') AND v >= 'v4'", vec![4, 5]),
         ("w IS MISSING AND v IS NOT MISSING AND v IS NOT NULL AND sk < 2", vec![1]),
         ("pk = 'other'", vec![]),
+        ("attribute_exists(v) AND ATTRIBUTE_NOT_EXISTS(w) AND sk = .2e1", vec![2]),
+        ("sk > 3 -- it's a note\n AND /* ? */ sk < 5 -- another", vec![4]),
     ] {
         let found = run(&server, &format!("SELECT sk FROM \"tab\" WHERE {condition}"), json!([])).await;
         let keys = found.as_array().unwrap().iter();
@@ -301,3 +303,13 @@ const WORDS: &[&str] = &[
     "set_add",
     "list_append",
 ];
+
+#[tokio::test]
+async fn unordered_operands_and_unclosed_comments_are_rejected() {
+    let server = with_table().await;
+
+    for condition in ["v < true", "v BETWEEN [1] AND [2]", "v = 1 /* note"] {
+        let (error, _) = refused(&server, &format!("SELECT * FROM tab WHERE {condition}")).await;
+        assert_eq!(error, "ValidationException", "{condition}");
+    }
+}

@@ -177,6 +177,9 @@ fn comparisons(sweep: &mut Sweep) {
         }
     }
 
+    let is_two = Condition::Compare(Operand::Size(path("a")), Comparator::Eq, Operand::Value(number("2")));
+    evaluate(sweep, "comparison/size/multibyte", &[Address::first().store(string("é日"))], &is_two);
+
     for stored in ["1", "2", "4", "5"] {
         let set_up = [Address::first().store(number(stored))];
         evaluate(
