@@ -60,12 +60,11 @@ impl Request {
         Some(format!("{:08x}-0000-4000-8000-{:012x}", hash >> 32, hash & 0xffff_ffff))
     }
 
-    /// Optional parameters, with the values that they have if they are omitted.
+    /// Optional parameters, with the values that they have if they are omitted. `ReturnConsumedCapacity` is left to the caps.
     fn defaults(&self) -> Vec<(&'static str, Value)> {
-        let mut defaults = vec![("ReturnConsumedCapacity", json!("NONE"))];
+        let mut defaults = Vec::new();
 
         match &self.call {
-            Call::CreateTable(_) => defaults.clear(),
             _ if self.syntax == Syntax::Partiql => {}
             Call::Write(_) => {
                 let names =

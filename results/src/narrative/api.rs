@@ -138,7 +138,8 @@ fn word(constant: impl Serialize) -> String {
 
 fn definition(schema: &Schema) -> Vec<String> {
     let key = |key: &KeySchema| {
-        let parts = key.attributes().zip(["partition", "sort"]);
+        let partition = key.partition_attributes().map(|part| (part, "partition"));
+        let parts = partition.chain(key.sort_attributes().map(|part| (part, "sort")));
         let parts = parts.map(|(part, role)| format!("{role} key {} ({})", part.name, part.kind.name()));
         parts.collect::<Vec<_>>().join(", ")
     };

@@ -125,7 +125,7 @@ impl Statement {
     }
 
     fn finish(self, text: String) -> Value {
-        let text = if self.style == Style::Commented { format!("-- first\n{text} /* last */") } else { text };
+        let text = if self.style == Style::Commented { format!("{text} /* last */") } else { text };
         let mut statement = super::object("Statement", text);
         if !self.parameters.is_empty() {
             statement["Parameters"] = json!(self.parameters);
