@@ -7,6 +7,7 @@
 mod case_set;
 mod changes;
 mod digest;
+mod failures;
 mod gate;
 mod marking;
 mod record;
@@ -14,5 +15,6 @@ mod record;
 pub use changes::{Change, Changes};
 pub use digest::Digest;
 pub(crate) use digest::TEMPLATE;
+pub use failures::Failure;
 pub use gate::Gate;
-pub use record::{Failure, Record, case_outcomes};
+pub use record::{Record, case_outcomes};

@@ -46,7 +46,7 @@ fn cases(text: &str) -> VerdictInput {
         }
         outcomes.push(CaseOutcome { id: id.to_owned(), is_random: id == "random", status });
     }
-    run_with("api", findings, Some(Cases { sweep_size: SWEEP.len(), outcomes }))
+    run_with("api", findings, Some(Cases { sweep_size: SWEEP.len(), outcomes, has_lost_server: false }))
 }
 
 fn status(result: &str, op: u64) -> CaseStatus {
@@ -139,6 +139,16 @@ fn allow_still_applies_and_an_unfinished_check_names_nothing_as_new() {
 }
 
 #[test]
+fn only_a_lost_server_leaves_a_run_undecided_whose_recorded_cases_are_decided() {
+    for (has_lost_server, verdict) in [(false, Pass), (true, Unknown)] {
+        let outcomes = vec![CaseOutcome { id: "a".to_owned(), is_random: false, status: CaseStatus::Passed }];
+        let mut run = run_with("api", Vec::new(), Some(Cases { sweep_size: 3, outcomes, has_lost_server }));
+        run.add_check("api", Report::undecided("another case did not finish"));
+        assert_eq!(gate(&cases("a"), run, &SWEEP).verdict, verdict);
+    }
+}
+
+#[test]
 fn a_race_is_known_by_its_own_name_and_never_fixed() {
     for (before, now, verdict, expected) in [
         ("stale-read", "stale-read", Pass, "0 new, 1 known"),
@@ -165,7 +175,7 @@ fn an_update_replaces_cases_and_accumulates_races() {
 
     let expected = json!({
         "anomalies": ["lost-write", "stale-read"],
-        "failures": {"b": {"name": "wrong-item", "result": "1", "step": 2}},
+        "failures": [{"name": "wrong-item", "result": "1", "step": 2, "cases": ["b"]}],
         "recorded": ["a", "b"],
         "unsupported": ["c"],
     });
@@ -173,21 +183,28 @@ fn an_update_replaces_cases_and_accumulates_races() {
 }
 
 #[test]
-fn the_file_has_a_line_for_each_entry_and_keeps_what_others_wrote() {
+fn the_file_groups_cases_and_keeps_what_others_wrote() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("b.json");
     fs::write(&path, "\u{feff}{\"schema\": 1,\r\n\"workloads\": {}, \"zone\": 1}\r\n").unwrap();
 
-    let stored = record(&cases("x/b/1 x/b/2=7 x/a/1 x/a/2"));
+    let stored = record(&cases("x/b/1 x/b/2=7 x/a/1 x/a/2=7"));
     BaselineFile::update(&path, |file| drop(file.workloads.insert("api".to_owned(), stored))).unwrap();
 
     let expected = r#"{
   "schema": 1,
   "workloads": {
     "api": {
-      "failures": {
-        "x/b/2": {"name": "wrong-item", "result": "7", "step": 2}
-      },
+      "failures": [
+        {
+          "name": "wrong-item",
+          "result": "7",
+          "step": 2,
+          "cases": [
+            "x/{a,b}/2"
+          ]
+        }
+      ],
       "recorded": [
         "x/{a,b}/{1,2}"
       ]

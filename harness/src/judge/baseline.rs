@@ -55,7 +55,8 @@ pub(crate) fn rerun_command(test: &TestFile, results: &Results, evaluation: &Eva
 /// Its id, and whether it is a warning.
 fn first_failure<'a>(results: &'a Results, evaluation: &'a Evaluation) -> Option<(&'a str, bool)> {
     if let Some(changes) = &results.baseline {
-        let mut all = changes.new.iter().chain(&changes.unrecorded);
+        let mut all =
+            changes.new.iter().chain(changes.unrecorded.iter().filter(|change| !change.is_warning()));
         return all.find_map(|change| Some((change.case.as_deref()?, change.is_warning())));
     }
 

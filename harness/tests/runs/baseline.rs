@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use growler_results::internal::Record;
 use serde_json::{Value, json};
 
 use crate::support::ports::reserve_address;
@@ -26,9 +27,10 @@ fn report(directory: &Path, name: &str) -> String {
 
 /// Removes a violation from a record, as if its case had passed, and returns the case.
 fn forget_violation(record: &mut Value) -> String {
-    let failures = record["failures"].as_object_mut().unwrap();
-    let case = failures.iter().find(|(_, failure)| failure["warning"].is_null()).unwrap().0.clone();
-    failures.remove(&case);
+    let mut parsed: Record = serde_json::from_value(record.take()).unwrap();
+    let case = parsed.failures.iter().find(|(_, failure)| !failure.warning).unwrap().0.clone();
+    parsed.failures.remove(&case);
+    *record = json!(parsed);
     case
 }
 
@@ -153,4 +155,14 @@ fn mistakes_and_runs_that_cannot_be_trusted_write_nothing() {
 
     let replay = exits_with(0, here, "replay runs/latest --dry-run --without baseline");
     assert!(!replay.contains("--baseline-update"), "{replay}");
+}
+
+#[test]
+fn the_whole_sweep_can_be_stored_in_few_patterns() {
+    let mut record = Record::default();
+    record.recorded.extend(growler_workloads::internal::sweep_ids().map(str::to_owned));
+
+    let text = json!(record).to_string();
+    assert!(serde_json::from_str::<Record>(&text).unwrap() == record);
+    assert!(text.len() < 10 * record.recorded.len(), "{} bytes", text.len());
 }

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use serde::Serialize;
 
 use super::changes::Changes;
@@ -157,12 +158,16 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
             "unrecorded violations fail the gate {when} the baseline has the whole sweep and no violation"
         ));
     }
+    if run.new.iter().chain(&run.unrecorded).any(|change| change.name == SERVER_CRASH) {
+        let remedy = if run.written { "later runs skip it" } else { "after --baseline-update, runs skip it" };
+        notes.push(format!("a case crashed the server, which needs a restart; {remedy}"));
+    }
     if !run.fixed.is_empty() && !run.update {
         notes.push("record the fixes with --baseline-update, so that the gate protects them".to_owned());
     }
     if run.lacking > 0 {
         notes.push(format!(
-            "the baseline lacks {} of the sweep's {}; an update with more --time, or higher caps, adds them",
+            "the baseline lacks {} of the sweep's {}; an update adds those that it reaches within --time and the caps",
             count(run.lacking as u64),
             counted(run.sweep, "case")
         ));

@@ -3,14 +3,16 @@
 use std::collections::BTreeSet;
 
 use growler_checker::Evaluation;
+use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::finding::{BaselineStatus, Finding};
-use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus};
+use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, cases_of};
 use growler_checker::internal::{IndexSort, Report};
 use serde::{Deserialize, Serialize};
 
 use super::changes::{Change, Changes};
+use super::failures::Failure;
 use super::marking;
-use super::record::{CHECK_OF_CASES, Failure, Record, case_outcomes, failure_of};
+use super::record::{CHECK_OF_CASES, Record, case_outcomes, failure_of};
 
 /// The baseline of a run, as it was when the run began. With it, `growler check` needs no other file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,20 +79,20 @@ impl Gate {
                 self.compare_case(case, &mut changes);
             }
         }
-        changes.new.index_sort_by_key(Change::is_warning);
-        changes.unrecorded.index_sort_by_key(Change::is_warning);
+        changes.new.index_sort_by_key(rank);
+        changes.unrecorded.index_sort_by_key(rank);
 
         self.mark(evaluation, changes.strict);
         changes
     }
 
     fn mark(&self, evaluation: &mut Evaluation, is_strict: bool) {
-        let all_cases: Vec<CaseOutcome> = case_outcomes(evaluation).cloned().collect();
+        let all = cases_of(evaluation).cloned().unwrap_or_default();
         for (check, report) in &mut evaluation.reports {
-            let cases = if check == CHECK_OF_CASES { all_cases.as_slice() } else { &[] };
-            if !cases.is_empty() {
+            let cases = if check == CHECK_OF_CASES { all.outcomes.as_slice() } else { &[] };
+            if !cases.is_empty() && !all.has_lost_server {
                 marking::settle(report);
-            } else if check == CHECK_OF_CASES && !report.findings.is_empty() {
+            } else if check == CHECK_OF_CASES && cases.is_empty() && !report.findings.is_empty() {
                 // A limit ended the check, and a name alone does not tell whether a finding is new.
                 *report = Report::undecided("it ended before its findings were assigned to cases");
             }
@@ -189,6 +191,11 @@ impl Gate {
         let now = failure_of(case).map(Failure::of);
         list.push(Change { name: name.clone(), case: Some(case.id.clone()), now, before: before.cloned() });
     }
+}
+
+/// Crashes come first, and warnings last.
+fn rank(change: &Change) -> (bool, bool) {
+    (change.name != SERVER_CRASH, change.is_warning())
 }
 
 fn is_permitted_anomaly(name: &str, evaluation: &Evaluation, permits: &dyn Fn(&str) -> bool) -> bool {

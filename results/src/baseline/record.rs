@@ -1,18 +1,18 @@
 //! What a baseline holds about one workload, and how an update changes that.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use growler_checker::Evaluation;
+use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::anomaly::{NODE_CRASHED, SLO_MISSED};
 use growler_checker::finding::{Finding, Verification};
 use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, cases_of};
 use serde::{Deserialize, Serialize};
 
 use super::case_set;
+use super::failures::{self, Failure};
 
 pub(super) const CHECK_OF_CASES: &str = "api";
-const SERVER_CRASH: &str = "server-crash";
 
 /// The results of one workload. Lists of cases hold patterns: `a/{b,c}` stands for `a/b` and `a/c`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +24,8 @@ pub struct Record {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub anomalies: BTreeSet<String>,
     /// The cases that failed.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(with = "failures", skip_serializing_if = "BTreeMap::is_empty")]
+    #[cfg_attr(feature = "schema", schemars(with = "Vec<failures::FailedCases>"))]
     pub failures: BTreeMap<String, Failure>,
     /// The cases that ran. Those that are not among `failures` passed.
     #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
@@ -38,44 +39,6 @@ pub struct Record {
     #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub unsupported: BTreeSet<String>,
-}
-
-/// How a case failed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
-pub struct Failure {
-    /// The step with the wrong result, from 1.
-    pub step: usize,
-    /// The anomaly or warning.
-    pub name: String,
-    /// The wrong result, without what differs between runs.
-    pub result: String,
-    /// Whether it was only a warning.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub warning: bool,
-}
-
-impl Failure {
-    pub(super) fn of(failure: &CaseFailure) -> Self {
-        Self {
-            step: failure.step,
-            name: failure.name.clone(),
-            result: failure.result.clone(),
-            warning: !failure.is_violation,
-        }
-    }
-
-    /// Whether the server did the same. It is `--promise` that makes it a warning or not.
-    pub(super) fn matches(&self, other: &CaseFailure) -> bool {
-        self.step == other.step && self.name == other.name && self.result == other.result
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at step {}: {}", self.name, self.step, self.result)
-    }
 }
 
 impl Record {

@@ -6,14 +6,11 @@ use std::io;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::run::{RunError, io_error, read_json, real, replace_file};
 use super::schema::Versioned;
 use crate::baseline::Record;
-
-/// Values at this depth, such as the failure of a case, take one line.
-const LINE_DEPTH: usize = 4;
 
 /// What is known to be wrong with one system.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -62,7 +59,8 @@ impl BaselineFile {
             return Ok(());
         }
 
-        let mut text = lay_out(&json!(Versioned::new(&after)), 0) + "\n";
+        let json = serde_json::to_string_pretty(&Versioned::new(&after)).map_err(io::Error::from);
+        let mut text = json.map_err(io_error("write", &path))? + "\n";
         // Other line ends would put every line into the diff.
         if fs::read_to_string(&path).is_ok_and(|old| old.contains("\r\n")) {
             text = text.replace('\n', "\r\n");
@@ -79,23 +77,4 @@ fn lock_directory(file: &Path) -> Result<File, RunError> {
         Ok(directory)
     });
     locked.map_err(io_error("lock", &path))
-}
-
-/// JSON in which each entry of a list is one line.
-fn lay_out(value: &Value, depth: usize) -> String {
-    let (open, members, close): (_, Vec<String>, _) = match value {
-        Value::Array(values) => ('[', values.iter().map(|value| lay_out(value, depth + 1)).collect(), ']'),
-        Value::Object(fields) => {
-            let members =
-                fields.iter().map(|(name, value)| format!("{}: {}", json!(name), lay_out(value, depth + 1)));
-            ('{', members.collect(), '}')
-        }
-        scalar => return scalar.to_string(),
-    };
-    if members.is_empty() || depth >= LINE_DEPTH {
-        return format!("{open}{}{close}", members.join(", "));
-    }
-
-    let indent = "  ".repeat(depth);
-    format!("{open}\n{indent}  {}\n{indent}{close}", members.join(&format!(",\n{indent}  ")))
 }

@@ -48,7 +48,11 @@ pub(super) fn check(history: &History<'_>, is_exact: bool) -> Result<(Report, Ca
         is_random: id.starts_with(RANDOM),
         status,
     });
-    let cases = Cases { sweep_size: manifest.sweep_size, outcomes: outcomes.collect() };
+    let cases = Cases {
+        sweep_size: manifest.sweep_size,
+        outcomes: outcomes.collect(),
+        has_lost_server: !ledger.crash_suspects().is_empty(),
+    };
     report_coverage(&cases, &mut summary);
     Ok((summary.report(), cases))
 }
