@@ -1,5 +1,6 @@
 //! The models `api` and `api-concurrent`, on histories in a short notation.
 
+mod cases;
 mod concurrent;
 mod notation;
 mod rules;
@@ -84,7 +85,8 @@ fn every_anomaly_has_a_scenario_and_is_in_the_manual() {
     let anomalies: Vec<_> = catalogue().iter().filter(|kind| kind.parent == Some("api-mismatch")).collect();
     assert!(anomalies.len() > WARNINGS.len());
     for name in anomalies.iter().map(|kind| kind.name) {
-        assert!(SCENARIOS.iter().any(|file| file.contains(&format!("{name}: "))), "{name}");
+        let has_case = include_str!("api/cases.rs").contains(&format!("{name}: "));
+        assert!(has_case || SCENARIOS.iter().any(|file| file.contains(&format!("{name}: "))), "{name}");
         assert!(
             include_str!("../../docs/checks/generated-requests.md").contains(&format!("| `{name}` |")),
             "{name}"

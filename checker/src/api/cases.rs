@@ -11,10 +11,11 @@ mod outage;
 mod past;
 mod record;
 mod replay;
+mod rules;
 mod traits;
 
 pub use exchange::Exchange;
-pub use failure::Failure;
+pub use failure::{Failure, Irregularity};
 pub use grouping::{Group, group_by_features, group_cases};
 pub use ledger::Ledger;
 pub use record::{CaseRecord, Standing};

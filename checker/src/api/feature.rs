@@ -9,7 +9,7 @@ use super::number::Number;
 use super::request::{
     Call, Change, IteratorType, Request, ReturnValues, Search, Select, Style, Syntax, Write,
 };
-use super::value::AttributeValue;
+use super::value::{AttributeValue, Item};
 
 /// The digits that a double always keeps.
 const DOUBLE_DIGITS: u32 = 15;
@@ -127,9 +127,10 @@ impl Features {
         Self(self.0 & !Self::OPERATIONS)
     }
 
-    /// Whether it names no more than an operation.
-    pub(super) fn is_bare(self) -> bool {
-        self.without_operations() == Self::NONE
+    pub(super) fn of_values(item: &Item) -> Self {
+        let mut all = Self::NONE;
+        item.values().for_each(|value| all.value(value));
+        all
     }
 
     fn add(&mut self, feature: Feature) {

@@ -41,6 +41,19 @@ fn may_narrow_to(general: &str, name: &str) -> bool {
     Severity::of(name) != Severity::Service
 }
 
+/// A finding of `api` may count cases with other names than its own. Permitting it does not permit those.
+fn hidden_by_grouping<'e>(
+    evaluation: &'e Evaluation,
+    permits: &dyn Fn(&str) -> bool,
+) -> impl Iterator<Item = &'e Finding> {
+    let permitted = evaluation
+        .findings()
+        .filter(move |finding| finding.names().any(permits) && !finding.passes_baseline());
+    permitted.filter_map(move |group| {
+        evaluation.cases.as_ref()?.findings_in(group).find(|finding| !finding.names().any(permits))
+    })
+}
+
 /// Everything that keeps an evaluation from passing. `permits` tells whether the user accepts the anomaly of a name.
 pub fn obstacles<'e>(evaluation: &'e Evaluation, permits: &dyn Fn(&str) -> bool) -> Vec<Obstacle<'e>> {
     obstacles_with_baseline(evaluation, permits, &|_| false)
@@ -81,6 +94,7 @@ pub fn obstacles_with_baseline<'e>(
         obstacles.extend(undiagnosed.map(|(name, &count)| Obstacle::Undiagnosed { name, count }));
     }
 
+    obstacles.extend(hidden_by_grouping(evaluation, permits).map(Obstacle::Finding));
     if evaluation.responses.discarded > 0 {
         obstacles.push(Obstacle::DiscardedResponses(evaluation.responses.discarded));
     }

@@ -15,6 +15,18 @@ pub struct Cases {
     pub has_lost_server: bool,
 }
 
+impl Cases {
+    /// The own findings of the cases that a finding of the report counts.
+    pub fn findings_in<'a>(&'a self, group: &'a Finding) -> impl Iterator<Item = &'a Finding> {
+        self.outcomes.iter().filter_map(|case| match &case.status {
+            CaseStatus::Failed(failure) if failure.is_violation && failure.group == group.anomaly.ops => {
+                failure.finding.as_ref()
+            }
+            _ => None,
+        })
+    }
+}
+
 /// How one case ended.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct CaseOutcome {

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use growler_checker::internal::api::{
-    Aspect, Call, Database, Index, Item, Outcome, Request, Schema, Search, Table, Text,
+    Aspect, Call, Database, Index, Irregularity, Item, Outcome, Request, Schema, Search, Table, Text,
 };
 use growler_checker::internal::facts::api::Counterexample;
 use serde_json::{Value, json};
@@ -25,7 +25,13 @@ pub(super) fn derive(counterexample: &Counterexample) -> Result<Vec<(&'static st
     let (difference, last) = (&counterexample.difference, requests.last().ok_or("it has no requests")?);
     let mut model = Model::default();
     tables.iter().for_each(|schema| model.database.create(schema));
-    let entries = requests.iter().map(|request| model.step(request)).collect::<Result<Vec<_>, _>>()?;
+    let entries = requests.iter().enumerate().map(|(at, request)| match counterexample.irregularity(at) {
+        Some(irregularity) if !matches!(request.call, Call::Poll(_)) => {
+            Ok(model.irregular_step(request, irregularity))
+        }
+        _ => model.step(request),
+    });
+    let entries = entries.collect::<Result<Vec<_>, _>>()?;
     if model.stored(last, difference.aspect).is_some_and(|value| !difference.expected.contains(&value)) {
         return Err(UNREPEATABLE);
     }
@@ -119,6 +125,14 @@ impl Model {
             }
         }
         Ok(entry)
+    }
+
+    /// The entry of a request that did not end as on DynamoDB. The rest of the script counts only if it ends so again.
+    fn irregular_step(&mut self, request: &Request, irregularity: Irregularity) -> Value {
+        let is_rejected =
+            irregularity == Irregularity::Rejected && !matches!(request.call, Call::BatchWrite(_));
+        self.is_uncertain |= !is_rejected && !request.writes().is_empty();
+        json!({"api": request.operation(), "params": request.body(), "irregular": irregularity})
     }
 
     /// The items of all tables, each with its table's name.

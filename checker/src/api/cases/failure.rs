@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::api::database::Database;
@@ -26,6 +27,8 @@ pub struct Failure {
     pub tables: Vec<Arc<Schema>>,
     /// The last one got the response.
     pub requests: Vec<Arc<Request>>,
+    /// The positions of the earlier requests that did not end as on DynamoDB.
+    pub irregular: Vec<(usize, Irregularity)>,
     pub ops: Vec<u64>,
     pub prefix: Option<Text>,
     /// An index or stream lacked something at a deadline that is no bound.
@@ -44,6 +47,14 @@ pub(super) enum Severity {
     Crash,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Irregularity {
+    Accepted,
+    Rejected,
+    ServerError,
+}
+
 impl Failure {
     #[must_use]
     pub fn new(database: &Database, mismatch: &Mismatch, requests: Vec<Arc<Request>>, ops: Vec<u64>) -> Self {
@@ -60,6 +71,7 @@ impl Failure {
             tables: used.cloned().collect(),
             requests,
             ops,
+            irregular: Vec::new(),
             prefix: None,
             is_overdue: false,
             is_reproduced: false,
@@ -88,7 +100,13 @@ impl Failure {
                 | Kind::WrongIndexEntry
                 | Kind::WrongStreamContent
         );
-        !self.is_overdue && (self.kind == original.kind || (is_stored && is_symptom))
+        let has_new_error = self.follows_server_error() && !original.follows_server_error();
+
+        !self.is_overdue && !has_new_error && (self.kind == original.kind || (is_stored && is_symptom))
+    }
+
+    fn follows_server_error(&self) -> bool {
+        self.irregular.iter().any(|(_, irregularity)| *irregularity == Irregularity::ServerError)
     }
 
     /// Whether it showed only when the wait for an index or stream ended.
@@ -112,6 +130,7 @@ impl Failure {
         let value = match actual {
             Value::String(outcome) => outcome.clone(),
             _ if self.depends_on_placement() => deviation(&self.difference).to_owned(),
+            _ if self.has_mangled_key() => "one with another key".to_owned(),
             _ => self.without_prefix(actual.to_string()),
         };
 
@@ -137,6 +156,13 @@ impl Failure {
         }
     }
 
+    /// A key that the server has encoded wrongly still holds the prefix, in a form that cannot be removed.
+    fn has_mangled_key(&self) -> bool {
+        let record = self.difference.actual.to_string();
+        let is_record = self.difference.aspect == Aspect::Record && !self.difference.actual.is_null();
+        is_record && self.prefix.is_some() && self.without_prefix(record.clone()) == record
+    }
+
     fn without_prefix(&self, json: String) -> String {
         match &self.prefix {
             Some(prefix) => {
@@ -148,7 +174,7 @@ impl Failure {
 }
 
 /// In which direction a list or a count is wrong.
-pub(super) fn deviation(difference: &Difference) -> &'static str {
+fn deviation(difference: &Difference) -> &'static str {
     match size(&difference.actual).cmp(&difference.expected.first().map_or(0, size)) {
         std::cmp::Ordering::Less => "too few",
         std::cmp::Ordering::Equal => "different",

@@ -1,10 +1,16 @@
 //! Groups failures for the reader, so that one defect is one finding. No verdict depends on it.
-
-use std::collections::BTreeMap;
+//!
+//! The sweep's failures are grouped by the [rules](super::rules) that tell them from its passing cases. A random case has no
+//! neighbours, so it joins the group with the most similar failure.
 
 use super::failure::Failure;
 use super::ledger::Ledger;
+use super::record::{CaseRecord, Standing};
+use super::rules::{Failing, cover};
+use super::traits::{Symptom, Trait, Traits};
+use crate::api::feature::{Feature, Features};
 use crate::api::mismatch::Kind;
+use crate::api::role::RANDOM;
 use crate::api::value::Text;
 use crate::collections::index_sort::IndexSort;
 
@@ -14,19 +20,193 @@ pub struct Group<'a> {
     pub example: &'a Failure,
     /// The ids of its cases, that of the example first.
     pub cases: Vec<&'a Text>,
+    /// What tells them from the passing cases.
+    pub traits: Vec<String>,
     /// A passing case whose id differs from the example's in one part.
     pub neighbour: Option<&'a Text>,
 }
 
+#[derive(Clone, Copy)]
+struct Member<'a> {
+    id: &'a Text,
+    record: &'a CaseRecord,
+    failure: &'a Failure,
+    example: &'a Failure,
+}
+
+impl Member<'_> {
+    /// The less, the better it is as an example. Wrong items come first, because they explain wrong responses.
+    fn rank(&self) -> impl Ord + use<> {
+        let Failure { is_reproduced, is_minimal, kind, features, requests, irregular, .. } = self.example;
+        (!is_reproduced, !is_minimal, irregular.len(), *kind, features.iter().count(), requests.len())
+    }
+
+    /// Whether its kind says all that is known of its cause.
+    fn is_grouped_by_kind(&self) -> bool {
+        self.record.is_transient
+            || matches!(
+                self.failure.kind,
+                Kind::InvalidRequestAccepted(_) | Kind::MissingTable | Kind::ServerCrash
+            )
+    }
+}
+
+/// A group in the making. Its example comes first.
+struct Cluster<'a> {
+    traits: Vec<Trait<'a>>,
+    members: Vec<Member<'a>>,
+}
+
 #[must_use]
 pub fn group_cases(ledger: &Ledger) -> Vec<Group<'_>> {
-    let mut topics: BTreeMap<_, Group<'_>> = BTreeMap::new();
+    let mut members = Vec::new();
+    let mut passing = Vec::new();
     for (id, record, standing) in ledger.cases() {
-        let Some(failure) = standing.failure().filter(|failure| !failure.is_overdue) else { continue };
-        let group = Group { example: record.example(failure), cases: Vec::new(), neighbour: None };
-        topics.entry((failure.kind, id.split('/').next())).or_insert(group).cases.push(id);
+        if let Some(failure) = standing.failure().filter(|failure| !failure.is_overdue) {
+            members.push(Member { id, record, failure, example: record.example(failure) });
+        } else if matches!(standing, Standing::Passed) && !id.starts_with(RANDOM) {
+            passing.push((id, record.traits));
+        }
     }
-    topics.into_values().collect()
+
+    let (violations, warnings) = members.into_iter().partition(|member| member.failure.kind.is_violation());
+    let clusters = [violations, warnings].into_iter().flat_map(|members| clusters(members, &passing));
+    clusters.map(|cluster| cluster.into_group(&passing)).collect()
+}
+
+fn clusters<'a>(mut members: Vec<Member<'a>>, passing: &[(&'a Text, Traits)]) -> Vec<Cluster<'a>> {
+    let mut of_kinds: Vec<_> = members.extract_if(.., |member| member.is_grouped_by_kind()).collect();
+    let mut random: Vec<_> = members.extract_if(.., |member| member.id.starts_with(RANDOM)).collect();
+    of_kinds.index_sort_by_key(Member::rank);
+    random.index_sort_by_key(Member::rank);
+
+    let mut clusters = of_sweep(&members, passing);
+    for member in random {
+        let similarities =
+            clusters.iter().enumerate().filter_map(|(at, cluster)| Some((cluster.similarity(&member)?, at)));
+        let closest = similarities.max().map(|(_, at)| at);
+        join(&mut clusters, closest, member);
+    }
+
+    let described = clusters.len();
+    for member in of_kinds {
+        let same = (described..clusters.len())
+            .find(|at| clusters[*at].members[0].failure.kind == member.failure.kind);
+        join(&mut clusters, same, member);
+    }
+    clusters
+}
+
+fn join<'a>(clusters: &mut Vec<Cluster<'a>>, at: Option<usize>, member: Member<'a>) {
+    match at {
+        Some(at) => clusters[at].members.push(member),
+        None => clusters.push(Cluster { traits: Vec::new(), members: vec![member] }),
+    }
+}
+
+fn of_sweep<'a>(members: &[Member<'a>], passing: &[(&'a Text, Traits)]) -> Vec<Cluster<'a>> {
+    let failing = members.iter().map(|member| Failing {
+        traits: member.record.traits.with_id(member.id),
+        symptom: Symptom::of(member.failure),
+    });
+    let rules = cover(&Vec::from_iter(failing), passing.iter().map(|&(id, traits)| traits.with_id(id)));
+
+    let mut clusters: Vec<Cluster<'a>> = Vec::new();
+    for rule in rules {
+        let mut cluster =
+            Cluster { traits: rule.traits, members: rule.members.iter().map(|at| members[*at]).collect() };
+        cluster.members.index_sort_by_key(Member::rank);
+
+        match clusters
+            .iter_mut()
+            .find(|earlier| earlier.shrinks_like(&cluster) || earlier.borders_on(&cluster))
+        {
+            Some(earlier) => {
+                earlier.members.append(&mut cluster.members);
+                earlier.members.index_sort_by_key(Member::rank);
+            }
+            None => clusters.push(cluster),
+        }
+    }
+    clusters
+}
+
+impl<'a> Cluster<'a> {
+    fn shrinks_like(&self, other: &Self) -> bool {
+        let [own, other] = [self, other].map(|cluster| cluster.members[0].example);
+        own.is_minimal
+            && other.is_minimal
+            && own.kind == other.kind
+            && Traits::of_failure(own) == Traits::of_failure(other)
+    }
+
+    /// Whether each case of the other has a neighbour here that fails in the same way.
+    fn borders_on(&self, other: &Self) -> bool {
+        other.members.iter().all(|outer| {
+            self.members.iter().any(|own| {
+                are_neighbours(own.id, outer.id) && Symptom::of(own.failure) == Symptom::of(outer.failure)
+            })
+        })
+    }
+
+    /// How well a random case fits in, if it does.
+    fn similarity(&self, random: &Member<'_>) -> Option<usize> {
+        let Traits { keys, tested, stored } = Traits::of_failure(random.example);
+        let has_trait = |one: &Trait<'_>| match one {
+            Trait::Key(feature) => keys.has(*feature),
+            Trait::Tested(feature) => tested.has(*feature),
+            Trait::Stored(feature) => stored.has(*feature),
+            Trait::Area(_) | Trait::Part(_) => false,
+        };
+        if !self.traits.is_empty() && self.traits.iter().all(has_trait) {
+            return Some(usize::MAX);
+        }
+
+        let alike =
+            self.members.iter().filter(|member| Symptom::of(member.example) == Symptom::of(random.example));
+        alike.filter_map(|member| overlap(member.example, random.example)).max()
+    }
+
+    fn into_group(self, passing: &[(&'a Text, Traits)]) -> Group<'a> {
+        let Member { id, example, .. } = self.members[0];
+        let neighbours = passing.iter().map(|(other, _)| *other).filter(|other| are_neighbours(id, other));
+
+        Group {
+            example,
+            cases: self.members.iter().map(|member| member.id).collect(),
+            traits: self.traits.iter().map(ToString::to_string).collect(),
+            neighbour: neighbours
+                .max_by_key(|other| id.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count()),
+        }
+    }
+}
+
+/// The details that two failures share. None if the random one was shrunk, and most of its details are its own.
+fn overlap(known: &Failure, random: &Failure) -> Option<usize> {
+    let [known_details, own_details] = [known, random].map(|failure| details(failure.features));
+    let shared = own_details.iter().filter(|feature| known_details.contains(feature)).count();
+    let is_alike = match own_details.len() {
+        0 => known.features.operations() == random.features.operations(),
+        all => 2 * shared >= all.max(known_details.len()),
+    };
+
+    (is_alike || !random.is_minimal).then_some(shared)
+}
+
+/// The features of a request beside its operation and the place of its condition.
+fn details(features: Features) -> Vec<Feature> {
+    let details = features.without_operations().iter();
+    details
+        .filter(|feature| !matches!(feature, Feature::Condition | Feature::Filter | Feature::Number))
+        .collect()
+}
+
+/// Whether two ids are in the same area, and differ in one part.
+fn are_neighbours(one: &str, other: &str) -> bool {
+    let pairs = || one.split('/').zip(other.split('/'));
+    pairs().take(1).all(|(a, b)| a == b)
+        && pairs().filter(|(a, b)| a != b).count() == 1
+        && one.split('/').count() == other.split('/').count()
 }
 
 /// The simplest of the failures that have all of its features, and their number. It serves where there are no cases.

@@ -15,7 +15,7 @@ use crate::api::mismatch::Kind;
 use crate::api::request::{Call, Request, Schema, Write};
 use crate::api::response::Outcome;
 use crate::api::role::{Attempt, Purpose, Role};
-use crate::api::value::Text;
+use crate::api::value::{Item, Text};
 
 /// The attempts in which a server error must recur to be the failure of its case.
 const ERROR_REPEATS: u32 = 3;
@@ -118,10 +118,9 @@ impl Ledger {
 
     /// Ends an attempt. None if it has sent nothing, or has ended before.
     pub fn close(&mut self, number: u64) -> Option<Ending> {
-        let mut replay = self.open.remove(&number)?;
+        let replay = self.open.remove(&number)?;
         let attempt = Arc::clone(&replay.attempt);
-        let last_read = replay.last_read.take();
-        let used: Vec<Text> = replay.database.tables().map(|table| table.schema.name.clone()).collect();
+
         self.is_flaky |= replay.has_passing_error;
 
         let record = self.cases.entry(attempt.case.clone()).or_default();
@@ -136,17 +135,6 @@ impl Ledger {
             self.outage.interrupted.retain(|case| *case != attempt.case);
         }
 
-        for (name, past) in self.tables.iter_mut().filter(|(name, _)| used.contains(name)) {
-            // Whatever went wrong may have damaged other items too, and has been reported.
-            if ending.failure.is_some() {
-                past.resting.clear();
-            } else if ending.is_complete
-                && attempt.prefix.is_some()
-                && let Some(resting) = last_read.as_ref().filter(|resting| resting.read.tables().eq([name]))
-            {
-                past.resting.insert(past.schema.key.extract(&resting.item), resting.clone());
-            }
-        }
         Some(ending)
     }
 
@@ -173,12 +161,10 @@ impl Ledger {
         self.tables.get(table).is_some_and(|past| past.partitions.contains(&past.partition(&write.key)))
     }
 
-    /// The reads whose items must still be the same, the oldest first.
+    /// The GetItem that showed an item, if nothing has written it since.
     #[must_use]
-    pub fn final_reads(&self, table: &str) -> Vec<Arc<Request>> {
-        let resting = self.tables.get(table).into_iter().flat_map(|past| past.resting.values());
-        let by_age: BTreeMap<u64, _> = resting.map(|one| (one.op, Arc::clone(&one.read))).collect();
-        by_age.into_values().collect()
+    pub fn final_read(&self, table: &str, key: &Item) -> Option<Arc<Request>> {
+        Some(Arc::clone(&self.tables.get(table)?.resting.get(key)?.read))
     }
 
     #[must_use]

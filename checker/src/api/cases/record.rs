@@ -10,6 +10,8 @@ pub struct CaseRecord {
     /// Those of its requests, as far as they were sent.
     pub(super) traits: Traits,
     pub expects_loss: bool,
+    /// Whether its requests passed when they were sent again.
+    pub(super) is_transient: bool,
     /// Its most severe failure, or the first of those.
     failure: Option<Failure>,
     /// Whether all steps of one attempt were judged.
@@ -64,10 +66,15 @@ impl CaseRecord {
     }
 
     fn add_trial(&mut self, purpose: Purpose, ending: &Ending) {
+        self.is_transient |= purpose.needs_fresh_keys()
+            && self.confirmed.is_none()
+            && ending.is_complete
+            && ending.failure.is_none();
+
         let Some(failure) = ending.failure.as_ref().filter(|failure| !failure.is_overdue) else { return };
         let is_same = self.failure.as_ref().is_some_and(|original| failure.reproduces(original));
         // A script cannot repeat a request whose effect is unknown.
-        let is_repeatable = ending.error.is_none() && !ending.is_disturbed;
+        let is_repeatable = !ending.is_disturbed;
 
         if is_same && is_repeatable && purpose.needs_fresh_keys() {
             let is_minimal = purpose == Purpose::Minimal;

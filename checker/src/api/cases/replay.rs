@@ -5,26 +5,28 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::exchange::Exchange;
-use super::failure::Failure;
+use super::failure::{Failure, Irregularity};
 use super::past::{Past, Resting};
 use crate::api::database::{Database, Verdict};
 use crate::api::feature::Features;
-use crate::api::mismatch::{Aspect, Difference, Kind, Mismatch, SUCCESS};
+use crate::api::mismatch::{Aspect, Difference, Kind, Mismatch};
 use crate::api::request::{Call, Request};
 use crate::api::response::Outcome;
 use crate::api::role::{Attempt, Role};
 use crate::api::table::Table;
-use crate::api::value::{AttributeValue, Text};
+use crate::api::value::{AttributeValue, Item, Text};
 
 /// What an attempt showed.
 #[derive(Debug, Clone)]
 pub struct Ending {
     /// Its first violation, or else its first warning.
     pub failure: Option<Failure>,
-    /// Those of all its mismatches.
-    pub kinds: BTreeSet<Kind>,
+    /// Whether a violation or an accepted invalid request may have left items that the model does not know.
+    pub may_have_done_damage: bool,
     /// The first step that got only server errors. It is a failure if it recurs.
     pub error: Option<Failure>,
+    /// The item that it read last, if it passed on keys of its own.
+    pub resting: Option<Item>,
     /// Whether every step was judged.
     pub is_complete: bool,
     /// Whether it was free of faults.
@@ -47,13 +49,15 @@ pub(super) struct Replay {
     /// The requests that may have had an effect, each with its operation.
     pub(super) sent: Vec<(u64, Arc<Request>)>,
     /// The item that its last request read, if that was a plain GetItem.
-    pub(super) last_read: Option<Resting>,
+    last_read: Option<Resting>,
     /// Whether a step got a response after a server error.
     pub(super) has_passing_error: bool,
     partitions: BTreeSet<Option<AttributeValue>>,
     steps: BTreeMap<usize, StepState>,
+    /// By position in `sent`.
+    irregular: BTreeMap<usize, Irregularity>,
     failure: Option<Failure>,
-    kinds: BTreeSet<Kind>,
+    may_have_done_damage: bool,
     is_calm: bool,
 }
 
@@ -67,8 +71,9 @@ impl Replay {
             has_passing_error: false,
             partitions: BTreeSet::new(),
             steps: BTreeMap::new(),
+            irregular: BTreeMap::new(),
             failure: None,
-            kinds: BTreeSet::new(),
+            may_have_done_damage: false,
             is_calm: true,
         }
     }
@@ -100,6 +105,8 @@ impl Replay {
             self.has_passing_error |=
                 exchange.is_answered() && matches!(earlier, Some(StepState::ServerError(_)));
         }
+
+        self.irregular.extend(irregularity(exchange, &verdict).map(|one| (self.sent.len() - 1, one)));
         verdict
     }
 
@@ -153,6 +160,7 @@ impl Replay {
         {
             poll.iterator = first.iterator;
         }
+        self.irregular.remove(&self.sent.len());
         self.sent.push((exchange.op, request));
     }
 
@@ -169,7 +177,7 @@ impl Replay {
     pub(super) fn error_of(&self, exchange: &Exchange<'_>, step: usize) -> Failure {
         let (kind, expected) = match self.database.invalidity(exchange.request) {
             Some(reason) => (Kind::WrongErrorType(Some(reason)), reason.error()),
-            None => (Kind::ValidRequestRejected, SUCCESS),
+            None => (Kind::ValidRequestRejected, "a regular response"),
         };
         let difference = Difference::new(Aspect::Outcome, [expected], exchange.error);
         let features = Features::of(exchange.request);
@@ -181,22 +189,29 @@ impl Replay {
         let (ops, requests) = self.sent.iter().cloned().unzip();
         Failure {
             step,
+            irregular: self.irregular.range(..self.sent.len() - 1).map(|(at, one)| (*at, *one)).collect(),
             prefix: self.attempt.prefix.clone(),
             ..Failure::new(&self.database, mismatch, requests, ops)
         }
     }
 
     fn fail(&mut self, failure: Failure) {
-        self.kinds.insert(failure.kind);
+        self.may_have_done_damage |=
+            failure.kind.is_violation() || matches!(failure.kind, Kind::InvalidRequestAccepted(_));
         if self.failure.as_ref().is_none_or(|earlier| failure.severity() > earlier.severity()) {
             self.failure = Some(failure);
         }
     }
 
     pub(super) fn end(self, tables: &mut BTreeMap<Text, Past>) -> Ending {
+        let may_have_done_damage = self.may_have_done_damage;
         for table in self.database.into_tables() {
             if let Some(past) = tables.get_mut(&table.schema.name) {
                 past.entries = table.entries;
+                // What went wrong may have damaged other items too, and has been reported.
+                if may_have_done_damage {
+                    past.resting.clear();
+                }
             }
         }
 
@@ -207,14 +222,35 @@ impl Replay {
             StepState::Judged | StepState::Open => None,
         });
 
+        let is_complete = judged == self.attempt.steps;
+        let is_at_rest = is_complete && self.failure.is_none() && self.attempt.prefix.is_some();
+        let resting = self.last_read.filter(|_| is_at_rest);
+        if let Some(resting) = &resting
+            && let Some(past) = resting.read.tables().next().and_then(|name| tables.get_mut(name))
+        {
+            past.resting.insert(past.schema.key.extract(&resting.item), resting.clone());
+        }
+
         Ending {
             failure: self.failure,
-            kinds: self.kinds,
+            may_have_done_damage,
             error,
-            is_complete: judged == self.attempt.steps,
+            resting: resting.map(|resting| resting.item),
+            is_complete,
             is_calm: self.is_calm,
             is_disturbed,
         }
+    }
+}
+
+fn irregularity(exchange: &Exchange<'_>, verdict: &Verdict) -> Option<Irregularity> {
+    let Verdict::Mismatch(mismatch) = verdict else {
+        return exchange.has_server_error().then_some(Irregularity::ServerError);
+    };
+    match (mismatch.kind, mismatch.difference.aspect) {
+        (Kind::InvalidRequestAccepted(_), _) => Some(Irregularity::Accepted),
+        (Kind::ValidRequestRejected, Aspect::Outcome) => Some(Irregularity::Rejected),
+        _ => None,
     }
 }
 

@@ -1,9 +1,112 @@
-//! x
-use crate::api::request::Request;
-#[derive(Debug, Default)]
-pub(super) struct Traits(pub(super) Vec<crate::api::Features>);
+//! The properties by which failing cases may differ from passing ones.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use super::failure::Failure;
+use crate::api::feature::{Feature, Features};
+use crate::api::mismatch::{Aspect, Kind};
+use crate::api::request::{Call, Change, Request, Syntax, Write};
+
+/// The features of a case's requests.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Traits {
+    pub(super) keys: Features,
+    /// Those of the requests that do more than store or read back an item.
+    pub(super) tested: Features,
+    pub(super) stored: Features,
+}
+
+/// Of two that fit equally well, the earlier one describes a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Trait<'a> {
+    Key(Feature),
+    Tested(Feature),
+    Stored(Feature),
+    Area(&'a str),
+    /// Another part of the id, or a word in one.
+    Part(&'a str),
+}
+
 impl Traits {
     pub(super) fn of<'a>(requests: impl Iterator<Item = &'a Request>) -> Self {
-        Self(requests.map(crate::api::Features::of).collect())
+        let mut traits = Self::default();
+        for request in requests {
+            let keys = request
+                .writes()
+                .iter()
+                .map(|write| &write.key)
+                .chain(request.gets().iter().map(|get| &get.key));
+            traits.keys = keys.map(Features::of_values).fold(traits.keys, Features::union);
+
+            match &request.call {
+                Call::Write(Write { change: Change::Put(item), condition: None, returns: None, .. })
+                    if request.syntax != Syntax::Partiql =>
+                {
+                    traits.stored = traits.stored.union(Features::of_values(item));
+                }
+                _ if request.is_plain_read() => {}
+                _ => traits.tested = traits.tested.union(Features::of(request)),
+            }
+        }
+        traits
+    }
+
+    pub(super) fn of_failure(failure: &Failure) -> Self {
+        Self::of(failure.requests.iter().map(|request| &**request))
+    }
+
+    pub(super) fn with_id(self, id: &str) -> BTreeSet<Trait<'_>> {
+        let (area, rest) = id.split_once('/').unwrap_or((id, ""));
+        let mut all = BTreeSet::from([Trait::Area(area)]);
+
+        all.extend(
+            rest.split('/')
+                .chain(rest.split(['/', '-', '+']))
+                .filter(|part| !part.is_empty())
+                .map(Trait::Part),
+        );
+        all.extend(self.keys.iter().map(Trait::Key));
+        all.extend(self.tested.iter().map(Trait::Tested));
+        all.extend(self.stored.iter().map(Trait::Stored));
+        all
+    }
+}
+
+impl fmt::Display for Trait<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Key(feature) => write!(f, "{} in a key", feature.name()),
+            Self::Tested(feature) => f.write_str(feature.name()),
+            Self::Stored(feature) => write!(f, "stored {}", feature.name()),
+            Self::Area(part) | Self::Part(part) => write!(f, "{part:?} in the id"),
+        }
+    }
+}
+
+/// How a failure shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Symptom<'a> {
+    /// A condition or a filter was decided wrongly.
+    Decision,
+    /// A read returned the right items, but this is wrong.
+    Paging(Aspect),
+    Error(&'a str),
+    Other(Kind),
+}
+
+impl<'a> Symptom<'a> {
+    pub(super) fn of(failure: &'a Failure) -> Self {
+        match (failure.kind, failure.difference.aspect, failure.difference.actual.as_str()) {
+            (Kind::WrongConditionResult, ..) => Self::Decision,
+            (Kind::WrongReadResult, Aspect::Items, _) if failure.features.has(Feature::Filter) => {
+                Self::Decision
+            }
+            (Kind::WrongReadResult, aspect, _) if !matches!(aspect, Aspect::Item | Aspect::Items) => {
+                Self::Paging(aspect)
+            }
+            (Kind::ValidRequestRejected | Kind::WrongErrorType(_), _, Some(error)) => Self::Error(error),
+            (kind, ..) => Self::Other(kind),
+        }
     }
 }

@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::anomaly::Anomaly;
-use crate::api::{Aspect, Difference, ExpectedRecord, Feature, Features, Kind, Request, Schema, Text};
+use crate::api::{
+    Aspect, Difference, ExpectedRecord, Feature, Features, Irregularity, Kind, Request, Schema, Text,
+};
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, facts};
 
@@ -27,6 +29,9 @@ facts! {
 pub struct Counterexample {
     pub tables: Vec<Schema>,
     pub requests: Vec<Arc<Request>>,
+    /// The positions of the earlier requests that did not end as on DynamoDB.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub irregular: Vec<(usize, Irregularity)>,
     pub difference: Difference,
     /// If a stream is wrong: all records that these requests must cause in it, in order for each item.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -35,11 +40,32 @@ pub struct Counterexample {
     pub source: Option<Source>,
 }
 
+impl Counterexample {
+    /// How the request in this position ended, if not as on DynamoDB.
+    #[must_use]
+    pub fn irregularity(&self, at: usize) -> Option<Irregularity> {
+        self.irregular.iter().find(|(position, _)| *position == at).map(|(_, irregularity)| *irregularity)
+    }
+
+    fn summary(&self, at: usize) -> String {
+        let remark = match self.irregularity(at) {
+            None => "",
+            Some(Irregularity::Accepted) => " (invalid, but accepted)",
+            Some(Irregularity::Rejected) => " (rejected)",
+            Some(Irregularity::ServerError) => " (server error)",
+        };
+        clip(self.requests[at].summary()) + remark
+    }
+}
+
 /// The cases that a counterexample stands for.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Source {
     /// Their ids. It comes from the first.
     pub cases: Vec<Text>,
+    /// What tells them from the passing cases.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub traits: Vec<String>,
     /// A case that passed, and whose id differs from the first in one part.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub neighbour: Option<Text>,
@@ -50,6 +76,11 @@ impl Source {
         let failing = match &self.cases[..] {
             [] => return String::new(),
             [only] => format!("The case {only} fails"),
+            [first, others @ ..] if !self.traits.is_empty() => format!(
+                "The case {first} and {} more fail (typical of them: {})",
+                others.len(),
+                self.traits.join(", ")
+            ),
             [first, others @ ..] => format!("The case {first} and {} more fail", others.len()),
         };
 
@@ -69,7 +100,7 @@ impl ApiFacts {
         let Self::Mismatch { kind, features, reproduced, counterexample } = self;
         let Counterexample { requests, difference, source, .. } = counterexample;
         let source = source.as_ref().map(Source::sentence).unwrap_or_default();
-        let requests: Vec<_> = requests.iter().map(|request| clip(request.summary())).collect();
+        let requests: Vec<_> = (0..requests.len()).map(|at| counterexample.summary(at)).collect();
         let repeat = match reproduced {
             true => "",
             false if *kind == Kind::ValidRequestRejected => "",

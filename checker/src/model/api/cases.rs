@@ -112,6 +112,7 @@ fn report_failures<'a>(ledger: &'a Ledger, summary: &mut Summary) -> BTreeMap<&'
     for group in group_cases(ledger) {
         let source = Source {
             cases: group.cases.iter().copied().cloned().collect(),
+            traits: group.traits,
             neighbour: group.neighbour.cloned(),
         };
         summary.add(group.example, group.cases.len() as u64, None, Some(source));
@@ -158,7 +159,7 @@ fn case_failure(
     summary: &Summary,
     narrator: &Narrator<'_, '_>,
 ) -> CaseFailure {
-    let source = Source { cases: vec![id.clone()], neighbour: None };
+    let source = Source { cases: vec![id.clone()], traits: Vec::new(), neighbour: None };
     let mut finding = summary.finding(record.example(failure), None, Some(source));
     "api".clone_into(&mut finding.check);
     finding.explain(narrator);

@@ -109,6 +109,7 @@ impl Summary {
         let counterexample = Counterexample {
             tables: failure.tables.iter().map(|schema| (**schema).clone()).collect(),
             requests: failure.requests.clone(),
+            irregular: failure.irregular.clone(),
             difference: failure.difference.clone(),
             records: expected_records(failure).unwrap_or_default(),
             source,

@@ -136,6 +136,8 @@ def is_wrong(case: Json, actual: Any) -> bool:
     if aspect == "items":  # The expected items leave out those that a server may or may not return.
         forbidden = without(found, allowed[0])
         return bool(without(allowed[0], actual)) or any(item in forbidden for item in without(actual, allowed[0]))
+    if aspect == "outcome" and allowed == ["a regular response"]:
+        return bool(actual == found)
     if aspect == "outcome" and SUCCESS not in (actual, *allowed):  # Other errors than these may apply too.
         return bool(actual == found)
     return actual not in allowed

@@ -19,7 +19,7 @@ try:
     import boto3
     from botocore import xform_name
     from botocore.config import Config
-    from botocore.exceptions import ClientError
+    from botocore.exceptions import ClientError, ConnectionClosedError, ResponseStreamingError
     from botocore.session import get_session
 except Exception as problem:  # Uncaught, it would exit with 1, which means "reproduced".
     print(f"error: {problem}; run `pip install boto3`", file=sys.stderr)
@@ -34,6 +34,7 @@ DECLINED = {
     "IdempotentParameterMismatchException",
     "TransactionCanceledException",
 }
+LOST_CONNECTION = (ConnectionClosedError, ResponseStreamingError)
 BUSY = {
     "LimitExceededException",
     "ProvisionedThroughputExceededException",

@@ -8,7 +8,7 @@ import uuid
 
 from aspects import CANCELED, aspect_of, is_wrong, items_of, members_of, unordered, verdict, without
 from records import Rejected, StreamReader, WrongRecord
-from runtime import BUSY, Call, Connection, Json, run, show
+from runtime import BUSY, LOST_CONNECTION, Call, Connection, Json, run, show
 
 # The start of every table name in CASE. Each run of the script replaces it.
 TABLE_PREFIX = "repro-table-"
@@ -16,16 +16,31 @@ PAGES_MAX = 256
 # One replica of a global index may lag behind another, so a read of one must be wrong this many times in a row.
 CONFIRMATIONS = 12
 TRANSIENT_REASONS = {"ProvisionedThroughputExceeded", "ThrottlingError", "TransactionConflict"}
+# How growler names the errors that are no regular response.
+BREAKDOWNS = ("http-5", "connection-lost", "truncated-answer")
+
+
+class Breakdown(RuntimeError):
+    """The server answered a request with an internal error, or closed the connection."""
+
+
+class Regular(Exception):
+    """A request that had ended irregularly now ended otherwise, so the rest of the case does not apply."""
 
 
 def deliver(session: Connection, api: str, params: Json) -> Call:
     """Sends a request, again if it was throttled. A rejection for what it says is its response."""
     for _ in range(100):
-        call = session.exchange(session.clients[0], api, params)
+        try:
+            call = session.exchange(session.clients[0], api, params)
+        except LOST_CONNECTION as error:
+            session.calls.append(Call(api, params, {}, "connection-lost", 0, {}, 0, 0))
+            raise Breakdown(f"{api} lost its connection, so its outcome is unknown") from error
         codes = {reason.get("Code") for reason in members_of(call)} if call.error == CANCELED else set()
         # 501 says that the request is not supported.
         if call.status >= 500 and call.status != 501:
-            raise RuntimeError(f"{api} failed with {call.error}, so its outcome is unknown")
+            session.calls.append(call)
+            raise Breakdown(f"{api} failed with {call.error}, so its outcome is unknown")
         if call.error not in BUSY and not codes & TRANSIENT_REASONS:
             session.calls.append(call)
             return call
@@ -97,11 +112,36 @@ def check_premise(request: Json, call: Call) -> None:
         raise RuntimeError(f"{call.api} had to be rejected, but succeeded")
 
 
+def ending_of(session: Connection, request: Json) -> str:
+    """Sends a request, and says whether it was accepted, rejected or got a server error."""
+    try:
+        call = perform(session, request["api"], request["params"])[-1]
+    except Breakdown:
+        return "server-error"
+    if call.status >= 500:
+        return "server-error"
+    return "rejected" if call.error or any("Code" in member for member in members_of(call)) else "accepted"
+
+
+def is_breakdown(case: Json) -> bool:
+    """Whether the last request got no regular response."""
+    is_request = case["requests"][-1]["api"] != "GetRecords"
+    return bool(is_request and case["aspect"] == "outcome" and str(case["found"]).startswith(BREAKDOWNS))
+
+
 def send_all(session: Connection, case: Json) -> list[Call]:
     """Sends the requests, and returns the calls of the last."""
     streams: dict[str, StreamReader] = {}
     for request in case["requests"]:
         is_last = request is case["requests"][-1]
+        if "irregular" in request:
+            if ending_of(session, request) != request["irregular"]:
+                raise Regular
+            continue
+        if is_last and is_breakdown(case):
+            if ending_of(session, request) != "server-error":
+                raise Regular
+            return session.calls[-1:]
         if is_last and "index" in request:
             return read_index(session, case, request)
         if request["api"] != "GetRecords":
@@ -129,12 +169,17 @@ def check_sequence(session: Connection, case: Json) -> int:
     except WrongRecord as wrong:
         due, came = wrong.args
         result = ("the item's next stream record", [due], came, True)
+    except Regular:
+        outcome = session.calls[-1].error or "success"
+        result = (case["subject"], [outcome], outcome, False)
     except Rejected:
         if case["aspect"] != "outcome":
             raise
         result = (case["subject"], case["expected"], session.calls[-1].error, True)
     else:
-        if case["aspect"] == "record":
+        if is_breakdown(case):
+            result = (case["subject"], case["expected"], calls[-1].error, True)
+        elif case["aspect"] == "record":
             result = (case["subject"], ["the records of the writes"], "the records of the writes", False)
         elif case["aspect"] == "empty-image":
             changes = [record["dynamodb"] for call in session.calls for record in call.response.get("Records", [])]

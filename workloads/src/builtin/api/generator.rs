@@ -25,7 +25,7 @@ use self::patience::Patience;
 use self::pool::Pool;
 pub(super) use self::pool::table_name;
 use self::schedule::Schedule;
-use self::slot::{KEPT, State};
+use self::slot::State;
 use super::placement::Prefixes;
 use super::selection::Selection;
 use super::tables::PLAIN;
@@ -122,8 +122,9 @@ impl ApiGenerator {
             .take_if(|slot| !slot.due_reads.is_empty() || (self.is_final && !slot.has_final_reads))?;
 
         if self.is_final && !slot.has_final_reads && slot.state != State::Lent {
-            let reads = self.shared.ledger.final_reads(&slot.schema.name);
-            slot.due_reads.extend(reads.into_iter().take(KEPT).map(|read| (read, Role::FinalRead)));
+            let reads =
+                slot.kept.iter().filter_map(|key| self.shared.ledger.final_read(&slot.schema.name, key));
+            slot.due_reads.extend(reads.map(|read| (read, Role::FinalRead)));
             if slot.logical == PLAIN {
                 slot.probe();
             }
@@ -149,7 +150,7 @@ impl ApiGenerator {
             self.jobs().filter(|job| !job.is_parked()).filter_map(|job| Some(job.task.as_ref()?.rank)).min();
         self.schedule.refill(&self.shared.ledger, running, self.is_idle(), self.shared.now);
 
-        // The probe after a case that ran alone must come before its next attempt.
+        // Final reads must not find a cap used up, and the probe after a case that ran alone precedes its next attempt.
         if self.jobs().any(|job| job.task.is_none()) {
             return None;
         }

@@ -80,19 +80,18 @@ impl Shrinker {
 
     /// Takes the result of the last attempt. Returns whether another is due. `tables` are the logical ones.
     pub(super) fn advance(&mut self, ending: Option<&Ending>, tables: &Database, has_time: bool) -> bool {
-        let sound = ending.filter(|ending| !ending.is_disturbed && ending.error.is_none());
+        let sound = ending.filter(|ending| !ending.is_disturbed);
         let shown = sound
             .and_then(|ending| ending.failure.as_ref())
             .filter(|failure| failure.reproduces(&self.failure));
 
         if self.purpose != Purpose::Trial {
-            if ending.is_none_or(|ending| ending.is_disturbed) {
+            if shown.is_none() && sound.is_none_or(|ending| ending.error.is_some()) {
                 self.disturbances += 1;
                 return self.disturbances < DISTURBANCES_MAX;
             }
 
-            // Without the step that got a server error, the others may still fail.
-            if self.is_last || !has_time || (sound.is_some() && shown.is_none()) {
+            if self.is_last || !has_time || shown.is_none() {
                 return false;
             }
         }
@@ -100,8 +99,7 @@ impl Shrinker {
         if let Some(failure) = shown {
             self.best = self.current.iter().take(failure.step + 1).cloned().collect();
             self.failure = failure.clone();
-        }
-        if shown.is_some() || self.trials == 0 {
+
             self.tried.insert(self.best.clone());
             self.steps = steps(tables, &self.best, self.failure.kind);
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_checker::internal::api::{
-    Attempt, Call, Ending, Exchange, Item, Kind, Ledger, Outcome, Request, Role, Schema,
+    Attempt, Call, Ending, Exchange, Item, Ledger, Outcome, Request, Role, Schema,
 };
 
 use super::patience::{Patience, pause};
@@ -59,7 +59,7 @@ impl Job {
             return None;
         }
 
-        while let Some(slot) = self.slots.get(self.ready) {
+        while let Some(slot) = self.slots.get_mut(self.ready) {
             let need = self.task.as_ref().map(|task| need(task, slot, &shared.ledger));
             match slot.upkeep(need.as_ref()) {
                 Some(Upkeep::Send(request, role)) => return Some((request, role)),
@@ -131,7 +131,7 @@ impl Job {
         // Large items would make every later Scan costly.
         let state = if may_leave_strays(&ending) || case.is_large() { State::Doubtful } else { State::Used };
         for (slot, keys) in self.slots.iter_mut().zip(keys) {
-            slot.note_use(keys, state, attempt.prefix.is_some());
+            slot.note_use(keys, state, ending.resting.as_ref());
             if attempt.is_alone {
                 slot.probe();
             }
@@ -146,11 +146,8 @@ fn known_keys(ledger: &Ledger, attempt: &Attempt, schema: &Schema) -> Vec<Item> 
 }
 
 fn may_leave_strays(ending: &Ending) -> bool {
-    ending.error.is_some()
-        || ending
-            .kinds
-            .iter()
-            .any(|kind| kind.is_violation() || matches!(kind, Kind::InvalidRequestAccepted(_)))
+    let failed_request = ending.error.as_ref().and_then(|error| error.requests.last());
+    ending.may_have_done_damage || failed_request.is_some_and(|request| !request.writes().is_empty())
 }
 
 fn need(task: &Task, slot: &Slot, ledger: &Ledger) -> Need {

@@ -36,20 +36,21 @@ pub(super) struct Schedule {
     places: u64,
     /// The undecided cases that run again after the load.
     postponed: Vec<Task>,
-    hazards: VecDeque<Task>,
+    /// The cases that run one at a time, after all others.
+    last: VecDeque<Task>,
     /// The cases that were given a shrinker.
     examined: BTreeSet<Text>,
     /// Whether a case has failed since the failures were last grouped.
     has_new_failures: bool,
+    has_grouped: bool,
     is_final: bool,
     shrinking_ends: Option<Duration>,
 }
 
 impl Schedule {
-    /// `saves_units`: large items come last, so that they do not use up a cap on capacity units.
+    /// `saves_units`: large items come last, since a cap on units then charges writes at their size.
     pub(super) fn new(selection: Selection, seed: u64, saves_units: bool) -> Self {
-        let mut cases = selection.cases();
-        cases.sort_by_key(|case| saves_units && case.is_large());
+        let cases = selection.cases();
 
         let mut schedule = Self {
             queue: Queue::default(),
@@ -57,23 +58,25 @@ impl Schedule {
             rng: ChaCha8Rng::seed_from_u64(seed),
             places: 0,
             postponed: Vec::new(),
-            hazards: VecDeque::new(),
+            last: VecDeque::new(),
             examined: BTreeSet::new(),
             has_new_failures: false,
+            has_grouped: false,
             is_final: false,
             shrinking_ends: None,
         };
         for case in cases {
             let rank = if schedule.selection.is_owed(&case) { Rank::Recorded } else { Rank::Sweep };
             let task = schedule.task(case, rank);
-            if !task.case.is_hazard() {
+            let is_last = task.case.is_hazard() || (saves_units && task.case.is_large());
+if !is_last {
                 schedule.push(task);
-            } else if rank == Rank::Recorded || schedule.selection.risks_new_hazards() {
-                schedule.hazards.push_back(task);
+            } else if rank == Rank::Recorded || !task.case.is_hazard() || schedule.selection.risks_new_hazards() {
+                schedule.last.push_back(task);
             }
         }
 
-        schedule.hazards.make_contiguous().sort_by_key(|task| task.rank);
+        schedule.last.make_contiguous().sort_by_key(|task| (task.rank, task.case.is_hazard()));
         schedule
     }
 
@@ -101,7 +104,7 @@ impl Schedule {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.queue.len() + self.postponed.len() + self.hazards.len()
+        self.queue.len() + self.postponed.len() + self.last.len()
     }
 
     /// Starts no further case of the sweep, except recorded ones.
@@ -110,7 +113,7 @@ impl Schedule {
             self.queue.remove(Rank::Sweep).into_iter().partition(|task| task.tries > 0);
         self.postponed.extend(begun);
         if !unreached.is_empty() {
-            self.hazards.retain(|task| task.rank == Rank::Recorded);
+            self.last.retain(|task| task.rank == Rank::Recorded);
         }
     }
 
@@ -133,9 +136,9 @@ impl Schedule {
         }
 
         // Grouping takes time, so it waits for the retries unless nothing has been confirmed yet.
-        if self.has_new_failures && (self.examined.is_empty() || first.is_none_or(|rank| rank > Rank::Retry))
-        {
+        if self.has_new_failures && (!self.has_grouped || first.is_none_or(|rank| rank > Rank::Retry)) {
             self.has_new_failures = false;
+            self.has_grouped = true;
             self.examine_groups(ledger);
         }
 
@@ -145,8 +148,8 @@ impl Schedule {
         if now >= *self.shrinking_ends.get_or_insert(now + LATE_SHRINKING) {
             self.queue.remove(Rank::Warning);
         }
-        if let Some(hazard) = self.hazards.pop_front_if(|_| is_idle && self.queue.first_rank().is_none()) {
-            self.push(hazard);
+        if let Some(task) = self.last.pop_front_if(|_| is_idle && self.queue.first_rank().is_none()) {
+            self.push(task);
         }
     }
 
@@ -202,6 +205,12 @@ impl Schedule {
                 task.case = Cow::Owned(shrinker.case());
                 task.rank = if shrinker.purpose() == Purpose::Trial { Rank::Shrinking } else { task.rank };
                 self.push(task);
+            } else if shrinker.purpose() == Purpose::Confirmation
+                && has_time
+                && !task.case.id.starts_with(RANDOM)
+            {
+                // If it did not recur, its group needs another example.
+                self.has_new_failures |= ending.is_some_and(|ending| ending.failure.is_none());
             }
             return;
         }

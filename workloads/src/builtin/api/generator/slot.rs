@@ -3,20 +3,18 @@
 //! Items under a prefix harm no later case, so they are deleted in full batches. A case that needs an empty table gets one
 //! whose Scan was empty. A table is replaced if it cannot be emptied, or if a write without a response may still arrive.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use growler_checker::internal::api::{
-    Call, Change, Exchange, Item, Poll, Request, Role, Schema, Search, Text, Write,
+    AttributeValue, Call, Change, Exchange, Item, Poll, Request, Role, Schema, Search, Text, Type, Write,
 };
 
 /// The most deletes in a BatchWriteItem.
 const BATCH: usize = 25;
 /// Server errors after which a table is taken to be broken.
 const ERRORS_MAX: u32 = 3;
-/// The items that a table keeps from its first cases, for the final reads.
-pub(super) const KEPT: usize = 2;
 
 /// What a case needs of one table.
 #[derive(Debug, Default)]
@@ -64,7 +62,9 @@ pub(super) struct Slot {
     leftovers: Vec<Item>,
     /// The keys of the items that a Scan found, as the server spells them.
     strays: Vec<Item>,
-    kept: usize,
+    /// The keys of the items that stay for the final reads, and the types of their values.
+    pub(super) kept: Vec<Item>,
+    kept_types: HashSet<Type>,
     empty_indexes: BTreeSet<Text>,
     is_drained: bool,
     errors: u32,
@@ -82,7 +82,8 @@ impl Slot {
             has_final_reads: false,
             leftovers: Vec::new(),
             strays: Vec::new(),
-            kept: 0,
+            kept: Vec::new(),
+            kept_types: HashSet::new(),
             empty_indexes: BTreeSet::new(),
             is_drained: false,
             errors: 0,
@@ -98,17 +99,20 @@ impl Slot {
         }
     }
 
-    /// A case has left the items with these keys. `may_keep`: they have a prefix.
-    pub(super) fn note_use(&mut self, keys: Vec<Item>, state: State, may_keep: bool) {
+    /// A case has left the items with these keys. The one that it read last is kept if it has a new type of value, so that
+    /// each type has to survive the faults.
+    pub(super) fn note_use(&mut self, mut keys: Vec<Item>, state: State, resting: Option<&Item>) {
         self.state = self.state.max(state);
         self.empty_indexes.clear();
         self.is_drained = false;
 
-        if may_keep && keys.len() == 1 && self.kept < KEPT {
-            self.kept += 1;
-        } else {
-            self.leftovers.extend(keys);
+        if let Some(item) = resting.filter(|item| {
+            state == State::Used && item.values().any(|value| !self.kept_types.contains(&value.kind()))
+        }) {
+            self.kept_types.extend(item.values().map(AttributeValue::kind));
+            self.kept.extend(keys.extract_if(.., |key| *key == self.schema.key.extract(item)));
         }
+        self.leftovers.extend(keys);
     }
 
     /// Has it scanned next, which shows whether the server responds.
@@ -117,12 +121,16 @@ impl Slot {
     }
 
     /// What must happen before a case can start. None once the table is ready.
-    pub(super) fn upkeep(&self, need: Option<&Need>) -> Option<Upkeep> {
+    pub(super) fn upkeep(&mut self, need: Option<&Need>) -> Option<Upkeep> {
         if let Some((request, role)) = self.due_reads.last() {
             return Some(Upkeep::Send(Arc::clone(request), role.clone()));
         }
 
         let need = need?;
+        if need.is_empty {
+            self.leftovers.append(&mut self.kept);
+        }
+
         let is_unfit =
             (need.is_empty && self.may_get_late_write) || (need.is_unused && self.state != State::Unused);
         if is_unfit || self.state >= State::Broken {
@@ -196,14 +204,16 @@ impl Slot {
     }
 
     fn note_items(&mut self, items: Option<Vec<Item>>) {
-        self.state = match items {
-            Some(items) if items.is_empty() => State::Empty,
-            Some(mut items) if self.state != State::Swept => {
-                items.iter_mut().for_each(|item| item.retain(|name, _| self.schema.key.has(name)));
-                self.strays = items;
-                State::Swept
-            }
-            _ => State::Broken,
+        let Some(mut keys) = items else { return self.state = State::Broken };
+        keys.iter_mut().for_each(|item| item.retain(|name, _| self.schema.key.has(name)));
+        keys.retain(|key| !self.kept.contains(key));
+
+        self.state = match self.state {
+            _ if keys.is_empty() && self.kept.is_empty() => State::Empty,
+            _ if keys.is_empty() => State::Used,
+            State::Swept => State::Broken,
+            _ => State::Swept,
         };
+        self.strays = keys;
     }
 }

@@ -1,0 +1,199 @@
+//! Histories of cases: their outcomes, counterexamples and groups.
+
+use growler_checker::Evaluation;
+use growler_checker::history::Names;
+use growler_checker::internal::api::{CaseStatus, cases_of};
+use serde_json::{Value, json};
+
+use super::notation::{history, operation};
+use super::{evaluated, verdict};
+
+const PUT: &str = r#"{"put": {"sk": 1, "a": 1}} => ok"#;
+const READ: &str = r#"{"get": 1} => {"Item": {"sk": 1, "a": 1}}"#;
+const WRONG_READ: &str = r#"{"get": 1} => {"Item": {"sk": 1, "a": 2}}"#;
+const WRONG_CONDITION: &str = r#"{"delete": 1, "if": ["exists", "$a"]} => false"#;
+const BROKEN_PUT: &str = r#"{"put": {"sk": 1, "a": 1}} => info ! http-500"#;
+
+/// A history in the making. A step may end with `! ERROR`.
+struct Run {
+    lines: Vec<Value>,
+    attempts: u64,
+}
+
+impl Run {
+    fn new() -> Self {
+        let mut lines: Vec<Value> = history([]).iter().map(|event| json!(event)).collect();
+        lines[0]["value"]["role"] = json!({"start": {"sweep_size": 100}});
+        Self { lines, attempts: 0 }
+    }
+
+    fn prefix(&self) -> String {
+        (100_000_000 + self.attempts).to_string()
+    }
+
+    /// It uses the partition of the last attempt.
+    fn send(mut self, role: Value, step: &str) -> Self {
+        let (step, error) = step.split_once(" ! ").map_or((step, None), |(step, error)| (step, Some(error)));
+        let (f, mut events) = operation(step);
+        events[0].1["role"] = role;
+
+        let process = self.lines.len();
+        for (kind, value) in events {
+            let value = value.to_string().replace(r#""S":"p""#, &format!(r#""S":"{}p""#, self.prefix()));
+            let mut line =
+                json!({"process": process, "type": kind, "f": f, "value": value.parse::<Value>().unwrap()});
+            if let Some(error) = error.filter(|_| kind != "invoke") {
+                line["error"] = error.into();
+            }
+            self.lines.push(line);
+        }
+        self
+    }
+
+    fn attempt(mut self, mut attempt: Value, steps: &[&str]) -> Self {
+        self.attempts += 1;
+        attempt["number"] = self.attempts.into();
+        attempt["steps"] = steps.len().into();
+        attempt["prefix"] = self.prefix().into();
+        steps
+            .iter()
+            .enumerate()
+            .fold(self, |run, (at, step)| run.send(json!({"step": {"attempt": attempt, "step": at}}), step))
+    }
+
+    fn case(self, id: &str, steps: &[&str]) -> Self {
+        self.attempt(json!({"case": id}), steps)
+    }
+
+    fn fault(mut self) -> Self {
+        self.lines.push(json!({"process": "nemesis", "type": "info", "f": "kill", "value": null}));
+        self
+    }
+
+    fn evaluation(&self) -> Evaluation {
+        let mut names = Names::default();
+        let events = self.lines.iter().cloned().enumerate().map(|(index, mut line)| {
+            line["index"] = index.into();
+            line["time"] = index.into();
+            names.event(line.to_string().as_bytes()).unwrap()
+        });
+        evaluated(&Vec::from_iter(events), "api", "dynamodb-region")
+    }
+
+    fn outcome(&self, id: &str) -> String {
+        let evaluation = self.evaluation();
+        match &cases_of(&evaluation).unwrap().outcomes.iter().find(|case| case.id == id).unwrap().status {
+            CaseStatus::Failed(failure) => format!("{} {}: {}", failure.step, failure.name, failure.result),
+            status => format!("{status:?}"),
+        }
+    }
+
+    fn findings(&self) -> Vec<Value> {
+        self.evaluation().findings().map(|finding| json!(finding)).collect()
+    }
+}
+
+#[test]
+fn an_outcome_depends_on_neither_its_prefix_nor_earlier_cases() {
+    let run = Run::new().case("a", &[PUT, WRONG_READ]).case("b", &[PUT, READ]).case("c", &[PUT, WRONG_READ]);
+    let wrong = r#"2 wrong-item: item: {"a":{"N":"2"},"pk":{"S":"p"},"sk":{"N":"1"}}"#;
+    assert_eq!(["a", "b", "c"].map(|id| run.outcome(id)), [wrong, "Passed", wrong]);
+}
+
+#[test]
+fn neither_a_warning_nor_a_server_error_hides_a_later_violation() {
+    for first in [r#"{"get": 2} => invalid"#, r#"{"get": 2} => fail ! http-500"#] {
+        assert!(Run::new().case("a", &[first, PUT, WRONG_READ]).outcome("a").starts_with("3 wrong-item"));
+    }
+}
+
+#[test]
+fn a_server_error_fails_a_case_only_if_it_recurs_without_a_fault() {
+    let erring = |run: Run, times| (0..times).fold(run, |run, _| run.case("a", &[BROKEN_PUT]));
+    let failed = "1 valid-request-rejected: outcome: http-500";
+
+    assert_eq!(erring(Run::new(), 2).outcome("a"), "Undecided");
+    assert_eq!(erring(Run::new(), 3).outcome("a"), failed);
+    assert_eq!(erring(Run::new(), 3).case("a", &[PUT]).outcome("a"), "Passed");
+    assert_eq!(erring(Run::new().fault(), 3).fault().outcome("a"), "Undecided");
+    assert_eq!(erring(erring(Run::new().fault(), 3).fault(), 1).outcome("a"), failed);
+
+    let flaky = Run::new().case("b", &[BROKEN_PUT]).case("b", &[PUT]);
+    assert_eq!(erring(flaky, 3).outcome("a"), "Undecided");
+}
+
+#[test]
+fn only_a_confirmation_on_fresh_keys_is_a_reproduced_counterexample() {
+    for (purpose, read, is_reproduced) in
+        [("trial", WRONG_READ, false), ("confirmation", READ, false), ("confirmation", WRONG_READ, true)]
+    {
+        let run = Run::new()
+            .case("a", &[PUT, WRONG_READ])
+            .attempt(json!({"case": "a", "purpose": purpose}), &[PUT, read]);
+        assert_eq!(verdict(&run.evaluation()), "wrong-item");
+        assert_eq!(run.findings()[0]["facts"]["reproduced"], is_reproduced, "{purpose} {read}");
+    }
+}
+
+#[test]
+fn a_minimal_counterexample_blames_the_write_to_another_key() {
+    let steps = [PUT, r#"{"delete": 2} => ok"#, r#"{"get": 1} => ok"#];
+    let run = Run::new().case("a", &steps).attempt(json!({"case": "a", "purpose": "minimal"}), &steps);
+    assert_eq!(run.findings()[0]["facts"]["features"], json!(["DeleteItem"]));
+}
+
+#[test]
+fn a_crash_is_blamed_only_on_a_case_that_ran_alone() {
+    let lost = |is_alone: bool| {
+        Run::new().attempt(
+            json!({"case": "a", "is_alone": is_alone}),
+            &[PUT, r#"{"delete": 1} => info ! connection-lost"#],
+        )
+    };
+    let refused = r#"{"get": 1} => fail ! connection-refused"#;
+
+    assert_eq!(
+        lost(true).send(json!("upkeep"), refused).outcome("a"),
+        "2 server-crash: outcome: connection-lost"
+    );
+    assert_eq!(
+        lost(true).send(json!("upkeep"), READ).send(json!("upkeep"), refused).outcome("a"),
+        "Undecided"
+    );
+    assert_eq!(verdict(&lost(false).send(json!("upkeep"), refused).evaluation()), "unknown");
+}
+
+#[test]
+fn a_missing_record_is_an_outcome_and_leaves_the_verdict_open() {
+    let run = Run::new().case("a", &[PUT, r#"{"poll": 1, "deadline": "catch_up"} => {"Records": []}"#]);
+    assert_eq!(run.outcome("a"), "2 wrong-stream-content: record: null");
+    assert_eq!(verdict(&run.evaluation()), "unknown");
+}
+
+#[test]
+fn an_item_must_survive_until_its_final_read() {
+    for (read, expected) in [(READ, "valid"), (WRONG_READ, "wrong-item")] {
+        assert_eq!(
+            verdict(&Run::new().case("a", &[PUT, READ]).send(json!("final_read"), read).evaluation()),
+            expected
+        );
+    }
+}
+
+#[test]
+fn failures_are_grouped_by_what_passing_cases_lack_and_no_name_is_hidden() {
+    let mut run = Run::new().case("other/alone", &[PUT, WRONG_READ]);
+    for call in 0..20 {
+        let wrong = if call < 12 { WRONG_READ } else { WRONG_CONDITION };
+        run = run.case(&format!("key/odd/{call}"), &[PUT, wrong]);
+        run =
+            run.case(&format!("key/plain/{call}"), &[PUT, READ]).case(&format!("other/{call}"), &[PUT, READ]);
+        run = (0..3).fold(run, |run, at| run.case(&format!("more/{call}/{at}"), &[PUT, READ]));
+    }
+
+    let findings = run.findings();
+    assert_eq!(findings.iter().map(|finding| &finding["count"]).collect::<Vec<_>>(), [1, 20]);
+    assert_eq!(findings[1]["facts"]["counterexample"]["source"]["neighbour"], "key/plain/0");
+    assert!(!run.evaluation().passes(&["wrong-item"]));
+    assert!(run.evaluation().passes(&["wrong-item", "wrong-condition-result"]));
+}
