@@ -262,8 +262,10 @@ fn coverage(run: &Run, history: &History<'_>, evaluation: &Evaluation) -> Covera
     let anomalies = evaluation.findings().map(|finding| &finding.anomaly);
     // Contention is recognised by the built-in models' functions.
     let is_builtin = run.spec.custom_model().is_none();
+    // The operations of `api` have no key, and never share a table.
+    let shared = if run.spec.workload.name == crate::spec::API { &[] } else { of_load };
     covered.exposure =
-        is_builtin.then(|| Exposure::of(of_load, anomalies.flat_map(|anomaly| &anomaly.dropped)));
+        is_builtin.then(|| Exposure::of(shared, anomalies.flat_map(|anomaly| &anomaly.dropped)));
     let min_exposure = can_race(run, &covered).then_some(options.min_exposure);
     Coverage {
         min_exposure,

@@ -24,6 +24,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use growler_checker::Evaluation;
 use growler_checker::finding::Finding;
+use growler_checker::internal::api::cases_of;
 use growler_checker::internal::{Obstacle, Report, obstacles_with_baseline};
 use growler_checker::verdict::Validity;
 use serde::{Deserialize, Serialize};
@@ -70,9 +71,11 @@ pub(super) fn reasons(
     let (mut gaps, others): (Vec<_>, Vec<_>) =
         obstacles.iter().filter_map(reason).partition(|reason| reason.verdict == Verdict::Vacuous);
     let mut reasons = changes.map(regressions).unwrap_or_default();
-    reasons.extend(violations(&obstacles, reports, found));
+    let of_cases = findings_of_cases(evaluation);
+    reasons.extend(violations(&obstacles, reports, &[found, &of_cases].concat()));
 
-    let names = reports.values().flat_map(|report| &report.findings).flat_map(Finding::names);
+    let listed = reports.values().flat_map(|report| &report.findings);
+    let names = listed.chain(of_cases.iter().copied()).flat_map(Finding::names);
     let has_expected = names.chain(nameless(reports)).any(|name| expectations.expects(name, admits));
     // The expected anomaly might have appeared later.
     let is_interrupted = input.run.as_ref().is_some_and(|run| run.interrupted.is_some());
@@ -181,6 +184,12 @@ fn nameless(reports: &BTreeMap<String, Report>) -> impl Iterator<Item = &str> {
     let failed =
         reports.iter().filter(|(_, report)| report.valid == Validity::Invalid && report.findings.is_empty());
     failed.map(|(name, _)| name.as_str())
+}
+
+/// The findings of `api`'s cases. They may have other names than the finding that counts them.
+fn findings_of_cases(evaluation: &Evaluation) -> Vec<&Finding> {
+    let Some(cases) = cases_of(evaluation) else { return Vec::new() };
+    evaluation.findings().flat_map(|group| cases.findings_in(group)).collect()
 }
 
 /// One reason for each name that is neither allowed nor expected, with its total.

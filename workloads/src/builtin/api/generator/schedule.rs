@@ -69,9 +69,12 @@ impl Schedule {
             let rank = if schedule.selection.is_owed(&case) { Rank::Recorded } else { Rank::Sweep };
             let task = schedule.task(case, rank);
             let is_last = task.case.is_hazard() || (saves_units && task.case.is_large());
-if !is_last {
+            if !is_last {
                 schedule.push(task);
-            } else if rank == Rank::Recorded || !task.case.is_hazard() || schedule.selection.risks_new_hazards() {
+            } else if rank == Rank::Recorded
+                || !task.case.is_hazard()
+                || schedule.selection.risks_new_hazards()
+            {
                 schedule.last.push_back(task);
             }
         }
