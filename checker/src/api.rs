@@ -33,7 +33,7 @@ mod wire;
 mod write;
 
 pub use cases::{
-    CaseRecord, Ending, Exchange, Failure, Group, Irregularity, Ledger, Standing, group_by_features,
+    CaseRecord, Ending, Exchange, Failure, Group, Irregularity, Ledger, Source, Standing, group_by_features,
     group_cases,
 };
 pub use database::{Database, Verdict};

@@ -26,4 +26,6 @@ pub struct KnownFailure {
     pub name: String,
     /// The normalised wrong result.
     pub result: String,
+    /// Whether it was no violation. For an index or a stream, that means that it did not catch up.
+    pub is_warning: bool,
 }

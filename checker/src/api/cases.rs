@@ -12,6 +12,7 @@ mod past;
 mod record;
 mod replay;
 mod rules;
+mod source;
 mod traits;
 
 pub use exchange::Exchange;
@@ -20,3 +21,4 @@ pub use grouping::{Group, group_by_features, group_cases};
 pub use ledger::Ledger;
 pub use record::{CaseRecord, Standing};
 pub use replay::Ending;
+pub use source::Source;

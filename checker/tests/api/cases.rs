@@ -108,6 +108,23 @@ fn neither_a_warning_nor_a_server_error_hides_a_later_violation() {
 }
 
 #[test]
+fn a_warning_carries_the_wrong_results_of_later_steps() {
+    let rejected = r#"{"get": 2} => invalid"#;
+    let outcome = Run::new().case("a", &[rejected, PUT, rejected]).outcome("a");
+    assert!(outcome.ends_with("; step 3: outcome: ValidationException"), "{outcome}");
+}
+
+#[test]
+fn a_request_that_the_server_declined_does_not_pass() {
+    for step in [
+        r#"{"transact_write": [{"delete": 1}]} => {"Error": "TransactionCanceledException", "CancellationReasons": [{"Code": "TransactionConflict"}]}"#,
+        r#"{"batch_get": [{"get": 1}]} => {"UnprocessedKeys": {"t": {"Keys": [1]}}}"#,
+    ] {
+        assert_eq!(Run::new().case("a", &[step]).outcome("a"), "Undecided", "{step}");
+    }
+}
+
+#[test]
 fn a_server_error_fails_a_case_only_if_it_recurs_without_a_fault() {
     let erring = |run: Run, times| (0..times).fold(run, |run, _| run.case("a", &[BROKEN_PUT]));
     let failed = "1 valid-request-rejected: outcome: http-500";

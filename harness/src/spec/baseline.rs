@@ -118,7 +118,12 @@ pub(crate) fn case_plan(gate: Option<&Gate>, only: Option<String>) -> CasePlan {
     let known = gate.record.failures.iter().map(|(id, failure)| {
         (
             id.clone(),
-            KnownFailure { step: failure.step, name: failure.name.clone(), result: failure.result.clone() },
+            KnownFailure {
+                step: failure.step,
+                name: failure.name.clone(),
+                result: failure.result.clone(),
+                is_warning: failure.warning,
+            },
         )
     });
     CasePlan {

@@ -25,11 +25,13 @@ pub(super) fn derive(counterexample: &Counterexample) -> Result<Vec<(&'static st
     let (difference, last) = (&counterexample.difference, requests.last().ok_or("it has no requests")?);
     let mut model = Model::default();
     tables.iter().for_each(|schema| model.database.create(schema));
-    let entries = requests.iter().enumerate().map(|(at, request)| match counterexample.irregularity(at) {
-        Some(irregularity) if !matches!(request.call, Call::Poll(_)) => {
-            Ok(model.irregular_step(request, irregularity))
+    let entries = requests.iter().enumerate().map(|(at, request)| {
+        match counterexample.irregular.iter().find(|(position, _)| *position == at) {
+            Some(&(_, irregularity)) if !matches!(request.call, Call::Poll(_)) => {
+                Ok(model.irregular_step(request, irregularity))
+            }
+            _ => model.step(request),
         }
-        _ => model.step(request),
     });
     let entries = entries.collect::<Result<Vec<_>, _>>()?;
     if model.stored(last, difference.aspect).is_some_and(|value| !difference.expected.contains(&value)) {

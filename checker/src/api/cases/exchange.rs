@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::api::request::Request;
-use crate::api::response::Outcome;
+use crate::api::response::{Outcome, Reason, Responses};
 use crate::api::role::Role;
 use crate::api::support::Support;
 use crate::api::value::Item;
@@ -26,6 +26,37 @@ impl Exchange<'_> {
     #[must_use]
     pub fn has_server_error(&self) -> bool {
         self.error.is_some_and(Support::is_server_error) || self.has_lost_connection()
+    }
+
+    /// Whether the response leaves the request untested, as a conflict or throttling does.
+    #[must_use]
+    pub fn is_declined(&self) -> bool {
+        let Outcome::Response(response) = self.outcome else { return false };
+        let members = self.request.writes().len() + self.request.gets().len();
+
+        response.cancellation_reasons.iter().any(Reason::is_transient)
+            || self.has_undecided_statement()
+            || self.unprocessed() >= members.max(1)
+    }
+
+    /// Whether a write of it may still be applied.
+    #[must_use]
+    pub fn is_indeterminate(&self) -> bool {
+        matches!(self.outcome, Outcome::Indeterminate) || self.has_undecided_statement()
+    }
+
+    fn has_undecided_statement(&self) -> bool {
+        let Outcome::Response(response) = self.outcome else { return false };
+        let Some(Responses::ByMember(members)) = &response.responses else { return false };
+        members.iter().filter_map(|member| member.error.as_ref()).any(Reason::is_transient)
+    }
+
+    /// The number of a batch's members that the server left out.
+    #[must_use]
+    pub fn unprocessed(&self) -> usize {
+        let Outcome::Response(response) = self.outcome else { return 0 };
+        let reads = response.unprocessed_keys.values().map(|table| table.keys.len());
+        response.unprocessed_items.values().map(Vec::len).chain(reads).sum()
     }
 
     /// The items of a Scan that reached its end, as the server spells them.

@@ -1,5 +1,6 @@
 //! A wrong response with the requests that led to it, and the form in which two runs can compare it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base64::Engine;
@@ -29,6 +30,8 @@ pub struct Failure {
     pub requests: Vec<Arc<Request>>,
     /// The positions of the earlier requests that did not end as on DynamoDB.
     pub irregular: Vec<(usize, Irregularity)>,
+    /// After a warning: the wrong results of later steps, so that a known warning hides no new one.
+    pub later: BTreeMap<usize, String>,
     pub ops: Vec<u64>,
     pub prefix: Option<Text>,
     /// An index or stream lacked something at a deadline that is no bound.
@@ -72,6 +75,7 @@ impl Failure {
             requests,
             ops,
             irregular: Vec::new(),
+            later: BTreeMap::new(),
             prefix: None,
             is_overdue: false,
             is_reproduced: false,
@@ -136,7 +140,9 @@ impl Failure {
 
         let aspect = json!(aspect);
         let member = member.map(|at| format!(" of member {}", at + 1)).unwrap_or_default();
-        abridged(format!("{}{member}: {value}", aspect.as_str().unwrap_or_default()))
+        let mut parts = vec![format!("{}{member}: {value}", aspect.as_str().unwrap_or_default())];
+        parts.extend(self.later.iter().map(|(step, result)| format!("step {}: {result}", step + 1)));
+        abridged(parts.join("; "))
     }
 
     /// Which items a broken page or segment holds depends on the order of a Scan, or of equal index keys.

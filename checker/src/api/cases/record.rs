@@ -24,6 +24,7 @@ pub struct CaseRecord {
 /// The same server error in the same step, in attempts on different keys.
 #[derive(Debug)]
 struct RecurringError {
+    /// The error, or a warning before it.
     failure: Failure,
     count: u32,
     /// Those that were free of faults.
@@ -57,11 +58,17 @@ impl CaseRecord {
 
         self.expects_loss = attempt.expects_loss;
         self.is_complete |= ending.is_complete;
+        // The warning of an unfinished attempt lacks the later steps.
+        if ending.is_complete && ending.failure.is_some() {
+            self.failure.take_if(|earlier| earlier.severity() == Severity::Warning);
+        }
+
         if let Some(failure) = &ending.failure {
             self.fail(failure);
         }
         if let Some(error) = ending.error.as_ref().filter(|_| !ending.is_disturbed) {
-            self.add_error(error, ending.is_calm);
+            let warning = ending.failure.as_ref().filter(|warning| warning.step < error.step);
+            self.add_error(warning.unwrap_or(error), ending.is_calm);
         }
     }
 
@@ -98,8 +105,7 @@ impl CaseRecord {
     fn add_error(&mut self, failure: &Failure, is_calm: bool) {
         match &mut self.error {
             Some(earlier)
-                if (earlier.failure.step, &earlier.failure.difference)
-                    == (failure.step, &failure.difference) =>
+                if (earlier.failure.step, earlier.failure.result()) == (failure.step, failure.result()) =>
             {
                 earlier.count += 1;
                 earlier.calm += u32::from(is_calm);
@@ -125,7 +131,7 @@ impl CaseRecord {
                 Standing::Failed(failure)
             }
             (None, _) if self.is_complete => Standing::Passed,
-            (Some(warning), Some(error)) if warning.step < error.failure.step => Standing::Failed(warning),
+
             (_, Some(error)) => Standing::Failed(&error.failure),
             (warning, None) => Standing::Undecided(warning.as_ref()),
         }

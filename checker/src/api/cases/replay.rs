@@ -54,6 +54,8 @@ pub(super) struct Replay {
     pub(super) has_passing_error: bool,
     partitions: BTreeSet<Option<AttributeValue>>,
     steps: BTreeMap<usize, StepState>,
+    /// The wrong result of each step that had one.
+    results: BTreeMap<usize, String>,
     /// By position in `sent`.
     irregular: BTreeMap<usize, Irregularity>,
     failure: Option<Failure>,
@@ -71,6 +73,7 @@ impl Replay {
             has_passing_error: false,
             partitions: BTreeSet::new(),
             steps: BTreeMap::new(),
+            results: BTreeMap::new(),
             irregular: BTreeMap::new(),
             failure: None,
             may_have_done_damage: false,
@@ -170,7 +173,12 @@ impl Replay {
         }
 
         let is_waiting = matches!(verdict, Verdict::Lagging | Verdict::Suspect);
-        if exchange.is_answered() && !is_waiting { StepState::Judged } else { StepState::Open }
+        let is_declined = exchange.is_declined() && !matches!(verdict, Verdict::Mismatch(_));
+        if exchange.is_answered() && !is_waiting && !is_declined {
+            StepState::Judged
+        } else {
+            StepState::Open
+        }
     }
 
     /// The failure of a request whose error is its own doing.
@@ -196,6 +204,7 @@ impl Replay {
     }
 
     fn fail(&mut self, failure: Failure) {
+        self.results.insert(failure.step, failure.result());
         self.may_have_done_damage |=
             failure.kind.is_violation() || matches!(failure.kind, Kind::InvalidRequestAccepted(_));
         if self.failure.as_ref().is_none_or(|earlier| failure.severity() > earlier.severity()) {
@@ -203,7 +212,7 @@ impl Replay {
         }
     }
 
-    pub(super) fn end(self, tables: &mut BTreeMap<Text, Past>) -> Ending {
+    pub(super) fn end(mut self, tables: &mut BTreeMap<Text, Past>) -> Ending {
         let may_have_done_damage = self.may_have_done_damage;
         for table in self.database.into_tables() {
             if let Some(past) = tables.get_mut(&table.schema.name) {
@@ -217,10 +226,19 @@ impl Replay {
 
         let judged = self.steps.values().filter(|state| matches!(state, StepState::Judged)).count();
         let is_disturbed = self.steps.values().any(|state| matches!(state, StepState::Open));
-        let error = self.steps.into_values().find_map(|state| match state {
-            StepState::ServerError(failure) => Some(*failure),
-            StepState::Judged | StepState::Open => None,
-        });
+        let mut error = None;
+        for state in self.steps.into_values() {
+            if let StepState::ServerError(failure) = state {
+                self.results.insert(failure.step, failure.result());
+                error.get_or_insert(*failure);
+            }
+        }
+
+        for warning in
+            self.failure.iter_mut().chain(&mut error).filter(|failure| !failure.kind.is_violation())
+        {
+            warning.later = self.results.clone().split_off(&warning.step.saturating_add(1));
+        }
 
         let is_complete = judged == self.attempt.steps;
         let is_at_rest = is_complete && self.failure.is_none() && self.attempt.prefix.is_some();

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::anomaly::Anomaly;
 use crate::api::{
-    Aspect, Difference, ExpectedRecord, Feature, Features, Irregularity, Kind, Request, Schema, Text,
+    Aspect, Difference, ExpectedRecord, Feature, Features, Irregularity, Kind, Request, Schema, Source,
 };
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, facts};
@@ -42,8 +42,7 @@ pub struct Counterexample {
 
 impl Counterexample {
     /// How the request in this position ended, if not as on DynamoDB.
-    #[must_use]
-    pub fn irregularity(&self, at: usize) -> Option<Irregularity> {
+    fn irregularity(&self, at: usize) -> Option<Irregularity> {
         self.irregular.iter().find(|(position, _)| *position == at).map(|(_, irregularity)| *irregularity)
     }
 
@@ -56,19 +55,6 @@ impl Counterexample {
         };
         clip(self.requests[at].summary()) + remark
     }
-}
-
-/// The cases that a counterexample stands for.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Source {
-    /// Their ids. It comes from the first.
-    pub cases: Vec<Text>,
-    /// What tells them from the passing cases.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub traits: Vec<String>,
-    /// A case that passed, and whose id differs from the first in one part.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub neighbour: Option<Text>,
 }
 
 impl Source {

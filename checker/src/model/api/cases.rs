@@ -7,11 +7,10 @@ use serde_json::json;
 use super::request;
 use super::summary::{Summary, anomaly_name};
 use crate::api::{
-    CaseRecord, Exchange, Failure, Ledger, Manifest, Purpose, RANDOM, Recorded, Role, Standing, Text,
+    CaseRecord, Exchange, Failure, Ledger, Manifest, Purpose, RANDOM, Recorded, Role, Source, Standing, Text,
     group_by_features, group_cases,
 };
 use crate::finding::Narrator;
-use crate::finding::facts::api::Source;
 use crate::history::{Event, History, Operation};
 use crate::verdict::Report;
 use crate::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus, Cases};
@@ -132,7 +131,8 @@ fn report_open_questions(ledger: &Ledger, summary: &mut Summary) {
     let suspects = ledger.crash_suspects();
     if !suspects.is_empty() {
         summary.findings.undecided(format!(
-            "the server went away during these cases: {}. Unless it was stopped, one of them crashed it: --case runs one alone",
+            "the server went away during these cases: {}. Unless it was stopped, one of them crashed it: \
+             --case runs one alone, and `skip` in a baseline leaves it out",
             suspects.join(", ")
         ));
     }

@@ -7,10 +7,10 @@ use serde_json::Value;
 use super::outcome;
 use crate::anomaly::dynamodb as names;
 use crate::api::{
-    Call, Database, ExpectedRecord, Failure, Features, Kind, Outcome, Request, Support, Verdict,
+    Call, Database, ExpectedRecord, Failure, Features, Kind, Outcome, Request, Source, Support, Verdict,
 };
 use crate::finding::Finding;
-use crate::finding::facts::api::{ApiFacts, Counterexample, Source, compare, headline};
+use crate::finding::facts::api::{ApiFacts, Counterexample, compare, headline};
 use crate::history::{History, Key, Operation, Process};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Report, Usage};

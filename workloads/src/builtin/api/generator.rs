@@ -142,8 +142,8 @@ impl ApiGenerator {
         if self.is_capped {
             return None;
         }
-        if self.schedule.is_recording() && self.is_near_cap.load(Ordering::Relaxed) {
-            self.schedule.end_sweep();
+        if self.is_near_cap.load(Ordering::Relaxed) {
+            self.schedule.near_cap();
         }
 
         let running =
@@ -240,7 +240,7 @@ impl Generator for ApiGenerator {
     }
 
     fn is_exhausted(&self) -> bool {
-        self.schedule.has_one_case()
+        !self.schedule.draws_random_cases()
             && self.schedule.queue.first_rank().is_none()
             && self.jobs().all(Job::is_parked)
     }

@@ -106,9 +106,9 @@ impl Selection {
         self.plan.only.is_some() || self.plan.recorded.contains(&case.id)
     }
 
-    /// A server that one hazard has crashed meets another only when its baseline is updated.
+    /// A gate must not crash an unchanged server, so it sends only the hazards that its baseline records.
     pub(super) fn risks_new_hazards(&self) -> bool {
-        self.plan.is_recording || !sweep::cases().iter().any(|case| case.is_hazard() && self.is_skipped(case))
+        self.plan.is_recording
     }
 
     pub(super) fn is_known(&self, id: &str, failure: &Failure) -> bool {
@@ -123,7 +123,7 @@ impl Selection {
     /// Whether the full wait for its index or stream would tell nothing new.
     pub(super) fn expects_loss(&self, case: &Case) -> bool {
         match self.plan.known.get(&case.id) {
-            Some(known) => may_be_loss(&known.name),
+            Some(known) => known.is_warning && may_be_loss(&known.name),
             None => self.knows_loss && !self.is_owed(case),
         }
     }

@@ -3,9 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_checker::internal::api::{
-    Attempt, Call, Ending, Exchange, Item, Ledger, Outcome, Request, Role, Schema,
-};
+use growler_checker::internal::api::{Attempt, Call, Ending, Exchange, Item, Ledger, Request, Role, Schema};
 
 use super::patience::{Patience, pause};
 use super::pool::Pool;
@@ -86,7 +84,7 @@ impl Job {
 
         for slot in &mut self.slots {
             let is_written = exchange.request.writes().iter().any(|write| write.table == slot.schema.name);
-            slot.may_get_late_write |= is_written && matches!(exchange.outcome, Outcome::Indeterminate);
+            slot.may_get_late_write |= is_written && exchange.is_indeterminate();
         }
         if self.is_parked() && !was_parked {
             shared.patience.parked += 1;

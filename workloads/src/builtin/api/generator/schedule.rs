@@ -36,6 +36,11 @@ pub(super) struct Schedule {
     places: u64,
     /// The undecided cases that run again after the load.
     postponed: Vec<Task>,
+    /// The cases that failed by a server error, and the repeats that this took. They run again if the number rises.
+    erring: Vec<Task>,
+    error_repeats: u32,
+    /// What is left of a cap is kept for the recorded cases among the last.
+    is_saving: bool,
     /// The cases that run one at a time, after all others.
     last: VecDeque<Task>,
     /// The cases that were given a shrinker.
@@ -58,6 +63,9 @@ impl Schedule {
             rng: ChaCha8Rng::seed_from_u64(seed),
             places: 0,
             postponed: Vec::new(),
+            erring: Vec::new(),
+            error_repeats: 0,
+            is_saving: false,
             last: VecDeque::new(),
             examined: BTreeSet::new(),
             has_new_failures: false,
@@ -98,12 +106,20 @@ impl Schedule {
         self.queue.push(task, &self.selection.tables);
     }
 
-    pub(super) fn has_one_case(&self) -> bool {
+    fn has_one_case(&self) -> bool {
         self.selection.plan.only.is_some()
     }
 
-    pub(super) fn is_recording(&self) -> bool {
-        self.selection.plan.is_recording
+    pub(super) fn draws_random_cases(&self) -> bool {
+        !self.has_one_case() && !self.is_saving
+    }
+
+    /// The run has spent most of a cap.
+    pub(super) fn near_cap(&mut self) {
+        self.is_saving = self.last.iter().any(|task| task.rank == Rank::Recorded);
+        if self.is_saving || self.selection.plan.is_recording {
+            self.end_sweep();
+        }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -111,7 +127,7 @@ impl Schedule {
     }
 
     /// Starts no further case of the sweep, except recorded ones.
-    pub(super) fn end_sweep(&mut self) {
+    fn end_sweep(&mut self) {
         let (begun, unreached): (Vec<_>, Vec<_>) =
             self.queue.remove(Rank::Sweep).into_iter().partition(|task| task.tries > 0);
         self.postponed.extend(begun);
@@ -133,6 +149,12 @@ impl Schedule {
 
     /// Adds the tasks whose turn has come. `running` is the most urgent rank in progress, and `is_idle` says that nothing is.
     pub(super) fn refill(&mut self, ledger: &Ledger, running: Option<Rank>, is_idle: bool, now: Duration) {
+        if std::mem::replace(&mut self.error_repeats, ledger.error_repeats()) != self.error_repeats {
+            std::mem::take(&mut self.erring)
+                .into_iter()
+                .for_each(|task| self.push(Task { tries: 0, ..task }));
+        }
+
         let first = self.queue.first_rank().into_iter().chain(running).min();
         if first.is_some_and(|rank| rank <= Rank::Sweep) {
             return;
@@ -145,6 +167,11 @@ impl Schedule {
             self.examine_groups(ledger);
         }
 
+        if self.is_saving {
+            for rank in [Rank::Retry, Rank::Shrinking, Rank::Warning, Rank::Random] {
+                self.queue.remove(rank);
+            }
+        }
         if !self.is_final {
             return self.draw_random_case();
         }
@@ -157,7 +184,7 @@ impl Schedule {
     }
 
     fn draw_random_case(&mut self) {
-        if self.queue.len() < BACKLOG && !self.has_one_case() {
+        if self.queue.len() < BACKLOG && self.draws_random_cases() {
             let case = self.selection.random(self.rng.random());
             let task = self.task(Cow::Owned(case), Rank::Random);
             self.push(task);
@@ -223,9 +250,14 @@ impl Schedule {
             Standing::Failed(failure) if is_random && failure.kind.is_violation() => {
                 self.examine(&task.case.id, failure)
             }
-            Standing::Failed(_) => self.has_new_failures |= !is_random,
+            Standing::Failed(failure) if !is_random => {
+                self.has_new_failures = true;
+                if !failure.kind.is_violation() && ending.is_some_and(|ending| ending.error.is_some()) {
+                    self.erring.push(task);
+                }
+            }
             Standing::Undecided(_) => self.retry(task, ending, ledger),
-            Standing::Passed => {}
+            Standing::Passed | Standing::Failed(_) => {}
         }
     }
 

@@ -13,6 +13,8 @@ use super::patience::{Decision, Patience, Wait, pause};
 const TRIES: u32 = 5;
 /// The same for a read that gets server errors.
 const TRIES_AFTER_ERROR: u32 = 2;
+/// Repeats of a batch that was processed in part.
+const BATCH_REPEATS: u32 = 2;
 
 pub(super) struct Steps {
     pub(super) attempt: Arc<Attempt>,
@@ -84,6 +86,11 @@ impl Steps {
                 self.stop();
             }
             _ if matches!(exchange.outcome, Outcome::Failed) => self.retry(exchange),
+            Verdict::Agrees | Verdict::Unchecked if exchange.is_declined() => self.retry(exchange),
+            // A batch can be sent again as a whole.
+            Verdict::Agrees if exchange.unprocessed() > 0 && self.failures < BATCH_REPEATS => {
+                self.failures += 1
+            }
             Verdict::Agrees if may_lag(exchange.request) => {
                 patience.note_lag(exchange.request, now.saturating_sub(self.lagging_since.unwrap_or(now)));
                 self.advance();
@@ -113,7 +120,8 @@ impl Steps {
 
     fn retry(&mut self, exchange: &Exchange<'_>) {
         self.failures += 1;
-        if exchange.has_server_error() && self.failures >= TRIES_AFTER_ERROR {
+        if exchange.is_indeterminate() || (exchange.has_server_error() && self.failures >= TRIES_AFTER_ERROR)
+        {
             self.pass(exchange);
         } else if self.failures >= TRIES {
             self.stop();
