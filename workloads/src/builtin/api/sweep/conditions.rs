@@ -1,5 +1,7 @@
 //! Conditions and filters: each operator with each pair of types, and in each place.
 
+use std::collections::BTreeMap;
+
 use growler_checker::internal::api::{
     AttributeValue, Call, Change, Comparator, Condition, Operand, Request, Search, Style, Syntax, Type, Write,
 };
@@ -16,6 +18,7 @@ use super::{Sweep, syntax};
 
 pub(super) fn add(sweep: &mut Sweep) {
     types(sweep);
+    mixed_types(sweep);
     places(sweep);
     comparisons(sweep);
     fragments(sweep);
@@ -95,6 +98,27 @@ fn types(sweep: &mut Sweep) {
                 &condition,
             );
         }
+    }
+}
+
+/// Each operator filters a partition with an item of each type, so that a short run tries every pair of types.
+fn mixed_types(sweep: &mut Sweep) {
+    let puts = stored()
+        .into_iter()
+        .zip(1..)
+        .flat_map(|((_, value), position)| Address::plain(position).store(value).writes().to_vec());
+    let fill = Request::from(Call::BatchWrite(puts.collect()));
+    let mut cases = BTreeMap::new();
+
+    for (operator, _, condition) in tests() {
+        cases
+            .entry(operator)
+            .or_insert_with(|| vec![fill.clone()])
+            .push(Address::first().filter(condition).into());
+    }
+
+    for (operator, steps) in cases {
+        sweep.add(format!("mixed-types/{operator}"), steps);
     }
 }
 

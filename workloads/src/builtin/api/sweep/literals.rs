@@ -34,6 +34,7 @@ pub(super) fn add(sweep: &mut Sweep) {
         places(sweep, name, &value);
     }
 
+    all_at_once(sweep);
     arithmetic(sweep);
     names(sweep);
 }
@@ -101,6 +102,19 @@ fn places(sweep: &mut Sweep, name: &str, value: &AttributeValue) {
     let update = statement(Call::Write(keyed.write(touch())));
 
     sweep.add(format!("literal/key/{name}/single"), vec![keyed.store(None), update, keyed.read()]);
+}
+
+/// One statement with all texts, and one with all numbers, so that a short run sends each.
+fn all_at_once(sweep: &mut Sweep) {
+    let address = Address::first();
+    let texts = list(&TEXTS.map(|(_, text)| string(text)));
+    let numbers = list(&NUMERALS.map(|(_, text)| number(text)));
+
+    for (name, value) in [("all-texts", texts), ("all-numbers", numbers)] {
+        let update = statement(Call::Write(address.update(&[assign("a", value)])));
+
+        sweep.add(format!("literal/{name}"), vec![address.store(None), update, address.read()]);
+    }
 }
 
 fn arithmetic(sweep: &mut Sweep) {

@@ -41,13 +41,16 @@ pub(super) fn add(sweep: &mut Sweep) {
 
 /// Adds a case for each spelling that changes how the `tested` calls are sent.
 fn spell(sweep: &mut Sweep, id: &str, set_up: &[Request], tested: &[Call], reads: &[Request]) {
+    // Updates have a parser of their own, so a short run should sample them apart.
+    let (area, id) = id.strip_prefix("update/").map_or(("spelling", id), |form| ("update-spelling", form));
+
     for (name, syntax, style) in SPELLINGS {
         let plain: Vec<_> = tested.iter().map(|call| syntax::written_in(syntax, call.clone())).collect();
         let styled: Vec<_> = plain.iter().map(|request| Request { style, ..request.clone() }).collect();
 
         if plain.iter().map(Request::body).ne(styled.iter().map(Request::body)) {
             sweep.add(
-                format!("spelling/{name}/{id}/{}", syntax::name(syntax)),
+                format!("{area}/{name}/{id}/{}", syntax::name(syntax)),
                 [set_up, &styled, reads].concat(),
             );
         }
