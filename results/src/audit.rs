@@ -53,6 +53,9 @@ pub struct Audit {
     /// The number of checked requests of the workload `api` that used each feature of the API.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub features: BTreeMap<String, u64>,
+    /// The numbers of its cases: `sweep` in all, `run`, `failed`, `undecided`, `skipped` and `unsupported` of those, and `random`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub cases: BTreeMap<String, u64>,
     /// Each run's share of the time and the caps, and the deadlines of its waits, as sentences.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub limits: Vec<String>,
@@ -76,6 +79,7 @@ impl From<AuditFile> for Audit {
             left_out: BTreeMap::new(),
             unlisted: Vec::new(),
             features: BTreeMap::new(),
+            cases: BTreeMap::new(),
             limits: Vec::new(),
             baseline: None,
         }

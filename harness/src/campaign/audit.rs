@@ -83,6 +83,7 @@ pub(crate) fn evaluate(
             by_workload.entry(outcome.guarantee.workload.to_owned()).or_default().push(note.to_string());
         }
     }
+    audit.cases = outcomes.iter().flat_map(Outcome::cases).collect();
     audit.features = outcomes.iter().flat_map(Outcome::features).collect();
     let gated = outcomes
         .iter()

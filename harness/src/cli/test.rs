@@ -32,7 +32,9 @@ impl TestCommand {
         if let Some(warning) = crate::run::memory_warning(&spec) {
             crate::terminal::warn(&warning);
         }
-        crate::run::shortfall(&spec).iter().for_each(|line| crate::terminal::warn(line));
+        if self.options.case.is_none() {
+            crate::run::shortfall(&spec).iter().for_each(|line| crate::terminal::warn(line));
+        }
         if self.dry_run {
             super::print_lines(outlook(&spec)?.lines());
             return Ok(Verdict::Pass);

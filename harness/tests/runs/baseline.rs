@@ -21,6 +21,11 @@ fn exits_with(expected: i32, directory: &Path, line: &str) -> String {
     text
 }
 
+/// A store whose bugs strike every time.
+fn defective_store() -> Store {
+    Store::start(&["--nodes", "1", "--bug=update-reads-own-writes", "--bug=parentheses-ignored"])
+}
+
 fn report(directory: &Path, name: &str) -> String {
     fs::read_to_string(latest(&directory.join("runs")).join(name)).unwrap()
 }
@@ -39,7 +44,7 @@ fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
     let file = here.join("b.json");
-    let store = Store::start(&["--nodes", "1", "--bug", "condition-ignored"]);
+    let store = defective_store();
     let test = format!("test --endpoint {} --workload api --baseline b.json {FLOORS}", store.url());
 
     exits_with(0, here, &format!("{test} --time 5m --max-requests 1200 --baseline-update"));
@@ -73,7 +78,7 @@ fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
 fn an_audit_is_the_baseline_of_the_next() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
-    let store = Store::start(&["--nodes", "1", "--bug", "condition-ignored"]);
+    let store = defective_store();
     let audit = format!("audit --endpoint {} --only api --time 5m --max-requests 1200 {FLOORS}", store.url());
 
     exits_with(1, here, &audit);

@@ -140,8 +140,19 @@ impl Audit {
         self.table.promises.iter().filter(|row| row.answer == answer).count()
     }
 
-    /// Which features of the API were exercised, in a line. None if no run says.
+    /// What `api` covered, in a line. None if no run says. Earlier releases counted only features.
     fn exercised(&self) -> Option<String> {
+        if let [Some(run), Some(sweep), Some(random)] =
+            ["run", "sweep", "random"].map(|name| self.cases.get(name).copied())
+        {
+            return Some(format!(
+                "api ran {} of the sweep's {}, and {}",
+                count(run),
+                counted(sweep, "case"),
+                counted(random, "random case")
+            ));
+        }
+
         let missed =
             self.features.iter().filter(|(_, requests)| **requests == 0).map(|(name, _)| name.as_str());
         let (missed, all): (Vec<_>, _) = (missed.collect(), self.features.len());

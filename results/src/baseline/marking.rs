@@ -58,7 +58,9 @@ pub(super) fn settle(report: &mut Report) {
 }
 
 fn split(mut finding: Finding, members: &Members<'_>) -> Vec<Finding> {
-    let parts = members.iter().map(|(status, failures)| representative(*status, failures));
+    // Unrecorded cases of a new or known defect are no further finding.
+    let recorded = members.iter().filter(|(status, _)| **status != BaselineStatus::Unrecorded);
+    let parts = recorded.map(|(status, failures)| representative(*status, failures));
     if members.len() > 1
         && let Some(parts) = parts.collect()
     {

@@ -96,6 +96,13 @@ impl Outcome {
         Feature::ALL.iter().map(|feature| count(feature.name())).collect()
     }
 
+    /// The numbers of cases, by outcome. Empty unless the check `api` ran.
+    pub(super) fn cases(&self) -> BTreeMap<String, u64> {
+        let stats = self.results.as_ref().and_then(|results| results.checks.get(API)?.stats.get("cases"));
+        let counts = stats.and_then(serde_json::Value::as_object).into_iter().flatten();
+        counts.filter_map(|(name, count)| Some((name.clone(), count.as_u64()?))).collect()
+    }
+
     /// How the run counts, given the findings of all runs.
     pub(super) fn verdict(&self, findings: &[Finding<'_>]) -> Verdict {
         let workload = self.guarantee.workload;
