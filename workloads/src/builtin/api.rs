@@ -87,7 +87,7 @@ pub(crate) static API: Descriptor = Descriptor {
         PARTIQL[3],
     ],
     cost: |_| {
-        Cost::new(spending(1.4, 0.8, 0.1, 0.9), tables::schemas().len() as f64, spending(6.0, 0.0, 0.0, 3.0))
+        Cost::new(spending(1.3, 1.5, 0.1, 0.7), tables::schemas().len() as f64, spending(6.0, 0.0, 0.0, 3.0))
     },
     contribution: Contribution { ok: 0.9, contended: 0.0 },
     audit: Some(Audited {

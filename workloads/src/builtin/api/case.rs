@@ -31,6 +31,11 @@ impl Case {
         self.id.starts_with("limits/large")
     }
 
+    /// Whether it deletes an item that another call has written, as the clean-up does.
+    pub(super) fn tests_deletion(&self) -> bool {
+        self.id.starts_with("sequence/after-put/delete/")
+    }
+
     pub(super) fn polls(&self) -> bool {
         self.steps.iter().any(|step| matches!(step.call, Call::Poll(_)))
     }

@@ -30,6 +30,10 @@ pub(super) fn case(number: u32) -> Case {
         }
     }
     draft.compare_tables();
+    if draft.round.chance(30) {
+        draft.delete_items();
+        draft.compare_tables();
+    }
 
     let has_string_keys = draft.database.tables().all(|table| table.schema.key.partition.kind == Type::S);
     let is_confined = has_string_keys && !draft.steps.iter().any(reads_across_partitions);
@@ -104,6 +108,18 @@ impl Draft {
         let is_predicted = self.push(request);
         self.steps.extend(reads);
         is_predicted
+    }
+
+    fn delete_items(&mut self) {
+        let pools = self.round.pools.iter();
+        let deletes: Vec<_> = pools
+            .flat_map(|pool| {
+                pool.keys.iter().map(|key| Write::new(&pool.schema.name, key.clone(), Change::Delete))
+            })
+            .collect();
+        for delete in deletes {
+            self.push(Call::Write(delete).into());
+        }
     }
 
     fn compare_tables(&mut self) {

@@ -64,6 +64,8 @@ impl Selection {
             None => sweep::cases().iter().map(Cow::Borrowed).collect(),
         };
         cases.retain(|case| self.is_supported(case) && !self.is_skipped(case));
+        // The clean-up is not checked, so even the shortest run tests what it relies on.
+        cases.sort_by_key(|case| !case.tests_deletion());
         cases
     }
 

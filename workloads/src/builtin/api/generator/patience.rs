@@ -42,7 +42,7 @@ pub(super) struct Wait<'a> {
 struct Follower {
     /// None before one has caught up.
     longest_lag: Option<Duration>,
-    has_missed_deadline: bool,
+    is_lossy: bool,
 }
 
 pub(super) struct Patience {
@@ -78,8 +78,8 @@ impl Patience {
         *longest = (*longest).max(Some(lag));
     }
 
-    pub(super) fn note_missed_deadline(&mut self, wait: &Wait<'_>) {
-        self.followers[follower_of(wait.read)].has_missed_deadline |= !wait.attempt.expects_loss;
+    pub(super) fn note_loss(&mut self, wait: &Wait<'_>) {
+        self.followers[follower_of(wait.read)].is_lossy |= !wait.attempt.expects_loss;
     }
 
     pub(super) fn decide(&mut self, wait: &Wait<'_>, now: Duration) -> Decision {
@@ -100,8 +100,7 @@ impl Patience {
 
         // One that never catches up must not cost the longest wait each time.
         self.note_lag(wait.read, Duration::ZERO);
-        let is_lossy =
-            wait.attempt.expects_loss || self.followers[follower_of(wait.read)].has_missed_deadline;
+        let is_lossy = wait.attempt.expects_loss || self.followers[follower_of(wait.read)].is_lossy;
         let can_park = !wait.is_parked && self.parked < PARKED_MAX;
 
         if !is_test || (is_lossy && !is_final) {

@@ -80,8 +80,9 @@ impl Steps {
             Verdict::Lagging => return self.wait(patience, now),
             Verdict::Suspect => return self.confirm(patience, now),
             Verdict::Mismatch(mismatch) | Verdict::Overdue(mismatch) if mismatch.kind.is_violation() => {
-                if exchange.request.deadline().is_some() {
-                    patience.note_missed_deadline(&self.waiting(now));
+                // The full wait for a stream that is known to be wrong would decide nothing.
+                if exchange.request.deadline().is_some() || matches!(exchange.request.call, Call::Poll(_)) {
+                    patience.note_loss(&self.waiting(now));
                 }
                 self.stop();
             }
