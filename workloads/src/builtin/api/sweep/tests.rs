@@ -1,8 +1,12 @@
 //! What baselines and short runs rely on.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{cases, hazards};
+use growler_checker::internal::api::Schema;
+use serde_json::json;
+
+use super::{Case, cases, hazards};
+use crate::builtin::api::tables;
 
 #[test]
 fn identities_are_unique_and_need_no_quotes_in_a_shell() {
@@ -24,4 +28,41 @@ fn the_first_cases_sample_every_area() {
     let mut early = areas(300);
     assert!(early.insert(hazards::AREA), "hazards run last");
     assert_eq!(early, areas(usize::MAX));
+}
+
+/// A checksum of what a case sends, and of the tables that it sends it to.
+fn checksum(case: &Case, schemas: &[Schema]) -> u32 {
+    let mut hasher = crc32fast::Hasher::new();
+    for step in &case.steps {
+        let used = schemas.iter().filter(|schema| step.tables().any(|table| *table == schema.name));
+        hasher.update(json!([step, step.body(), Vec::from_iter(used)]).to_string().as_bytes());
+    }
+    hasher.finalize()
+}
+
+/// `pinned.txt` has the checksums of each identity and of its case. A retired case stays, so that its identity is not reused.
+#[test]
+fn recorded_cases_never_change() {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/src/builtin/api/sweep/pinned.txt");
+    let text = std::fs::read_to_string(file).unwrap();
+    let pinned: BTreeMap<&str, &str> =
+        text.split_whitespace().map(|pin| pin.split_once(':').unwrap()).collect();
+    let schemas = tables::schemas();
+
+    let mut added = Vec::new();
+    for case in cases() {
+        let [identity, content] =
+            [crc32fast::hash(case.id.as_bytes()), checksum(case, &schemas)].map(|sum| format!("{sum:08x}"));
+        match pinned.get(identity.as_str()) {
+            Some(known) => assert_eq!(*known, content, "{} has changed: give it a new identity", case.id),
+            None => added.push(format!("{identity}:{content}")),
+        }
+    }
+
+    if std::env::var_os("PIN_CASES").is_some() {
+        let lines: String = added.chunks(16).map(|pins| pins.join(" ") + "\n").collect();
+        std::fs::write(file, text + &lines).unwrap();
+    } else {
+        assert!(added.is_empty(), "pin the {} new cases with PIN_CASES=1", added.len());
+    }
 }
