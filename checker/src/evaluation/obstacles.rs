@@ -42,13 +42,14 @@ fn may_narrow_to(general: &str, name: &str) -> bool {
 }
 
 /// A finding of `api` may count cases with other names than its own. Permitting it does not permit those.
+/// A baseline compares each case by itself.
 fn hidden_by_grouping<'e>(
     evaluation: &'e Evaluation,
     permits: &dyn Fn(&str) -> bool,
 ) -> impl Iterator<Item = &'e Finding> {
     let permitted = evaluation
         .findings()
-        .filter(move |finding| finding.names().any(permits) && !finding.passes_baseline());
+        .filter(move |finding| finding.names().any(permits) && finding.baseline.is_none());
     permitted.filter_map(move |group| {
         evaluation.cases.as_ref()?.findings_in(group).find(|finding| !finding.names().any(permits))
     })
