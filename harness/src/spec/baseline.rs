@@ -58,7 +58,7 @@ impl BaselineOptions {
         let name = path.display();
         let file = BaselineFile::read(path).map_err(|error| match error {
             RunError::Malformed { reason, .. } => {
-                anyhow!("{name} is not a baseline (JSON in UTF-8): {reason}")
+                anyhow!("{name} is not a baseline (JSON in UTF-8): {reason}. After a merge conflict, take either side and update it")
             }
             other => anyhow!("--baseline: {other}"),
         })?;

@@ -22,6 +22,8 @@ pub struct Changes {
     pub unrecorded: Vec<Change>,
     /// Whether the violations among those fail the gate, because the baseline has the whole sweep and no violation.
     pub strict: bool,
+    /// Failures of cases that an update records for the first time. They are no regressions.
+    pub added: Vec<Change>,
     /// Cases that failed, and now pass.
     pub fixed: Vec<Change>,
     /// Recorded anomalies that did not show. A race need not, so they may still be there.

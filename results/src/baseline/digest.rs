@@ -112,6 +112,12 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
             entries: entries(runs, |run| &run.unrecorded),
         },
         List {
+            label: "added",
+            meaning: "failures of cases that the baseline lacked",
+            is_urgent: false,
+            entries: entries(runs, |run| &run.added),
+        },
+        List {
             label: "fixed",
             meaning: "cases that now pass",
             is_urgent: false,
@@ -158,7 +164,7 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
             "unrecorded violations fail the gate {when} the baseline has the whole sweep and no violation"
         ));
     }
-    if run.new.iter().chain(&run.unrecorded).any(|change| change.name == SERVER_CRASH) {
+    if run.new.iter().chain(&run.added).chain(&run.unrecorded).any(|change| change.name == SERVER_CRASH) {
         let remedy = if run.written { "later runs skip it" } else { "after --baseline-update, runs skip it" };
         notes.push(format!("a case crashed the server, which needs a restart; {remedy}"));
     }

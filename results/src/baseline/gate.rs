@@ -81,6 +81,7 @@ impl Gate {
         }
         changes.new.index_sort_by_key(rank);
         changes.unrecorded.index_sort_by_key(rank);
+        changes.added.index_sort_by_key(rank);
 
         self.mark(evaluation, changes.strict);
         changes
@@ -183,6 +184,7 @@ impl Gate {
             (CaseStatus::Failed(failure), _) => match self.case_status(case, failure) {
                 BaselineStatus::Known => return changes.known_cases += 1,
                 BaselineStatus::Unrecorded => (&mut changes.unrecorded, &failure.name),
+                _ if !self.record.recorded.contains(&case.id) => (&mut changes.added, &failure.name),
                 _ => (&mut changes.new, &failure.name),
             },
             _ => return,

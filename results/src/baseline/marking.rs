@@ -5,9 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::finding::{BaselineStatus, Finding, Note};
+use growler_checker::finding::{BaselineStatus, Facts, Finding, Note};
 use growler_checker::internal::Report;
 use growler_checker::internal::api::{CaseFailure, CaseOutcome};
+use growler_checker::internal::facts::api::ApiFacts;
 use growler_checker::verdict::Validity;
 
 use super::record::{failure_of, is_recordable};
@@ -60,6 +61,12 @@ pub(super) fn settle(report: &mut Report) {
 fn split(mut finding: Finding, members: &Members<'_>) -> Vec<Finding> {
     // Unrecorded cases of a new or known defect are no further finding.
     let recorded = members.iter().filter(|(status, _)| **status != BaselineStatus::Unrecorded);
+    let statuses: Vec<_> = recorded.clone().map(|(status, _)| *status).collect();
+    if let [status @ (BaselineStatus::Known | BaselineStatus::Accepted)] = statuses[..] {
+        finding.baseline = Some(status);
+        return vec![finding];
+    }
+
     let parts = recorded.map(|(status, failures)| representative(*status, failures));
     if members.len() > 1
         && let Some(parts) = parts.collect()
@@ -71,10 +78,15 @@ fn split(mut finding: Finding, members: &Members<'_>) -> Vec<Finding> {
     vec![finding]
 }
 
-/// The shortest finding of these cases, which then counts all of them.
+fn is_reproduced(finding: &Finding) -> bool {
+    matches!(finding.facts, Facts::Api(ApiFacts::Mismatch { reproduced: true, .. }))
+}
+
+/// The shortest finding of these cases, a confirmed one if possible. It then counts all of them.
 fn representative(status: BaselineStatus, failures: &[&CaseFailure]) -> Option<Finding> {
     let findings = failures.iter().filter_map(|failure| failure.finding.as_ref());
-    let mut finding = findings.min_by_key(|finding| finding.anomaly.ops.len())?.clone();
+    let mut finding =
+        findings.min_by_key(|finding| (!is_reproduced(finding), finding.anomaly.ops.len()))?.clone();
     finding.count = failures.len() as u64;
     finding.baseline = Some(status);
     Some(finding)

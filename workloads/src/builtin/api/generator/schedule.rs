@@ -264,7 +264,8 @@ impl Schedule {
     fn retry(&mut self, mut task: Task, ending: Option<&Ending>, ledger: &Ledger) {
         let has_error = ending.is_some_and(|ending| ending.error.is_some() && !ending.is_disturbed);
         let repeats = if has_error { ledger.error_repeats() } else { 0 };
-        let most = if self.is_final { FINAL_TRIES + repeats } else { TRIES.max(repeats) };
+        // A timeout among the repeats of a server error must not end them.
+        let most = if self.is_final { FINAL_TRIES + ledger.error_repeats() } else { TRIES.max(repeats) };
         let is_random = task.rank == Rank::Random;
         task.tries += 1;
 
