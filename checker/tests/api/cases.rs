@@ -135,7 +135,9 @@ fn a_server_error_fails_a_case_only_if_it_recurs_without_a_fault() {
     assert_eq!(erring(Run::new().fault(), 3).fault().outcome("a"), "Undecided");
     assert_eq!(erring(erring(Run::new().fault(), 3).fault(), 1).outcome("a"), failed);
 
-    let flaky = Run::new().case("b", &[BROKEN_PUT]).case("b", &[PUT]);
+    let recovering = |run: Run, id| run.case(id, &[BROKEN_PUT]).case(id, &[PUT]);
+    assert_eq!(erring(recovering(Run::new(), "b"), 3).outcome("a"), failed);
+    let flaky = ["b", "c", "d", "e", "f"].into_iter().fold(Run::new(), recovering);
     assert_eq!(erring(flaky, 3).outcome("a"), "Undecided");
 }
 

@@ -114,11 +114,6 @@ pub(crate) fn read(path: &Path, overrides: Overrides) -> anyhow::Result<Ready> {
     parse_with(&name, &text, overrides)
 }
 
-#[cfg(test)]
-fn parse(name: &str, text: &str, seeds: Option<Seeds>, parallel: Option<usize>) -> anyhow::Result<Ready> {
-    parse_with(name, text, Overrides { seeds, parallel, ..Overrides::default() })
-}
-
 /// Parses a suite's file, and checks every row. The error is the first mistake, with its line.
 pub(crate) fn parse_with(name: &str, text: &str, overrides: Overrides) -> anyhow::Result<Ready> {
     let Overrides { seeds, parallel, options, known } = overrides;

@@ -21,6 +21,10 @@ use crate::api::value::{Item, Text};
 const ERROR_REPEATS: u32 = 3;
 /// The same on a server whose errors also come and go.
 const ERROR_REPEATS_IF_FLAKY: u32 = 8;
+/// A server is flaky once an error went away in this many attempts, and in one of every `FLAKY_ONE_IN`. Rarer errors hardly
+/// ever recur by chance, and the further repeats would exceed the headroom that a baseline leaves in a cap.
+const FLAKY_ATTEMPTS: u64 = 5;
+const FLAKY_ONE_IN: u64 = 50;
 
 #[derive(Debug, Default)]
 pub struct Ledger {
@@ -31,6 +35,9 @@ pub struct Ledger {
     /// The final reads that showed another item than their case had read.
     changed_items: Vec<Failure>,
     outage: Outage,
+    attempts: u64,
+    /// The attempts in which a server error went away.
+    passing_errors: u64,
     is_flaky: bool,
     has_crashed: bool,
 }
@@ -121,7 +128,7 @@ impl Ledger {
         let replay = self.open.remove(&number)?;
         let attempt = Arc::clone(&replay.attempt);
 
-        self.is_flaky |= replay.has_passing_error;
+        let has_passing_error = replay.has_passing_error;
 
         let record = self.cases.entry(attempt.case.clone()).or_default();
         if attempt.purpose == Purpose::Test {
@@ -129,7 +136,11 @@ impl Ledger {
         }
         let ending = replay.end(&mut self.tables);
         record.add(&attempt, &ending);
-        self.is_flaky |= record.has_passing_error();
+        let has_recovered = attempt.purpose == Purpose::Test && record.has_passing_error();
+
+        self.attempts += 1;
+        self.passing_errors += u64::from(has_passing_error || has_recovered);
+        self.is_flaky |= self.passing_errors >= FLAKY_ATTEMPTS.max(self.attempts / FLAKY_ONE_IN);
 
         if ending.is_complete {
             self.outage.interrupted.retain(|case| *case != attempt.case);

@@ -24,8 +24,7 @@ const TRIES: u32 = 2;
 const FINAL_TRIES: u32 = 4;
 /// How long shrinking goes on after the load and the recorded cases.
 const LATE_SHRINKING: Duration = Duration::from_secs(10);
-/// Failures that a baseline lacks are reported one by one, so this many are confirmed beside the example of each group.
-const NEW_FAILURES: usize = 10;
+
 /// Random cases are drawn while fewer tasks wait.
 const BACKLOG: usize = 8;
 
@@ -191,20 +190,21 @@ impl Schedule {
         }
     }
 
+    /// A gate reports the new failures of a group apart, so they need a confirmed example of their own.
     fn examine_groups(&mut self, ledger: &Ledger) {
-        let mut spare = if self.selection.plan.recorded.is_empty() { 0 } else { NEW_FAILURES };
         for group in group_cases(ledger) {
-            for (at, id) in group.cases.into_iter().enumerate() {
-                let Some(failure) = ledger.standing(id).failure() else { continue };
-                let is_new = spare > 0
-                    && self.selection.plan.recorded.contains(id.as_str())
-                    && !self.selection.is_known(id, failure);
-                spare -= usize::from(is_new);
-                if at == 0 || is_new {
-                    self.examine(id, failure);
-                }
+            let mut failures =
+                group.cases.into_iter().filter_map(|id| Some((id, ledger.standing(id).failure()?)));
+            let example = failures.clone().next();
+            let new = failures.find(|(id, failure)| self.is_new(id, failure));
+            for (id, failure) in example.into_iter().chain(new) {
+                self.examine(id, failure);
             }
         }
+    }
+
+    fn is_new(&self, id: &str, failure: &Failure) -> bool {
+        self.selection.plan.recorded.contains(id) && !self.selection.is_known(id, failure)
     }
 
     /// Has a failure confirmed, and shrunk unless it is known.
