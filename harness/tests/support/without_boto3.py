@@ -60,6 +60,8 @@ class Session:
 
 
 module = SimpleNamespace(Session=Session, get_session=Session, xform_name=str, Config=dict, ClientError=ClientError)
+module.ConnectionClosedError = http.client.RemoteDisconnected
+module.ResponseStreamingError = http.client.IncompleteRead
 names = ["boto3", "botocore", "botocore.config", "botocore.exceptions", "botocore.session"]
 sys.modules.update(dict.fromkeys(names, module))
 sys.argv.pop(0)
