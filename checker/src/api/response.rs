@@ -65,7 +65,7 @@ impl Response {
 
         match &self.responses {
             Some(Responses::ByMember(members)) => {
-                items.extend(members.iter().filter_map(|member| member.item.as_ref()))
+                items.extend(members.iter().filter_map(|member| member.item.as_ref()));
             }
             Some(Responses::ByTable(tables)) => items.extend(tables.values().flatten()),
             None => {}

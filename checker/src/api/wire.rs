@@ -72,7 +72,7 @@ impl Request {
                 defaults.extend(names.map(|name| (name, json!("NONE"))));
             }
             Call::BatchWrite(_) | Call::TransactWrite(_) => {
-                defaults.push(("ReturnItemCollectionMetrics", json!("NONE")))
+                defaults.push(("ReturnItemCollectionMetrics", json!("NONE")));
             }
             Call::Search(search) => {
                 let select = match search.index {
@@ -82,7 +82,7 @@ impl Request {
                 };
 
                 defaults.extend([("Select", json!(select)), ("ConsistentRead", json!(false))]);
-                defaults.extend((!search.key.is_empty()).then(|| ("ScanIndexForward", json!(true))));
+                defaults.extend((!search.key.is_empty()).then_some(("ScanIndexForward", json!(true))));
             }
             _ => {}
         }

@@ -182,7 +182,7 @@ fn is_emptied(operations: &[Operation<'_>]) -> bool {
     for operation in operations {
         match (operation.f(), operation.outcome(), operation.result()) {
             ("enqueue", Outcome::Ok | Outcome::Info, _) => {
-                *left.entry(operation.argument()).or_default() += 1
+                *left.entry(operation.argument()).or_default() += 1;
             }
             ("dequeue", Outcome::Ok, Some(element)) => *left.entry(element).or_default() -= 1,
             _ => {}

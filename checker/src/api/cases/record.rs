@@ -112,7 +112,8 @@ impl CaseRecord {
                 earlier.failure.is_reproduced = true;
             }
             _ => {
-                self.error = Some(RecurringError { failure: failure.clone(), count: 1, calm: is_calm.into() })
+                self.error =
+                    Some(RecurringError { failure: failure.clone(), count: 1, calm: is_calm.into() });
             }
         }
     }

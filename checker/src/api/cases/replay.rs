@@ -97,7 +97,7 @@ impl Replay {
         match &verdict {
             Verdict::Mismatch(mismatch) => self.fail(self.failure_of(step, mismatch)),
             Verdict::Overdue(mismatch) => {
-                self.fail(Failure { is_overdue: true, ..self.failure_of(step, mismatch) })
+                self.fail(Failure { is_overdue: true, ..self.failure_of(step, mismatch) });
             }
             Verdict::Agrees | Verdict::Unchecked | Verdict::Lagging | Verdict::Suspect => {}
         }
