@@ -79,7 +79,7 @@ fn tell(story: Story, store: &mut Store, requests: usize) {
             store.state.pop();
         }
         Healthy | LaggingReads | EmptyNode | LagAndEmptyNode | FailedFinalReads => {
-            store.write(PLANTED, EventType::Ok)
+            store.write(PLANTED, EventType::Ok);
         }
     }
     if story == LossReadOnce {

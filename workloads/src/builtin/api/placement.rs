@@ -64,7 +64,7 @@ impl Placement<'_> {
         match &mut request.call {
             Call::Write(write) => self.write(write),
             Call::BatchWrite(writes) | Call::TransactWrite(writes) => {
-                writes.iter_mut().for_each(|write| self.write(write))
+                writes.iter_mut().for_each(|write| self.write(write));
             }
             Call::Get(get) => self.get(get),
             Call::BatchGet(gets) | Call::TransactGet(gets) => gets.iter_mut().for_each(|get| self.get(get)),

@@ -130,7 +130,7 @@ impl Draft {
             let name = &pool.schema.name;
             match self.database.table(name).filter(|_| scans) {
                 Some(table) => {
-                    self.steps.extend(whole_reads(table).map(|search| Request::from(Call::Search(search))))
+                    self.steps.extend(whole_reads(table).map(|search| Request::from(Call::Search(search))));
                 }
                 None => self.steps.extend(
                     pool.keys.iter().map(|key| Request::from(Call::Get(Get::new(name, key.clone())))),

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_checker::internal::api::{Attempt, Call, Ending, Exchange, Item, Ledger, Request, Role, Schema};
+use growler_checker::internal::api::{
+    Attempt, Call, Ending, Exchange, Item, Ledger, Request, Role, Schema, Table,
+};
 
 use super::patience::{Patience, pause};
 use super::pool::Pool;
@@ -140,7 +142,7 @@ impl Job {
 
 fn known_keys(ledger: &Ledger, attempt: &Attempt, schema: &Schema) -> Vec<Item> {
     let table = ledger.database(attempt.number).and_then(|model| model.table(&schema.name));
-    table.into_iter().flat_map(|table| table.items()).map(|item| schema.key.extract(item)).collect()
+    table.into_iter().flat_map(Table::items).map(|item| schema.key.extract(item)).collect()
 }
 
 fn may_leave_strays(ending: &Ending) -> bool {

@@ -248,7 +248,7 @@ impl Schedule {
         let is_random = task.case.id.starts_with(RANDOM) && !self.has_one_case();
         match ledger.standing(&task.case.id) {
             Standing::Failed(failure) if is_random && failure.kind.is_violation() => {
-                self.examine(&task.case.id, failure)
+                self.examine(&task.case.id, failure);
             }
             Standing::Failed(failure) if !is_random => {
                 self.has_new_failures = true;

@@ -187,7 +187,7 @@ impl Slot {
         self.errors = 0;
         match &exchange.request.call {
             Call::CreateTable(schema) if exchange.is_answered() => {
-                *self = self.successor(schema, State::Unused)
+                *self = self.successor(schema, State::Unused);
             }
             Call::Write(_) => drop(self.strays.pop()),
             Call::BatchWrite(deletes) => drop(self.leftovers.drain(..deletes.len())),

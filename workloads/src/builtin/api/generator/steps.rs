@@ -90,7 +90,7 @@ impl Steps {
             Verdict::Agrees | Verdict::Unchecked if exchange.is_declined() => self.retry(exchange),
             // A batch can be sent again as a whole.
             Verdict::Agrees if exchange.unprocessed() > 0 && self.failures < BATCH_REPEATS => {
-                self.failures += 1
+                self.failures += 1;
             }
             Verdict::Agrees if may_lag(exchange.request) => {
                 patience.note_lag(exchange.request, now.saturating_sub(self.lagging_since.unwrap_or(now)));
@@ -136,7 +136,7 @@ impl Steps {
 
         match &mut Arc::make_mut(&mut self.requests[self.at]).call {
             Call::Search(search) if has_time || search.rounds < CONFIRMATIONS => {
-                search.rounds = CONFIRMATIONS
+                search.rounds = CONFIRMATIONS;
             }
             _ => self.stop(),
         }
