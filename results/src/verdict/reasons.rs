@@ -1,6 +1,6 @@
 //! The reasons that determine a verdict.
 //!
-//! The checker's [`obstacles`] decide about the checks and the history, as they do for the library. This module words them,
+//! The checker's `obstacles` decide about the checks and the history, as they do for the library. This module words them,
 //! and adds what only a run has. The rules, in the order in which their reasons are listed:
 //!
 //! - With a baseline, a case that got worse is a violation. The anomalies that pass the baseline count as allowed, and a
