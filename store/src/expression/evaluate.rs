@@ -122,10 +122,10 @@ fn contains(value: &AttributeValue, part: &AttributeValue) -> bool {
     }
 }
 
-/// What `size` gives: characters of a string, bytes of binary, elements of a collection.
+/// What `size` gives: UTF-16 code units of a string, bytes of binary, elements of a collection.
 pub(super) fn size_of(value: &AttributeValue) -> Option<usize> {
     match value {
-        AttributeValue::S(text) => Some(text.chars().count()),
+        AttributeValue::S(text) => Some(text.encode_utf16().count()),
         AttributeValue::B(bytes) => Some(bytes.len()),
         AttributeValue::L(list) => Some(list.len()),
         AttributeValue::M(map) => Some(map.len()),
