@@ -162,7 +162,7 @@ fn a_minimal_counterexample_blames_the_write_to_another_key() {
 }
 
 #[test]
-fn a_crash_is_blamed_only_on_a_case_that_ran_alone() {
+fn a_crash_is_blamed_on_the_cases_in_flight() {
     let lost = |is_alone: bool| {
         Run::new().attempt(
             json!({"case": "a", "is_alone": is_alone}),
@@ -179,7 +179,21 @@ fn a_crash_is_blamed_only_on_a_case_that_ran_alone() {
         lost(true).send(json!("upkeep"), READ).send(json!("upkeep"), refused).outcome("a"),
         "Undecided"
     );
-    assert_eq!(verdict(&lost(false).send(json!("upkeep"), refused).evaluation()), "unknown");
+
+    let crash =
+        lost(false).case("b", &[r#"{"delete": 2} => info ! connection-lost"#]).send(json!("upkeep"), refused);
+    let findings = crash.findings();
+    assert_eq!(crash.outcome("a"), "2 server-crash: outcome: connection-lost");
+    assert_eq!(crash.outcome("b"), "1 server-crash: outcome: connection-lost");
+    assert_eq!(findings.len(), 1);
+    assert_eq!(findings[0]["facts"]["counterexample"]["irregular"], json!([[1, "in-flight"]]));
+
+    let back_again = crash.send(json!("upkeep"), READ);
+    assert_eq!(back_again.outcome("a"), "Undecided");
+
+    let cut_off = (0..3)
+        .fold(lost(false), |run, _| run.send(json!("upkeep"), r#"{"get": 1} => fail ! connection-lost"#));
+    assert_eq!(verdict(&cut_off.evaluation()), "unknown");
 }
 
 #[test]

@@ -165,7 +165,11 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
         ));
     }
     if run.new.iter().chain(&run.added).chain(&run.unrecorded).any(|change| change.name == SERVER_CRASH) {
-        let remedy = if run.written { "later runs skip it" } else { "after --baseline-update, runs skip it" };
+        let remedy = if run.written {
+            "later runs skip each suspect"
+        } else {
+            "after --baseline-update, runs skip each suspect"
+        };
         notes.push(format!("a case crashed the server, which needs a restart; {remedy}"));
     }
     if !run.fixed.is_empty() && !run.update {

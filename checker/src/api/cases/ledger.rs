@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::exchange::Exchange;
 use super::failure::Failure;
-use super::outage::Outage;
+use super::outage::{Outage, Suspect};
 use super::past::Past;
 use super::record::{CaseRecord, Standing};
 use super::replay::{Ending, Replay};
@@ -59,11 +59,15 @@ impl Ledger {
         };
         self.note_effects(exchange);
 
-        if let Some((case, failure)) = self.outage.observe(exchange) {
-            self.cases.entry(case).or_default().fail(&failure);
-            self.has_crashed = true;
+        if let Some(suspect) = self.outage.observe(exchange) {
+            self.blame(&suspect);
         }
         verdict
+    }
+
+    fn blame(&mut self, suspect: &Suspect) {
+        self.cases.entry(suspect.attempt.case.clone()).or_default().fail(&suspect.failure);
+        self.has_crashed = true;
     }
 
     /// An attempt has ended once another request uses one of its tables.
@@ -82,13 +86,9 @@ impl Ledger {
         let replay = self.open.entry(attempt.number).or_insert_with(|| Replay::new(attempt));
         let verdict = replay.observe(exchange, step, &mut self.tables);
 
-        if attempt.is_alone
-            && exchange.has_lost_connection()
-            && self.outage.suspect.is_none()
-            && !self.outage.is_server_gone
-        {
-            let crash = Failure { kind: Kind::ServerCrash, ..replay.error_of(exchange, step) };
-            self.outage.suspect = Some((attempt.case.clone(), crash));
+        if exchange.has_lost_connection() {
+            let failure = Failure { kind: Kind::ServerCrash, ..replay.error_of(exchange, step) };
+            self.outage.suspect(Suspect { attempt: Arc::clone(attempt), failure });
         }
         verdict
     }
@@ -142,16 +142,15 @@ impl Ledger {
         self.passing_errors += u64::from(has_passing_error || has_recovered);
         self.is_flaky |= self.passing_errors >= FLAKY_ATTEMPTS.max(self.attempts / FLAKY_ONE_IN);
 
-        if ending.is_complete {
-            self.outage.interrupted.retain(|case| *case != attempt.case);
-        }
-
         Some(ending)
     }
 
     pub fn close_all(&mut self) {
         while let Some(&number) = self.open.keys().next() {
             self.close(number);
+        }
+        for suspect in self.outage.close() {
+            self.blame(&suspect);
         }
     }
 
@@ -203,9 +202,9 @@ impl Ledger {
         self.has_crashed
     }
 
-    /// The cases that were in flight when the server went away for good, unless one is known to have crashed it.
+    /// The cases that were in flight when the server became unreachable for good, unless it is known to have crashed.
     #[must_use]
-    pub fn crash_suspects(&self) -> &[Text] {
-        if self.outage.is_server_gone && !self.has_crashed { &self.outage.interrupted } else { &[] }
+    pub fn crash_suspects(&self) -> Vec<&str> {
+        self.outage.unblamed().iter().map(|suspect| suspect.attempt.case.as_str()).collect()
     }
 }

@@ -1,44 +1,105 @@
 //! Tells a crash of the server from a connection that merely broke.
 
+use std::sync::Arc;
+
 use super::exchange::Exchange;
-use super::failure::Failure;
-use crate::api::role::Role;
-use crate::api::value::Text;
+use super::failure::{Failure, Irregularity};
+use crate::api::role::{Attempt, Role};
 
 /// Behind a port forwarder, a dead server does not refuse connections, but loses them. So many probes show that.
 const LOST_PROBES: u32 = 3;
 
+/// An attempt that lost its connection without a fault.
+#[derive(Debug)]
+pub(super) struct Suspect {
+    pub(super) attempt: Arc<Attempt>,
+    pub(super) failure: Failure,
+}
+
+impl Suspect {
+    /// A request on another table may have been served just before the crash, so it proves nothing.
+    fn is_cleared_by(&self, answered: &Exchange<'_>) -> bool {
+        let mut tables = answered.request.tables();
+        let shares_table = tables.any(|name| self.failure.tables.iter().any(|own| own.name == *name));
+        let is_same_case = answered.role.attempt().is_some_and(|attempt| attempt.case == self.attempt.case);
+
+        self.attempt.is_alone || shares_table || is_same_case
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Outage {
-    /// A case that lost its connection while it ran alone, if the server has not responded since.
-    pub(super) suspect: Option<(Text, Failure)>,
-    /// The cases that lost a connection without a fault, and have not been completed since.
-    pub(super) interrupted: Vec<Text>,
-    pub(super) is_server_gone: bool,
+    suspects: Vec<Suspect>,
+    /// Whether a connection was refused since the last response.
+    is_refusing: bool,
     lost_probes: u32,
 }
 
 impl Outage {
-    /// Returns the suspect once it is certain that the server is gone.
-    pub(super) fn observe(&mut self, exchange: &Exchange<'_>) -> Option<(Text, Failure)> {
+    fn is_server_gone(&self) -> bool {
+        self.is_refusing || self.lost_probes >= LOST_PROBES
+    }
+
+    pub(super) fn suspect(&mut self, suspect: Suspect) {
+        let is_listed = self.suspects.iter().any(|earlier| earlier.attempt.case == suspect.attempt.case);
+        if !is_listed && !self.is_server_gone() {
+            self.suspects.push(suspect);
+        }
+    }
+
+    /// Returns an attempt that ran alone, once it is certain that the server did not survive it.
+    pub(super) fn observe(&mut self, exchange: &Exchange<'_>) -> Option<Suspect> {
         if exchange.is_answered() || !exchange.is_calm {
-            self.suspect = None;
-            self.is_server_gone = false;
+            self.suspects.retain(|suspect| exchange.is_calm && !suspect.is_cleared_by(exchange));
+            self.is_refusing = false;
             self.lost_probes = 0;
             return None;
         }
 
         let is_closed = exchange.has_lost_connection() || exchange.error == Some("connection-closed");
         self.lost_probes += u32::from(is_closed && *exchange.role == Role::Upkeep);
-        if let Some(attempt) =
-            exchange.role.attempt().filter(|_| exchange.has_lost_connection() && !self.is_server_gone)
-            && !self.interrupted.contains(&attempt.case)
-        {
-            self.interrupted.push(attempt.case.clone());
+        self.is_refusing |= exchange.error == Some("connection-refused");
+        if !self.is_server_gone() {
+            return None;
         }
 
-        self.is_server_gone |=
-            exchange.error == Some("connection-refused") || self.lost_probes >= LOST_PROBES;
-        self.suspect.take_if(|_| self.is_server_gone)
+        let alone = self.suspects.iter().position(|suspect| suspect.attempt.is_alone)?;
+        Some(std::mem::take(&mut self.suspects).swap_remove(alone))
     }
+
+    /// At the end of a history: the attempts during which the server stopped listening for good. They share one counterexample.
+    pub(super) fn close(&mut self) -> Vec<Suspect> {
+        // Under load some request is always in flight, so lost connections alone may as well be the network's fault.
+        if !self.is_refusing {
+            return Vec::new();
+        }
+
+        let mut suspects = std::mem::take(&mut self.suspects);
+        if let Some(joint) = suspects.iter().map(|suspect| suspect.failure.clone()).reduce(joined) {
+            for suspect in &mut suspects {
+                suspect.failure = Failure { step: suspect.failure.step, ..joint.clone() };
+            }
+        }
+        suspects
+    }
+
+    /// The attempts during which the server went away, if none of them was blamed.
+    pub(super) fn unblamed(&self) -> &[Suspect] {
+        if self.is_server_gone() { &self.suspects } else { &[] }
+    }
+}
+
+/// The requests of both failures, in turn.
+fn joined(mut first: Failure, mut second: Failure) -> Failure {
+    let offset = first.requests.len();
+    first.irregular.push((offset - 1, Irregularity::InFlight));
+    first.irregular.extend(second.irregular.iter().map(|(at, one)| (offset + at, *one)));
+
+    second.tables.retain(|table| first.tables.iter().all(|own| own.name != table.name));
+    first.tables.extend(second.tables);
+    first.requests.extend(second.requests);
+    first.ops.extend(second.ops);
+    first.features = first.features.union(second.features).operations();
+    first.difference = second.difference;
+    first
 }

@@ -106,6 +106,7 @@ impl<'a> Symptom<'a> {
                 Self::Paging(aspect)
             }
             (Kind::ValidRequestRejected | Kind::WrongErrorType(_), _, Some(error)) => Self::Error(error),
+            (Kind::WrongResponseShape, aspect, _) => Self::Paging(aspect),
             (kind, ..) => Self::Other(kind),
         }
     }
