@@ -104,6 +104,8 @@ struct Notes {
     limitation: Option<growler_results::verdict::Limitation>,
     /// What went wrong around the system under test: exit code 4.
     environment: Vec<String>,
+    /// The faults among that which are still active, each with the command that heals it.
+    unhealed: Vec<String>,
     /// Things a person should know that are no failure.
     warnings: Vec<String>,
     /// The same, where the kind of note matters.

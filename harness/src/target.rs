@@ -17,7 +17,7 @@ mod shortage;
 mod status;
 
 pub(crate) use bundled::{AdminClient, Bundled, BundledOptions, FatalError, SECRET};
-pub(crate) use cluster::{OwnCluster, Trial, enter_namespaces};
+pub(crate) use cluster::{FailedHeals, OwnCluster, Trial, enter_namespaces};
 pub(crate) use connector::Connector;
 pub(crate) use endpoints::Endpoints;
 pub(crate) use excuses::Excuses;
@@ -89,6 +89,14 @@ impl System {
             Self::Bundled(b) => b.cluster.clone(),
             Self::Cluster(c) => c.cluster(),
             Self::Endpoints(e) => e.clone(),
+        }
+    }
+
+    /// The cluster of a cluster file.
+    pub(crate) fn own_cluster(&self) -> Option<&OwnCluster> {
+        match self {
+            Self::Cluster(cluster) => Some(cluster),
+            Self::Bundled(_) | Self::Endpoints(_) => None,
         }
     }
 

@@ -250,6 +250,11 @@ pub trait CustomFaults: Send + Sync {
     /// Whether there is evidence that the fault took effect.
     async fn shows(&self, name: &str) -> bool;
 
+    /// Says how long the fault that begins next is planned to last, so that it can expire by itself.
+    fn announce(&self, name: &str, length: std::time::Duration) {
+        let _ = (name, length);
+    }
+
     /// Whether the fault acts on one node at a time. The methods below are then called for each target, instead of those
     /// above. Any other fault has no targets.
     fn is_per_node(&self, name: &str) -> bool {

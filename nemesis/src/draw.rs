@@ -148,6 +148,9 @@ impl Draw {
         let nodes = self.shuffled();
         let one = |node: &NodeName| (vec![node.clone()], json!({ "shape": "one" }));
         if let Some(taken) = &self.pair {
+            if let Some(paused) = taken.first().filter(|_| self.request.can.most_away < 2) {
+                return one(paused);
+            }
             // A kill during a pause hits another node, if there is one.
             return one(nodes.iter().find(|node| !taken.contains(node)).unwrap_or(&nodes[0]));
         }

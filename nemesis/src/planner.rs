@@ -83,7 +83,7 @@ impl Plan {
     ///
     /// The main phase is a sequence of *episodes*, separated by quiet periods in which recovery can be observed. An episode has one
     /// to three overlapping faults. Two deliberate pairs occur at least once if both their kinds are requested: a leader is cut off
-    /// and then all clocks jump back; a node is paused and then another is killed.
+    /// and then all clocks jump back; a node is paused and then another is killed, if two may be away.
     ///
     /// # Errors
     /// When a kind is unknown, there is no node, or the main phase is too short.

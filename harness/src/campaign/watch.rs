@@ -110,9 +110,15 @@ async fn run(settings: &Settings, reporter: &Arc<Reporter>) -> Result<Verdict, C
         ended = windows(settings, &session, reporter, &interrupt, queue) => ended,
         _ = beside => Ok(()),
     };
-    let left = session.end().await;
-    left.iter().for_each(|what| warn(&format!("warning: {what}")));
-    let verdict = checks.await.internal()?;
+    let (tables, troubles) = session.end().await;
+    tables.iter().chain(&troubles).for_each(|what| warn(&format!("warning: {what}")));
+    reporter.unhealed(&troubles);
+
+    let verdict = match checks.await.internal()? {
+        verdict if troubles.is_empty() => verdict,
+        Verdict::Interrupted => Verdict::Environment,
+        verdict => verdict.combine(Verdict::Environment),
+    };
     match ended {
         Err(e) if verdict == Verdict::Violation => warn(&format!("growler: {}", e.describe())),
         Err(e) => return Err(e),
@@ -157,6 +163,7 @@ async fn windows(
         };
         let (operations, ran) = (reporter.take_operations(), window.as_ref().ok());
         let (had_load, fatal) = (ran.is_some_and(|ran| ran.had_load), ran.and_then(|ran| ran.fatal.clone()));
+        ran.inspect(|ran| reporter.unhealed(&ran.unhealed));
         let was_capped = ran.is_some_and(|ran| ran.was_capped);
         let is_early = !had_load || (started.elapsed() < time && !was_capped);
         let was_cut = !had_load || (is_early && !ran.is_some_and(|ran| ran.had_alarm));

@@ -74,10 +74,11 @@ impl CleanCommand {
         if let Some(path) = &self.cluster {
             let file = Arc::new(ClusterFile::read(path, &self.var).usage()?);
             let runtime = tokio::runtime::Runtime::new().environment()?;
-            let mended = runtime.block_on(OwnCluster::mend(&file)).environment()?;
-            mended.iter().for_each(|line| super::print(line));
-            super::print(&format!("{} healed", counted(mended.len(), "fault")));
-            return Ok(Verdict::Pass);
+            let report = runtime.block_on(OwnCluster::mend(&file)).environment()?;
+            report.healed.iter().for_each(|line| super::print(line));
+            super::print(&format!("{} healed", counted(report.healed.len(), "fault")));
+            report.unhealed.iter().for_each(|line| super::print(line));
+            return Ok(if report.unhealed.is_empty() { Verdict::Pass } else { Verdict::Environment });
         }
         if self.endpoint.is_empty() {
             let removed = remove_abandoned_scratch();
@@ -126,7 +127,7 @@ impl CleanCommand {
             None => "table",
         };
         super::print(&self.summary(noun, gone, failed, all - gone));
-        let is_failure = failed > 0 || (is_unsure && self.run.is_some());
+        let is_failure = failed > 0 || is_unsure;
         Ok(if is_failure { Verdict::Environment } else { Verdict::Pass })
     }
 

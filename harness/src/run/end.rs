@@ -316,17 +316,8 @@ fn ending(run: &Run, operations: &[Operation<'_>]) -> Option<Ending> {
 /// What the user may believe that the run tested, although it did not.
 fn untested(spec: &TestSpec) -> Vec<String> {
     let mut notes = Vec::new();
-    let cuts_links = spec.faults.kinds.iter().any(|kind| needs(kind).contains(&Capability::Network));
-    if cuts_links
-        && spec
-            .target
-            .cluster()
-            .is_some_and(|file| file.nodes.len() > 1 && file.is_ours() && !file.has_peer_links())
-    {
-        notes.push(
-            "network faults affected only client links: links between nodes need a second port in `ports`"
-                .to_owned(),
-        );
+    if let Some(remedy) = spec.faults.kinds.iter().find_map(|kind| lacks_peer_links(spec, kind)) {
+        notes.push(format!("network faults affected only client links: {remedy}"));
     }
     if let Some(model) =
         spec.linked().and_then(|linked| linked.model.as_ref()).filter(|_| spec.custom_model().is_none())
@@ -337,6 +328,14 @@ fn untested(spec: &TestSpec) -> Vec<String> {
         ));
     }
     notes
+}
+
+/// What links between nodes would need, if this kind of fault affects only client links.
+fn lacks_peer_links(spec: &TestSpec, kind: &str) -> Option<&'static str> {
+    if spec.target.endpoints().is_some() && needs(kind).contains(&Capability::Network) {
+        return Some("links between nodes need a cluster file");
+    }
+    spec.target.cluster()?.lacks_peer_links(kind)
 }
 
 /// Parts of the system that did not serve again in time.

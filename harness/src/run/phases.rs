@@ -1,5 +1,7 @@
 //! The phases of a run under load, one after the other, each of which an interruption can end.
 
+mod heals;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,13 +10,12 @@ use futures_util::future::join_all;
 use growler_checker::history::{Event, EventType, Process};
 use growler_nemesis::cluster::NemesisEvent;
 use growler_nemesis::internal::Property;
-use growler_nemesis::{Nemesis, NemesisReport, Plan};
+use growler_nemesis::{Nemesis, Plan};
 use growler_results::test_file::{Pacing, Recovery, StoppedEarly};
-use growler_results::verdict::Crash;
 use growler_workloads::internal::{TableKind, table_kind};
 use growler_workloads::workload::{Description, Executor};
 use tokio::sync::watch;
-use tokio::task::{JoinError, JoinSet};
+use tokio::task::JoinSet;
 
 use super::control::Control;
 use super::driver::{CapReached, Driver};
@@ -29,7 +30,7 @@ use super::recovery::{self, Probes};
 use super::{FINAL_READS, NOTABLE_WAIT, Run, faults};
 use crate::clock::nanoseconds;
 use crate::spec::TestSpec;
-use crate::target::System;
+use crate::target::{OwnCluster, System};
 
 /// How often the run checks whether it must end early.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -110,16 +111,16 @@ impl Run {
             }
             roster.abandon_changes();
         });
-        self.note_faults(nemesis.await);
-        self.test.timings.recoveries = monitor.await.unwrap_or_default();
-        if going {
+        self.await_heals(scene.system, nemesis, monitor).await;
+        going &= !self.test.heal_failed || self.can_read_unhealed();
+        if going && !self.test.heal_failed {
             self.await_placement(scene).await;
         }
         self.end_phase("recovery", began);
 
         going &= !self.interrupt.requested();
         let alarmed = self.heed(&control);
-        if going && (alarmed || self.still_there(scene).await) {
+        if going && (alarmed || self.test.heal_failed || self.still_there(scene).await) {
             self.read_finally(scene, &load, &control, &mut workers, alarmed).await;
         }
         control.tell_workers(Mode::Stop);
@@ -189,6 +190,12 @@ impl Run {
                 self.notes.environment.push(shortage.clone());
                 self.notes.shortage = Some(shortage);
                 return false;
+            }
+            if scene.system.own_cluster().is_some_and(OwnCluster::has_given_up) {
+                let reason = "a fault could not be healed".to_owned();
+                self.progress.say(&format!("{reason}: the load ends here"));
+                self.test.timings.stopped_early = Some(StoppedEarly { at_ns: self.clock.now_ns(), reason });
+                return true;
             }
             if let Some(cap) = scene.driver.cap_reached() {
                 self.note_cap(cap);
@@ -304,24 +311,6 @@ impl Run {
             self.clock.as_function(),
             Arc::new(sink),
         )
-    }
-
-    fn note_faults(&mut self, report: Result<NemesisReport, JoinError>) {
-        match report {
-            Ok(report) => {
-                let errors = report.heal_errors.iter().map(|e| format!("a fault could not be healed: {e}"));
-                self.notes.environment.extend(errors);
-                let at_ns = self.clock.now_ns();
-                let crash = |e: growler_nemesis::cluster::ClusterError| Crash {
-                    node: e.node,
-                    at_ns,
-                    reason: e.reason,
-                };
-                self.notes.crashes.extend(report.crashed.into_iter().map(crash));
-                self.notes.plan = Some(report.plan);
-            }
-            Err(e) => self.notes.internal.push(format!("the nemesis failed: {e}")),
-        }
     }
 
     /// Adds the annotations of `growler mark` to the plan, after growler's own faults.

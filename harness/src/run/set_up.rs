@@ -38,7 +38,7 @@ impl Run {
             Err(e) => return self.notes.environment.push(format!("{e:#}")),
         };
         self.use_system(&system, began).await;
-        self.notes.environment.extend(system.shut_down().await);
+        self.note_troubles(system.shut_down().await);
     }
 
     /// Runs the workload against a system that is up, and notes what became of its nodes.

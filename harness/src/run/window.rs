@@ -77,12 +77,25 @@ impl Session {
     }
 
     /// Runs window `number`, counted from 1.
-    pub(crate) async fn window(&self, number: u64, spec: TestSpec) -> Result<Unchecked, CommandError> {
+    pub(crate) async fn window(&self, number: u64, mut spec: TestSpec) -> Result<Unchecked, CommandError> {
+        let unhealed = match self.system.own_cluster() {
+            Some(cluster) => cluster.heal_again().await,
+            None => Vec::new(),
+        };
+        if !unhealed.is_empty() {
+            spec.faults.kinds.clear();
+            spec.faults.plan = None;
+            spec.faults.recipe = None;
+        }
+
         self.tenancy.prober.follow_rate(spec.load.rate);
         let connector = Some(Arc::clone(&self.connector));
         let mut run = Run::begin(spec, connector, self.interrupt.clone(), Progress::silent())?;
         run.window = Some((number, Arc::clone(&self.tenancy)));
         run.test.window = Some(number);
+        if !unhealed.is_empty() {
+            run.note_unhealed(unhealed);
+        }
         run.write_test();
         self.tenancy.health.listener.window_begins(number, run.folder.path());
 
@@ -142,13 +155,13 @@ impl Session {
         self.tenancy.prober.take_served()
     }
 
-    /// Removes the tables and stops the system. Returns what is left behind.
-    pub(crate) async fn end(self) -> Vec<String> {
-        let mut left = Vec::from_iter(self.tenancy.vacate(&self.spec, &self.interrupt).await);
-        left.extend(self.system.shut_down().await);
+    /// Removes the tables and stops the system. Returns what is left of each.
+    pub(crate) async fn end(self) -> (Vec<String>, Vec<String>) {
+        let tables = Vec::from_iter(self.tenancy.vacate(&self.spec, &self.interrupt).await);
+        let troubles = self.system.shut_down().await;
         // Endpoints have no logs.
         let _ = fs::remove_dir_all(&self.logs);
-        left
+        (tables, troubles)
     }
 }
 

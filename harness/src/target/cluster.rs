@@ -3,15 +3,19 @@
 //! A node that growler starts gets its own ports, directory and log. It reaches each other node through a proxy that can cut
 //! that one link, or has a network namespace ([`sandbox`]). For an externally managed node, only client traffic is proxied.
 //! [`command_runner`] runs the user's commands and verifies their effect, and [`journal`] records how to heal their faults
-//! in case growler is killed.
+//! in case growler is killed. Every such fault ends through the loop in [`heal`].
 
 mod command_runner;
 mod custom_faults;
+mod heal;
 mod journal;
 mod layout;
 mod membership;
+mod node_state;
 mod paths;
+mod restoration;
 mod sandbox;
+mod transport;
 mod trial;
 
 use std::collections::BTreeMap;
@@ -34,12 +38,15 @@ use super::leader_probe::LeaderProbe;
 use super::ports::Ports;
 use super::scratch::{Scratch, remove_abandoned_links};
 use crate::spec::{ClusterFile, Condition, Lifecycle, Variables};
-use command_runner::CommandRunner;
+use command_runner::{CommandRunner, Outage};
+use heal::{Heal, HealReport};
 use journal::Journal;
 use layout::{choose_ports, commands, links, own_endpoints, places};
 use paths::PlainPaths;
+pub(crate) use restoration::FailedHeals;
 use sandbox::Sandbox;
 pub(crate) use sandbox::enter_namespaces;
+use transport::Shell;
 pub(crate) use trial::Trial;
 
 /// How long a node may take to say whether it leads.
@@ -48,6 +55,8 @@ const LEADS_WITHIN: Duration = Duration::from_millis(800);
 /// The same for the record of leaders, which no fault waits for: a command may be ssh or kubectl.
 const SAMPLED_WITHIN: Duration = Duration::from_secs(3);
 
+/// The action of the error for an external node that runs, but does not become ready.
+const AWAIT_READY: &str = "wait for";
 const HALTS_WITHIN: Duration = Duration::from_secs(1);
 
 const EXITS_WITHIN: Duration = Duration::from_millis(50);
@@ -116,8 +125,10 @@ impl OwnCluster {
         let processes = sandbox.processes(commands, network.clone())?;
         let outlives = !file.is_ours() || !file.faults.is_empty();
         let journal = outlives.then(|| Journal::open(&file.path)).transpose()?;
-        let runner = CommandRunner::new(file, &data, journal, sandbox.switch.clone());
-        runner.mend().await?;
+        let shell = Arc::new(Shell::new(file, &data, sandbox.switch.clone()));
+        let runner = CommandRunner::new(file, &places, journal.unwrap_or_default(), shell);
+        let unhealed = runner.heal_inherited().await.unhealed;
+        anyhow::ensure!(unhealed.is_empty(), "an earlier run left faults: {}", unhealed.join("; "));
         remove_abandoned_links();
         let excuses = Arc::new(Excuses::new(logs));
         let (file, changes) = (Arc::clone(file), parking_lot::Mutex::default());
@@ -136,11 +147,22 @@ impl OwnCluster {
         Ok(cluster)
     }
 
-    /// Heals the faults in a killed run's journal. Returns a line for each.
-    pub(crate) async fn mend(file: &Arc<ClusterFile>) -> anyhow::Result<Vec<String>> {
+    /// Heals the faults in a killed run's journal.
+    pub(crate) async fn mend(file: &Arc<ClusterFile>) -> anyhow::Result<HealReport> {
         let scratch = Scratch::create().context("cannot create a scratch directory for command output")?;
-        let runner = CommandRunner::new(file, scratch.path(), Some(Journal::open(&file.path)?), None);
-        runner.mend().await.inspect(|_| remove_abandoned_links())
+        let addresses = choose_ports(file, &mut Ports::default())?;
+        let logs = file.nodes.keys().map(|node| (node.clone(), scratch.path().join("node.log"))).collect();
+        let mut paths = PlainPaths::default();
+        let mut places = places(file, &addresses, None, &logs, scratch.path(), &mut paths)?;
+        places.values_mut().for_each(|place| place.retain(|node| !file.nodes[node].is_spare));
+
+        let shell = Arc::new(Shell::new(file, scratch.path(), None));
+        let runner = CommandRunner::new(file, &places, Journal::open(&file.path)?, shell);
+        let report = runner.heal_inherited().await;
+        if report.unhealed.is_empty() {
+            remove_abandoned_links();
+        }
+        Ok(report)
     }
 
     pub(crate) fn cluster(&self) -> Arc<dyn Cluster> {
@@ -216,24 +238,16 @@ impl OwnCluster {
     pub(super) fn file(&self) -> &ClusterFile {
         &self.nodes.file
     }
-
-    /// Stops what growler started. Returns the failures, as sentences.
-    pub(crate) async fn shut_down(&self) -> Vec<String> {
-        let Nodes { file, processes, runner, places, .. } = &*self.nodes;
-        let mut troubles: Vec<String> = runner.stop_all(places).await;
-        troubles.extend(processes.shutdown().await.err().map(|e| e.to_string()));
-        if let (Some(command), Some(place)) = (&file.tear_down, places.values().next()) {
-            troubles.extend(runner.run("tear-down", place, command).await.err());
-        }
-        troubles
-    }
 }
 
 impl Nodes {
+    /// Everything whose faults can outlive this process.
+    fn healers(&self) -> Vec<&dyn Heal> {
+        vec![&self.runner]
+    }
+
     async fn begin(&self) -> anyhow::Result<()> {
-        if let (Some(command), Some(place)) = (&self.file.set_up, self.places.values().next()) {
-            self.runner.run("set-up", place, command).await.map_err(anyhow::Error::msg)?;
-        }
+        self.runner.set_up().await.map_err(anyhow::Error::msg)?;
         let mut founders = self.file.nodes.iter().filter(|(_, node)| !node.is_spare);
         for started in join_all(founders.clone().map(|(node, _)| self.start_first(node))).await {
             started?;
@@ -277,7 +291,8 @@ impl Nodes {
             outcome = self.runner.until_ready(place, ready) => outcome,
             () = exits => Err(format!("it exited before it was ready; see {}", place.log)),
         };
-        outcome.map_err(|why| error("start", node, &why))
+        let action = if self.is_ours(node) { "start" } else { AWAIT_READY };
+        outcome.map_err(|why| error(action, node, &why))
     }
 }
 
@@ -358,7 +373,7 @@ impl Processes for Nodes {
     async fn kill(&self, node: &str) -> Result<(), ClusterError> {
         match self.lifecycle(node) {
             Some(Lifecycle::Process(_)) => self.processes.kill(node).await,
-            _ => self.runner.bring(self.place(node)?, "kill", ProcessState::Dead).await,
+            _ => self.runner.take_away(self.place(node)?, Outage::Kill).await,
         }
     }
 
@@ -370,9 +385,8 @@ impl Processes for Nodes {
             }
             _ => {
                 let joined = self.changes.lock().joined.get(node).cloned();
-                self.runner
-                    .bring(joined.as_ref().unwrap_or(self.place(node)?), "start", ProcessState::Running)
-                    .await?;
+                let place = joined.as_ref().unwrap_or(self.place(node)?);
+                self.runner.start(place).await.map_err(|why| error("start", node, &why))?;
                 if let Some(network) = &self.network {
                     network.node_up(node)?;
                 }
@@ -384,14 +398,14 @@ impl Processes for Nodes {
     async fn pause(&self, node: &str) -> Result<(), ClusterError> {
         match self.lifecycle(node) {
             Some(Lifecycle::Process(_)) => self.processes.pause(node).await,
-            _ => self.runner.bring(self.place(node)?, "pause", ProcessState::Stopped).await,
+            _ => self.runner.take_away(self.place(node)?, Outage::Pause).await,
         }
     }
 
     async fn resume(&self, node: &str) -> Result<(), ClusterError> {
         match self.lifecycle(node) {
             Some(Lifecycle::Process(_)) => self.processes.resume(node).await,
-            _ => self.runner.bring(self.place(node)?, "resume", ProcessState::Running).await,
+            _ => self.runner.restore(node).await.map_err(|why| error("resume", node, &why)),
         }
     }
 
@@ -421,7 +435,7 @@ impl Processes for Nodes {
             return self.processes.shut_down_with(node, own.shutdown_signal, limit).await;
         }
         // Only the command knows how it ended the node.
-        self.runner.bring(self.place(node)?, "shutdown", ProcessState::Dead).await?;
+        self.runner.take_away(self.place(node)?, Outage::Shutdown).await?;
         Ok(Shutdown::default())
     }
 

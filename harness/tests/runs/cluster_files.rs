@@ -147,7 +147,8 @@ fn a_wrong_variable_or_pattern_is_a_usage_error() {
 
 #[test]
 fn a_secret_variable_is_not_stored_and_a_replay_asks_for_it() {
-    let fault = "[faults.f]\nbegin = 'echo {{ vars.db_password }} | tee got; false'\nend = ':'\nproof = ':'";
+    let fault =
+        "[faults.f]\nbegin = 'echo {{ vars.db_password }} | tee got; false'\nend = ':'\nproof = 'false'";
     let cluster = Cluster::new("honest {{ vars.db_password }}", &format!("{VARS}{fault}"));
     let said = cluster.test(3, "--faults custom --time 3s --var mode=x --var db_password=open~hunter2");
     assert_eq!(cluster.read("got"), "open hunter2\n");
@@ -217,8 +218,9 @@ fn a_failed_after_start_ends_the_run() {
     assert!(cluster.path("done").exists());
 }
 
-const MARK: &str = "[faults.mark]\nbegin = 'echo {{ node }} >>begun; : {{ port.client }}'\nend = 'echo {{ node }} >>ended'\n\
-                    proof = 'grep -q {{ node }} begun'\n";
+const MARK: &str = "[faults.mark]\nbegin = 'echo {{ node }} >>begun; touch {{ port.client }}'\n\
+                    end = 'echo {{ node }} >>ended; rm -f {{ port.client }}'\n\
+                    proof = 'test -e {{ port.client }}'\n";
 
 fn sorted_lines(text: &str) -> Vec<&str> {
     let mut lines: Vec<_> = text.lines().collect();
@@ -228,10 +230,11 @@ fn sorted_lines(text: &str) -> Vec<&str> {
 
 #[test]
 fn a_custom_fault_hits_the_nodes_that_it_records() {
-    let whole =
-        "[faults.whole]\nbegin = 'echo x >>whole'\nend = ': {{ shared }}'\nproof = 'test {{ node }} = n1'\n";
-    let partial = "[faults.partial]\nbegin = ': {{ node }}'\nend = ':'\nproof = 'test {{ node }} = n2'\n";
-    let old = "[faults.old]\nbegin = 'echo {{ index }} >>old'\nend = ':'\nproof = ':'\n";
+    let whole = "[faults.whole]\nbegin = 'echo x >>whole'\nend = 'touch {{ shared }}/over'\n\
+         proof = 'test {{ node }} = n1 -a ! -e {{ shared }}/over'\n";
+    let partial = "[faults.partial]\nbegin = 'touch n2.on'\nend = 'rm -f {{ node }}.on'\nproof = 'test -e {{ node }}.on'\n";
+    let old =
+        "[faults.old]\nbegin = 'echo {{ index }} >>old'\nend = 'touch over'\nproof = 'test ! -e over'\n";
     let cluster = Cluster::new("", &[MARK, whole, partial, old].concat());
     let fault =
         |name, targets: &[&str]| json!({"fault": "custom", "targets": targets, "detail": {"name": name}});

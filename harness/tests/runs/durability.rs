@@ -64,7 +64,7 @@ fn a_first_power_loss_keeps_exactly_what_was_synced() {
             r#"disks = true
             client = "exec python3 '{support}/file_client.py' ."
             deadline = "90s"
-            faults.go = {{ begin = "touch go", end = "true", proof = "test -e go" }}
+            faults.go = {{ begin = "touch go active", end = "rm -f active", proof = "test -e active" }}
             [nodes.n1]
             ports = ["client"]
             run = "exec python3 '{support}/writing_node.py' {{{{ data }}}} . {{{{ port.client }}}} {flag}""#

@@ -1,5 +1,7 @@
 //! Faults that the user defines, such as a failover or a deployment. Evidence: the user's `proof` probe succeeds.
 
+use std::time::Duration;
+
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use rand::seq::IndexedRandom;
@@ -21,7 +23,14 @@ pub(crate) const KIND: FaultKind = FaultKind {
     trials: |site| site.custom.iter().map(|name| json!({ "name": name })).collect(),
     build: |_, planned| {
         let Fields { name } = parse(planned)?;
-        Ok(Box::new(Custom { name, selector: Selector::new(planned)?, begun: Vec::new(), is_active: false }))
+        let length = Duration::from_nanos(planned.planned[1].saturating_sub(planned.planned[0]));
+        Ok(Box::new(Custom {
+            name,
+            length,
+            selector: Selector::new(planned)?,
+            begun: Vec::new(),
+            is_active: false,
+        }))
     },
 };
 
@@ -32,6 +41,7 @@ struct Fields {
 
 struct Custom {
     name: String,
+    length: Duration,
     selector: Selector,
     /// Where it was begun (None: on the cluster as a whole), and whether the proof has succeeded there.
     begun: Vec<(Option<NodeName>, bool)>,
@@ -74,6 +84,7 @@ impl Fault for Custom {
             true => vec![(None, false)],
             false => found.targets.iter().map(|node| (Some(node.clone()), false)).collect(),
         };
+        faults.announce(&self.name, self.length);
         let begins = self.begun.iter().map(|(node, _)| match node {
             Some(node) => faults.begin_on(&self.name, node),
             None => faults.begin(&self.name),

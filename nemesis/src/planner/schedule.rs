@@ -10,7 +10,7 @@ use rand::{RngExt, SeedableRng};
 use super::{PlanError, PlanRequest};
 use crate::cluster::NodeName;
 use crate::draw::Draw;
-use crate::fault::{FaultKind, Property, find, kinds, known};
+use crate::fault::{FaultKind, OnData, OnProcesses, Property, find, kinds, known};
 use crate::plan::{Plan, PlannedFault};
 use crate::stage::minority;
 
@@ -43,10 +43,20 @@ impl Episode {
         Self { kinds, paired: false }
     }
 
+    /// Keeps only the first of the kinds that take nodes away: each may take as many as the cluster allows.
+    fn keep_one_outage(&mut self) {
+        let first = self.kinds.iter().copied().find(|kind| takes_nodes_away(kind));
+        self.kinds.retain(|kind| !takes_nodes_away(kind) || Some(*kind) == first);
+    }
+
     /// Its minimum duration.
     fn shortest(&self, window: u64) -> u64 {
         window + (self.kinds.len() as u64 - 1) * stagger(window)
     }
+}
+
+fn takes_nodes_away(kind: &FaultKind) -> bool {
+    kind.effects.processes != OnProcesses::None || kind.effects.data != OnData::None
 }
 
 /// See [`Plan::random`]. `members` gives the nodes that an episode in a window may target.
@@ -114,7 +124,15 @@ fn schedule(
 ) -> Result<Vec<(Episode, u64, u64)>, PlanError> {
     let [start, end] = request.window;
     let length = end.saturating_sub(start);
-    let mut episodes = required_episodes(kinds);
+    let is_limited = request.can.most_away < request.nodes.len();
+    let mut episodes = required_episodes(kinds, &PAIRS);
+    if is_limited && request.can.most_away < 2 {
+        // A pause and a kill could only hit the same node, so they take turns if there is time.
+        let apart = required_episodes(kinds, &PAIRS[..1]);
+        if apart.iter().map(|episode| episode.shortest(window) + window).sum::<u64>() <= length + window {
+            episodes = apart;
+        }
+    }
     let needed: u64 = episodes.iter().map(|e| e.shortest(window)).sum();
     if needed > length {
         let kinds = kinds.iter().map(|kind| kind.name).collect::<Vec<_>>().join(", ");
@@ -126,7 +144,10 @@ fn schedule(
     let mut extras = OptionalEpisodes { kinds: kinds.to_vec(), deck: Vec::new() };
     let mut all = needed;
     while (episodes.len() as u64) < count {
-        let extra = extras.next(rng);
+        let mut extra = extras.next(rng);
+        if is_limited {
+            extra.keep_one_outage();
+        }
         all += extra.shortest(window);
         if all > busy || length - busy < episodes.len() as u64 * window {
             break;
@@ -138,10 +159,10 @@ fn schedule(
 }
 
 /// The episodes that a plan must have: one for each requested pair, and one for each remaining kind.
-fn required_episodes(kinds: &[&'static FaultKind]) -> Vec<Episode> {
+fn required_episodes(kinds: &[&'static FaultKind], pairs: &[[&'static FaultKind; 2]]) -> Vec<Episode> {
     let mut left = kinds.to_vec();
     let mut episodes = Vec::new();
-    for pair in PAIRS {
+    for &pair in pairs {
         if pair.iter().all(|kind| left.contains(kind)) {
             left.retain(|kind| !pair.contains(kind));
             episodes.push(Episode::paired(pair));

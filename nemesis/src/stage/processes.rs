@@ -25,6 +25,8 @@ pub(super) struct ProcessHolds {
     paused: BTreeSet<FaultId>,
     /// It is dead because we killed it, or broke its disk.
     pub(super) killed: bool,
+    /// A pause or a resume failed, so it may be stopped whatever its state says.
+    may_be_stopped: bool,
     /// It was reported dead.
     pub(super) reported: bool,
     pub(super) damage: Damage,
@@ -182,11 +184,16 @@ impl Stage {
                 }
             }
         }
-        match (wanted, processes.state(node)) {
+        let signalled = match (wanted, processes.state(node)) {
             (ProcessState::Stopped, ProcessState::Running) => processes.pause(node).await,
             (ProcessState::Running, ProcessState::Stopped) => processes.resume(node).await,
+            (ProcessState::Running, ProcessState::Running) if life.may_be_stopped => {
+                processes.resume(node).await
+            }
             _ => Ok(()),
-        }
+        };
+        life.may_be_stopped = signalled.is_err();
+        signalled
     }
 
     /// Whether the node has failed and is to be left alone. Reports that once, unless a disk fault excuses it.

@@ -39,6 +39,7 @@ pub struct Assessment {
     failed_requests: Option<FailedRequests>,
     /// Whether it is a window of a watch, which need not decide its objectives.
     is_window: bool,
+    heal_failed: bool,
     /// The assessment that ignores a busy machine, if it was busy.
     unexcused: Option<Box<Self>>,
 }
@@ -104,6 +105,7 @@ impl Assessment {
             interference,
             failed_requests,
             is_window,
+            heal_failed: test.is_some_and(|test| test.heal_failed),
             unexcused,
         }
     }
@@ -130,6 +132,9 @@ impl Assessment {
     }
 
     fn verdict(&self, mut input: VerdictInput, admits: &dyn Fn(&str, &str) -> bool) -> Results {
+        if self.heal_failed {
+            super::failed_heal::excuse(&mut input);
+        }
         if !self.evaluations.is_empty() {
             self.add_to(&mut input);
         }

@@ -54,6 +54,9 @@ pub struct TestFile {
     /// The outages during a window of a watch.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outages: Vec<Outage>,
+    /// Whether growler failed to heal a fault in time. That excuses recovery, availability and convergence.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub heal_failed: bool,
     /// Where the replicas were after healing, if a fault changed the cluster's shape.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub placement: Option<FinalPlacement>,

@@ -18,6 +18,7 @@ pub(super) const VIOLATION: &str = "violation";
 /// The key of windows that do not pass for another reason.
 pub(super) const WINDOW: &str = "window";
 const OUTAGE: &str = "outage";
+const UNHEALED: &str = "fault-unhealed";
 const NOT_TESTING: &str = "not-testing";
 
 const TICK: Duration = Duration::from_millis(100);
@@ -72,6 +73,15 @@ impl Reporter {
         self.metrics.rate.set(rate.unwrap_or(f64::INFINITY));
         let gap = rate.and_then(|rate| Duration::try_from_secs_f64(GAP_INTERVALS / rate).ok());
         *self.gap.lock() = gap.unwrap_or_default().max(GAP_MIN);
+    }
+
+    /// Fires the alarm for these faults, or resolves it if there are none.
+    pub(super) fn unhealed(&self, faults: &[String]) {
+        if faults.is_empty() {
+            self.alarms.resolve(UNHEALED, "all faults are healed".to_owned());
+        } else {
+            self.alarms.fire(self.alarm(UNHEALED, faults.join("; ")));
+        }
     }
 
     pub(super) fn stopped(&self, why: String) {

@@ -61,6 +61,8 @@ pub(crate) struct Unchecked {
     pub(crate) lacks_files: bool,
     /// Whether the online monitor found a violation.
     pub(crate) had_alarm: bool,
+    /// The faults that are still active, each with the command that heals it.
+    pub(crate) unhealed: Vec<String>,
     /// Why no further window can be trusted.
     pub(crate) fatal: Option<String>,
     handover: Handover,
@@ -93,6 +95,7 @@ impl Unchecked {
             was_capped: notes.cap.is_some(),
             lacks_files,
             had_alarm: notes.alarm.is_some(),
+            unhealed: notes.unhealed.clone(),
             fatal: crash.or_else(|| notes.internal.first().cloned()),
             exchanges: run.exchanges.log,
             nodes: test.nodes.clone(),

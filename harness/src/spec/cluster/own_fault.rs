@@ -23,6 +23,7 @@ impl OwnFault {
 
     /// Checks that its templates render for this node.
     pub(super) fn check(&self, place: &Variables) -> anyhow::Result<()> {
+        let place = &place.with_duration(1);
         place.fill(&self.begin)?;
         place.fill(&self.end)?;
         // A line stays in the log, so it would also prove every later fault.

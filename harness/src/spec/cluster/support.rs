@@ -33,6 +33,18 @@ impl ClusterFile {
         lacking.map(|why| format!("{}: {why}", self.path.display()))
     }
 
+    /// What links between nodes would need, if this kind of fault affects only client links.
+    pub(crate) fn lacks_peer_links(&self, kind: &str) -> Option<&'static str> {
+        if !needs(kind).contains(&Capability::Network) || self.nodes.len() < 2 || self.has_peer_links() {
+            return None;
+        }
+
+        Some(match self.is_ours() {
+            true => "links between nodes need a second port in `ports`",
+            false => "links between external nodes need `agent`",
+        })
+    }
+
     fn lacks_capability(&self, kind: &str, need: Capability) -> Option<String> {
         if let Some(mechanism) = Mechanism::of(need) {
             let nodes = if self.is_ours() { "" } else { ", and nodes that growler starts with `run`" };

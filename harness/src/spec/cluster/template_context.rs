@@ -56,6 +56,9 @@ pub(crate) struct Variables {
     /// In the command of a membership change: another member, which is running.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) via: Option<Member>,
+    /// In a custom fault: an upper bound of its length, in seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) duration: Option<u64>,
     /// The file's parameters.
     pub(crate) vars: Vars,
 }
@@ -87,8 +90,14 @@ impl Variables {
             members,
             joining: false,
             via: None,
+            duration: None,
             vars: vars.clone(),
         }
+    }
+
+    /// The variables of a custom fault.
+    pub(crate) fn with_duration(&self, seconds: u64) -> Self {
+        Self { duration: Some(seconds), ..self.clone() }
     }
 
     /// Keeps only these other nodes among its peers and members.

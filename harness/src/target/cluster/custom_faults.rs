@@ -1,9 +1,11 @@
 //! Runs the faults under `[faults.NAME]`: for each target, or once if their commands name no node.
 
+use std::time::Duration;
+
 use async_trait::async_trait;
 use growler_nemesis::cluster::{ClusterError, CustomFaults};
 
-use super::Nodes;
+use super::{Nodes, error};
 
 impl Nodes {
     /// The node whose variables a command gets if it names no node.
@@ -26,20 +28,24 @@ impl CustomFaults for Nodes {
         self.shows_on(name, self.first()).await
     }
 
+    fn announce(&self, name: &str, length: Duration) {
+        self.runner.set_duration(name, length);
+    }
+
     fn is_per_node(&self, name: &str) -> bool {
         self.file.has_per_node_fault(name)
     }
 
     async fn begin_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {
-        self.runner.fault(self.place(node)?, name, "begin").await
+        self.runner.begin_custom(name, self.place(node)?).await.map_err(|why| error("begin", name, &why))
     }
 
     async fn end_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {
-        self.runner.fault(self.place(node)?, name, "end").await
+        self.runner.end_custom(name, node).await.map_err(|why| error("end", name, &why))
     }
 
     async fn shows_on(&self, name: &str, node: &str) -> bool {
         let (Some(fault), Ok(place)) = (self.file.faults.get(name), self.place(node)) else { return false };
-        self.runner.holds("proof", place, &fault.proof).await.is_ok()
+        self.runner.holds("proof", &self.runner.custom_place(name, place), &fault.proof).await.is_ok()
     }
 }

@@ -4,8 +4,9 @@
 //! faults.
 
 use std::collections::BTreeMap;
-use std::fs::{File, OpenOptions};
-use std::io::{Read, Seek, Write};
+use std::fs::{DirBuilder, File, OpenOptions};
+use std::io::{ErrorKind, Read, Seek, Write};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
@@ -15,19 +16,17 @@ use parking_lot::Mutex;
 /// The command that heals each active fault.
 type Open = BTreeMap<String, String>;
 
-#[derive(Debug)]
+/// The default is kept only in memory, for a cluster whose faults end with this process.
+#[derive(Debug, Default)]
 pub(super) struct Journal {
     pub(super) path: PathBuf,
-    file: Mutex<(Flock<File>, Open)>,
+    file: Mutex<(Option<Flock<File>>, Open)>,
 }
 
 impl Journal {
     /// Opens and locks the journal of this cluster file. Fails if another run holds it.
     pub(super) fn open(cluster: &Path) -> anyhow::Result<Self> {
-        let path = cluster.with_extension("broken.json");
-        let mut options = OpenOptions::new();
-        let file = options.read(true).write(true).create(true).truncate(false).open(&path);
-        let file = file.with_context(|| format!("cannot keep a journal of faults in {}", path.display()))?;
+        let (path, file) = locate(cluster)?;
         let Ok(mut file) = Flock::lock(file, FlockArg::LockExclusiveNonblock) else {
             bail!("{} is being tested by another run, which holds {}", cluster.display(), path.display())
         };
@@ -37,11 +36,16 @@ impl Journal {
         let open = open.with_context(|| {
             format!("{} is damaged: heal the faults that it lists, then delete it", path.display())
         })?;
-        Ok(Self { path, file: Mutex::new((file, open)) })
+        Ok(Self { path, file: Mutex::new((Some(file), open)) })
     }
 
     pub(super) fn broken(&self) -> Open {
         self.file.lock().1.clone()
+    }
+
+    /// The command that heals an open fault.
+    pub(super) fn command(&self, what: &str) -> Option<String> {
+        self.file.lock().1.get(what).cloned()
     }
 
     /// Records a fault and the command that heals it. Call it before the fault is injected.
@@ -50,18 +54,76 @@ impl Journal {
     }
 
     pub(super) fn is_mended(&self, what: &str) -> std::io::Result<()> {
+        if self.command(what).is_none() {
+            return Ok(());
+        }
         self.change(|open| open.remove(what))
     }
 
     fn change<T>(&self, change: impl FnOnce(&mut Open) -> T) -> std::io::Result<()> {
         let (file, open) = &mut *self.file.lock();
         change(open);
-        let text = serde_json::to_string_pretty(open)?;
+        let Some(file) = file else { return Ok(()) };
+
+        // Padded instead of truncated, so that a kill at any moment leaves the other entries.
+        let mut text = serde_json::to_vec_pretty(open)?;
+        text.resize(text.len().max(file.metadata()?.len() as usize), b' ');
         file.rewind()?;
-        file.set_len(0)?;
-        file.write_all(text.as_bytes())?;
+        file.write_all(&text)?;
         file.sync_data()
     }
+}
+
+/// Opens the journal beside the cluster file or, if that directory is read-only, in one of this user's.
+fn locate(cluster: &Path) -> anyhow::Result<(PathBuf, File)> {
+    let beside = cluster.with_extension("broken.json");
+    let error = match open_file(&beside) {
+        Ok(file) => return Ok((beside, file)),
+        Err(error) => error,
+    };
+
+    // A journal that is there may be another user's, with active faults.
+    if matches!(error.kind(), ErrorKind::ReadOnlyFilesystem | ErrorKind::PermissionDenied) && !beside.exists()
+    {
+        let name = format!("{:016x}.broken.json", path_hash(cluster)?);
+        for directory in state_directories().filter(|directory| create_private(directory)) {
+            let path = directory.join(&name);
+            if let Ok(file) = open_file(&path) {
+                return Ok((path, file));
+            }
+        }
+    }
+    Err(error).with_context(|| format!("cannot keep a journal of faults in {}", beside.display()))
+}
+
+fn open_file(path: &Path) -> std::io::Result<File> {
+    OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)
+}
+
+/// FNV-1a, which is the same in every release. Only the directory is resolved: Kubernetes mounts a file as a changing link.
+fn path_hash(cluster: &Path) -> std::io::Result<u64> {
+    let directory = cluster.with_file_name(".").canonicalize()?;
+    let path = directory.join(cluster.file_name().unwrap_or_default());
+
+    let bytes = path.as_os_str().as_encoded_bytes().iter();
+    Ok(bytes
+        .fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)))
+}
+
+fn state_directories() -> impl Iterator<Item = PathBuf> {
+    let state = std::env::var_os("XDG_STATE_HOME").map(|state| Path::new(&state).join("growler"));
+    let home = std::env::var_os("HOME").map(|home| Path::new(&home).join(".local/state/growler"));
+    let temporary = std::env::temp_dir().join(format!("growler-state-{}", nix::unistd::getuid()));
+
+    state.into_iter().chain(home).filter(|directory| directory.is_absolute()).chain([temporary])
+}
+
+/// Whether the directory now exists, and only this user can write to it. Growler runs the commands that it finds there.
+fn create_private(directory: &Path) -> bool {
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(directory);
+    let Ok(found) = created.and_then(|()| directory.symlink_metadata()) else { return false };
+
+    found.is_dir() && found.uid() == nix::unistd::getuid().as_raw() && found.mode() & 0o022 == 0
 }
 
 impl Drop for Journal {

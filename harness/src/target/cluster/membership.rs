@@ -111,6 +111,7 @@ impl Membership for Nodes {
     }
 
     async fn leave(&self, node: &str, members: &[NodeName]) -> Result<(), ClusterError> {
+        self.runner.expect_exit(node);
         self.change("leave", self.file.membership.leave.as_ref(), node, members).await.map(drop)
     }
 

@@ -69,7 +69,9 @@ impl OwnCluster {
             }
             let obstacle = file.lacks(kind).or_else(|| Some(file.unavailable(kind)?.to_string()));
             let unused = unused_disk.clone().filter(|_| needs(kind).contains(&Capability::Disks));
-            trials.push(match obstacle.or(unused) {
+            let unhealed =
+                self.has_given_up().then(|| "not tried: an earlier fault was not healed".to_owned());
+            trials.push(match obstacle.or(unused).or(unhealed) {
                 Some(reason) => Trial { fault: name, works: false, reason, was_tried: false },
                 None => self.try_one(kind, name, first, detail, file.failover).await,
             });
@@ -129,7 +131,10 @@ impl OwnCluster {
         let (outcome, why, evidence) =
             fault.map_or((None, None, Value::Null), |fault| (fault.outcome, fault.reason, fault.evidence));
         let works = outcome == Some(Outcome::Installed) && wrong.is_none();
-        let reason = wrong.or(why).unwrap_or_else(|| format!("evidence: {evidence}"));
+        let mut reason = wrong.or(why).unwrap_or_else(|| format!("evidence: {evidence}"));
+        if let Some(remedy) = self.file().lacks_peer_links(kind) {
+            reason = format!("only on client links ({remedy}); {reason}");
+        }
         Trial { fault: name, works, reason, was_tried: true }
     }
 

@@ -1,0 +1,81 @@
+//! The end of a run's faults. One that growler could not heal excuses recovery, availability and convergence, and nothing else.
+
+use growler_nemesis::NemesisReport;
+use growler_results::test_file::Recovery;
+use growler_results::verdict::Crash;
+use growler_workloads::workload::Mode;
+use tokio::task::JoinHandle;
+
+use crate::run::Run;
+use crate::target::{FailedHeals, System};
+
+impl Run {
+    /// Waits for the last heal and the recovery after it, and notes both.
+    pub(super) async fn await_heals(
+        &mut self,
+        system: &System,
+        nemesis: JoinHandle<NemesisReport>,
+        monitor: JoinHandle<Vec<Recovery>>,
+    ) {
+        let report =
+            nemesis.await.inspect_err(|e| self.notes.internal.push(format!("the nemesis failed: {e}")));
+        let errors = report.as_ref().map(|report| report.heal_errors.clone()).unwrap_or_default();
+        if let Ok(report) = report {
+            self.note_faults(report);
+        }
+
+        let failed = match system.own_cluster() {
+            Some(cluster) => cluster.finish_heals(&errors).await,
+            None => None,
+        };
+        self.test.timings.recoveries = monitor.await.unwrap_or_default();
+
+        self.notes.unhealed.clear();
+        if let Some(failed) = failed {
+            self.note_failed_heals(failed);
+        }
+        self.notes.environment.extend(errors.iter().map(|e| format!("a fault could not be healed: {e}")));
+    }
+
+    fn note_faults(&mut self, report: NemesisReport) {
+        // This nemesis does not know what an earlier window has killed.
+        if !self.test.heal_failed {
+            let at_ns = self.clock.now_ns();
+            let crashes = report.crashed.into_iter().map(|e| Crash { node: e.node, at_ns, reason: e.reason });
+            self.notes.crashes.extend(crashes);
+        }
+        self.notes.plan = Some(report.plan);
+    }
+
+    fn note_failed_heals(&mut self, failed: FailedHeals) {
+        let since_ns = failed.since.map_or(0, |since| self.clock.at_ns(since));
+        self.test.timings.recoveries.retain(|recovery| recovery.healed_ns < since_ns);
+
+        for node in failed.crashed {
+            let reason = "it ran after its restart, and is down now".to_owned();
+            self.notes.crashes.push(Crash { node, at_ns: self.clock.now_ns(), reason });
+        }
+        if failed.unhealed.is_empty() {
+            self.notes.environment.push("a heal failed at first, but no fault is left".to_owned());
+        }
+        self.note_unhealed(failed.unhealed);
+    }
+
+    /// Notes that a heal failed, and which faults are still active.
+    pub(in crate::run) fn note_unhealed(&mut self, unhealed: Vec<String>) {
+        self.test.heal_failed = true;
+        self.note_troubles(unhealed.clone());
+        self.notes.unhealed = unhealed;
+    }
+
+    /// Adds the failures of the environment that are not noted yet.
+    pub(in crate::run) fn note_troubles(&mut self, mut troubles: Vec<String>) {
+        troubles.retain(|trouble| !self.notes.environment.contains(trouble));
+        self.notes.environment.extend(troubles);
+    }
+
+    /// Whether the final reads are right even if replicas, streams and indexes have not caught up.
+    pub(super) fn can_read_unhealed(&self) -> bool {
+        Mode::of(&self.spec.promise) == Mode::Strong && super::lagging(self.spec.workload).is_none()
+    }
+}

@@ -1,0 +1,249 @@
+//! Single attempts to heal the journal's faults, for the [heal loop](heal).
+//!
+//! A command that timed out or lost its connection may still arrive. Its heal therefore first waits for its effect, for one
+//! `deadline` at most.
+
+use std::time::Instant;
+
+use async_trait::async_trait;
+use growler_nemesis::cluster::{NodeName, ProcessState};
+
+use super::{CommandRunner, InFlight, LOOK_EVERY, Origin, Outage};
+use crate::spec::Variables;
+use crate::target::cluster::heal::{self, Heal, HealReport, OpenFault};
+use crate::target::cluster::transport::{Contact, FailureKind};
+
+/// What an entry of the journal is about.
+enum Subject<'a> {
+    Node(&'a str),
+    Custom(&'a str, &'a Variables),
+    /// The file has changed, and no longer has it.
+    Removed,
+}
+
+#[async_trait]
+impl Heal for CommandRunner {
+    fn open_faults(&self) -> Vec<OpenFault> {
+        let entries = self.journal.broken().into_iter();
+        entries.map(|(name, command)| OpenFault { name, command: self.redact(&command) }).collect()
+    }
+
+    async fn try_heal(&self, entry: &str) -> Result<(), String> {
+        match self.subject(entry) {
+            Subject::Node(node) => self.heal_node(node).await,
+            Subject::Custom(name, place) => self.heal_custom(entry, name, place).await,
+            Subject::Removed => {
+                let Some(command) = self.journal.command(entry) else { return Ok(()) };
+                self.execute("heal", &command).await.map_err(|failure| failure.reason)?;
+                self.close(entry)
+            }
+        }
+    }
+}
+
+impl CommandRunner {
+    fn subject(&self, entry: &str) -> Subject<'_> {
+        for (node, place) in &self.places {
+            if self.commands(node).is_ok() && Outage::ALL.iter().any(|outage| outage.entry(node) == entry) {
+                return Subject::Node(node);
+            }
+            if let Some(name) = self.file.faults.keys().find(|name| self.custom_entry(name, node) == entry) {
+                return Subject::Custom(name, place);
+            }
+        }
+        Subject::Removed
+    }
+
+    /// Heals the faults that earlier runs left in the journal.
+    pub(in crate::target::cluster) async fn heal_inherited(&self) -> HealReport {
+        for OpenFault { name, command } in self.open_faults() {
+            tracing::warn!("an earlier run left `{name}` unhealed: healing with `{command}`");
+            if let Subject::Node(node) = self.subject(&name) {
+                self.record(node).origin = Origin::Found;
+            }
+        }
+
+        let mut report = heal::all(&[self], self.file.deadline).await;
+        if let Some(last) = report.unhealed.last_mut() {
+            *last += &format!(" (the journal is {})", self.journal.path.display());
+        }
+        report
+    }
+
+    /// Starts a node: for the first time, or after a fault.
+    pub(in crate::target::cluster) async fn start(&self, place: &Variables) -> Result<(), String> {
+        let node = place.own.node.as_str();
+        if !self.record(node).is_member {
+            return self.start_first(place).await;
+        }
+
+        // An upgrade or a replacement changes the command.
+        let command = self.start_command(place)?;
+        for entry in [Outage::Kill.entry(node), Outage::Shutdown.entry(node)] {
+            if self.journal.command(&entry).is_some_and(|recorded| recorded != command) {
+                self.journal.breaks(&entry, &command).map_err(|e| e.to_string())?;
+            }
+        }
+        self.restore(node).await
+    }
+
+    /// Undoes what faults did to a node's process.
+    pub(in crate::target::cluster) async fn restore(&self, node: &str) -> Result<(), String> {
+        let Some(entry) = self.open_entry(node) else { return Ok(()) };
+        self.record(node).has_failed_to_start = false;
+        let healed = self.heal(&entry).await;
+
+        let mut record = self.record(node);
+        // After a failed heal its state is unknown.
+        record.faulted = None;
+        healed?;
+
+        // A retry must not hide what may have been a crash.
+        match record.has_failed_to_start {
+            true => Err("`start` succeeded, but the node stayed down until it was started again".to_owned()),
+            false => Ok(()),
+        }
+    }
+
+    pub(in crate::target::cluster) async fn end_custom(&self, name: &str, node: &str) -> Result<(), String> {
+        self.heal(&self.custom_entry(name, node)).await
+    }
+
+    async fn heal(&self, entry: &str) -> Result<(), String> {
+        let healed = heal::one(self, entry, self.file.deadline).await;
+        if healed.is_err() {
+            self.gave_up.lock().get_or_insert_with(Instant::now);
+        }
+        healed
+    }
+
+    pub(in crate::target::cluster) fn has_given_up(&self) -> bool {
+        self.gave_up.lock().is_some()
+    }
+
+    /// When a heal first ran out of time since the last call.
+    pub(in crate::target::cluster) fn take_gave_up(&self) -> Option<Instant> {
+        self.gave_up.lock().take()
+    }
+
+    fn open_entry(&self, node: &str) -> Option<String> {
+        Outage::ALL
+            .iter()
+            .map(|outage| outage.entry(node))
+            .find(|entry| self.journal.command(entry).is_some())
+    }
+
+    fn close(&self, entry: &str) -> Result<(), String> {
+        self.journal.is_mended(entry).map_err(|e| format!("cannot update the fault journal: {e}"))
+    }
+
+    pub(super) fn close_outages(&self, node: &str) -> Result<(), String> {
+        Outage::ALL.iter().try_for_each(|outage| self.close(&outage.entry(node)))
+    }
+
+    /// Heals all of a node's entries together: after a kill that failed, it may still be paused.
+    async fn heal_node(&self, node: &str) -> Result<(), String> {
+        let mut in_flight = self.turn(node).await;
+        let recorded = |outage: Outage| self.journal.command(&outage.entry(node));
+        let resume = recorded(Outage::Pause);
+        let start = recorded(Outage::Kill).or_else(|| recorded(Outage::Shutdown));
+
+        if let Some(latest) = in_flight.injection {
+            match (&resume, &start) {
+                (Some(_), None) => drop(self.await_state(node, ProcessState::Stopped, latest).await),
+                (None, Some(_)) => drop(self.await_state(node, ProcessState::Dead, latest).await),
+                // One effect would hide the other.
+                _ => tokio::time::sleep_until(latest.into()).await,
+            }
+            in_flight.injection = None;
+        }
+
+        if let Some(resume) = &resume {
+            self.resume(node, resume, start.is_some()).await?;
+        }
+        if let Some(start) = &start {
+            self.restart(node, start, &mut in_flight).await?;
+        }
+
+        self.end_outage(node);
+        self.close_outages(node)
+    }
+
+    async fn resume(&self, node: &str, command: &str, was_killed: bool) -> Result<(), String> {
+        if was_killed && self.observe(node).await.shows(ProcessState::Dead) {
+            return Ok(());
+        }
+
+        let resumed = self.execute("resume", command).await;
+        let seen = self.observe(node).await;
+        // It has crashed, which is for the recovery probes to report.
+        if seen.is_surely_down() {
+            return Ok(());
+        }
+
+        let is_running = seen.shows(ProcessState::Running);
+        match resumed {
+            Ok(_) if is_running => Ok(()),
+            Ok(_) => self.verify(node, command, ProcessState::Running).await,
+            // Docker refuses to resume what is not paused, but systemd calls a paused node active.
+            Err(_) if is_running && self.contact(node).await == Contact::Responds => Ok(()),
+            Err(failure) => Err(failure.reason),
+        }
+    }
+
+    async fn restart(&self, node: &str, command: &str, in_flight: &mut InFlight) -> Result<(), String> {
+        // An earlier run with other variables may have meant another host than the probes do.
+        let is_of_this_run = self.record(node).is_member;
+        let is_same_node = is_of_this_run || self.start_command(&self.places[node])? == command;
+        if is_same_node && self.observe(node).await.shows(ProcessState::Running) {
+            return Ok(());
+        }
+
+        self.record(node).is_starting = true;
+        self.send("start", command, &mut in_flight.start).await?;
+        let verified = self.verify(node, command, ProcessState::Running).await;
+        let stayed_down = verified.is_err() && self.observe(node).await.is_surely_down();
+
+        let mut record = self.record(node);
+        record.was_restarted = verified.is_ok();
+        record.has_failed_to_start |= stayed_down;
+        verified
+    }
+
+    async fn heal_custom(&self, entry: &str, name: &str, place: &Variables) -> Result<(), String> {
+        let mut in_flight = self.turn(entry).await;
+        let Some(end) = self.journal.command(entry) else { return Ok(()) };
+        let place = self.custom_place(name, place);
+        let proof = &self.file.faults[name].proof;
+
+        while in_flight.injection.is_some_and(|latest| Instant::now() < latest)
+            && self.holds("proof", &place, proof).await.is_err()
+        {
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        in_flight.injection = None;
+
+        self.execute("end", &end).await.map_err(|failure| failure.reason)?;
+        match self.holds("proof", &place, proof).await {
+            Ok(_) => Err("`end` succeeded, but `proof` still does".to_owned()),
+            Err(failure) if failure.kind == FailureKind::Negative => self.close(entry),
+            Err(failure) => Err(format!("`end` succeeded, but cannot be verified: {}", failure.reason)),
+        }
+    }
+
+    /// The nodes that ran after their restart and are dead now, although no open fault can explain that.
+    pub(in crate::target::cluster) async fn crashed_after_restart(&self) -> Vec<NodeName> {
+        let mut crashed = Vec::new();
+        for node in self.places.keys() {
+            let mut custom = self.file.faults.keys().map(|name| self.custom_entry(name, node));
+            let is_faulted =
+                self.open_entry(node).is_some() || custom.any(|entry| self.journal.command(&entry).is_some());
+            let was_restarted = self.record(node).was_restarted;
+
+            if was_restarted && !is_faulted && self.observe(node).await.is_surely_down() {
+                crashed.push(node.clone());
+            }
+        }
+        crashed
+    }
+}

@@ -1,0 +1,132 @@
+//! Begins faults by the user's commands: within `max-unavailable`, and only once the journal says how to heal them.
+
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use growler_nemesis::cluster::{ClusterError, ProcessState};
+
+use super::{CommandRunner, Outage, render};
+use crate::spec::Variables;
+use crate::target::cluster::error;
+
+impl CommandRunner {
+    /// Kills, stops or pauses a node, and verifies that.
+    pub(in crate::target::cluster) async fn take_away(
+        &self,
+        place: &Variables,
+        outage: Outage,
+    ) -> Result<(), ClusterError> {
+        self.try_take_away(place, outage).await.map_err(|why| error(outage.action(), &place.own.node, &why))
+    }
+
+    async fn try_take_away(&self, place: &Variables, outage: Outage) -> Result<(), String> {
+        let node = place.own.node.as_str();
+        let commands = self.commands(node)?;
+        let (command, undo, wanted) = match outage {
+            Outage::Kill => (Some(&commands.kill), Some(&commands.start), ProcessState::Dead),
+            Outage::Shutdown => (commands.shutdown.as_ref(), Some(&commands.start), ProcessState::Dead),
+            Outage::Pause => (commands.pause.as_ref(), commands.resume.as_ref(), ProcessState::Stopped),
+        };
+        let (command, undo) = command.zip(undo).ok_or("the cluster file has no command for it")?;
+        let command = render(outage.action(), place, command)?;
+        let undo = render(outage.action(), place, undo)?;
+
+        let mut in_flight = self.turn(node).await;
+        // Its death would pass for evidence, and the heal would hide its crash.
+        let is_leaving = self.record(node).is_leaving;
+        if !is_leaving && self.observe(node).await.shows(ProcessState::Dead) {
+            return Err("it is already down".to_owned());
+        }
+
+        self.reserve_outage(node).await?;
+        self.write_ahead(&outage.entry(node), &undo)?;
+        self.send(outage.action(), &command, &mut in_flight.injection).await?;
+        self.verify(node, &command, wanted).await?;
+
+        self.record(node).faulted = Some(wanted);
+        Ok(())
+    }
+
+    fn write_ahead(&self, entry: &str, undo: &str) -> Result<(), String> {
+        let written = self.journal.breaks(entry, undo);
+        written.map_err(|e| format!("skipped because the fault journal cannot be written: {e}"))
+    }
+
+    /// Counts the node as unavailable, unless that would exceed `max-unavailable`. Nodes that are down by themselves count too.
+    pub(in crate::target::cluster) async fn reserve_outage(&self, node: &str) -> Result<(), String> {
+        let most = self.file.max_unavailable;
+        if most >= self.places.len() || self.record(node).is_away {
+            return Ok(());
+        }
+
+        let others: Vec<_> = self.places.keys().filter(|other| *other != node).collect();
+        let are_missing = join_all(others.iter().map(|other| self.is_missing(other))).await;
+
+        // One lock for the count and the reservation, since faults begin concurrently.
+        let mut records = self.records.lock();
+        let mut away = Vec::new();
+        for (other, is_missing) in others.into_iter().zip(are_missing) {
+            if is_missing || records.get(other).is_some_and(|record| record.is_away) {
+                away.push(other.as_str());
+            }
+        }
+        if away.len() >= most {
+            let away = away.join(", ");
+            return Err(format!("max-unavailable = {most}, and that many nodes are already down: {away}"));
+        }
+
+        records.entry(node.to_owned()).or_default().is_away = true;
+        Ok(())
+    }
+
+    /// Whether a member that no fault holds is not known to be available.
+    async fn is_missing(&self, node: &str) -> bool {
+        let settings = &self.file.nodes[node];
+        let is_expected = {
+            let record = self.record(node);
+            !record.is_away && (record.is_member || !(settings.is_spare || record.is_leaving))
+        };
+        if !is_expected {
+            return false;
+        }
+
+        match settings.ready.as_ref().filter(|_| self.record(node).is_starting) {
+            Some(ready) => self.holds("ready", &self.places[node], ready).await.is_err(),
+            None => !self.observe(node).await.is_available(),
+        }
+    }
+
+    /// The node runs, and no fault holds it.
+    pub(in crate::target::cluster) fn end_outage(&self, node: &str) {
+        let mut record = self.record(node);
+        record.faulted = None;
+        record.is_away = false;
+        record.is_member = true;
+    }
+
+    /// Sets `duration` for a custom fault that is about to begin. It also covers an overlapping one of the same name.
+    pub(in crate::target::cluster) fn set_duration(&self, name: &str, length: Duration) {
+        let now = Instant::now();
+        let mut durations = self.durations.lock();
+        let remaining = durations.get(name).map(|(_, end)| end.saturating_duration_since(now));
+        let length = length.max(remaining.unwrap_or_default());
+
+        // Rounded up, with a second for the heal to begin.
+        durations.insert(name.to_owned(), (length.as_secs() + 2, now + length));
+    }
+
+    pub(in crate::target::cluster) async fn begin_custom(
+        &self,
+        name: &str,
+        place: &Variables,
+    ) -> Result<(), String> {
+        let fault = self.file.faults.get(name).ok_or("the cluster file has no such fault")?;
+        let place = self.custom_place(name, place);
+        let begin = render("begin", &place, &fault.begin)?;
+        let entry = self.custom_entry(name, &place.own.node);
+
+        let mut in_flight = self.turn(&entry).await;
+        self.write_ahead(&entry, &render("end", &place, &fault.end)?)?;
+        self.send("begin", &begin, &mut in_flight.injection).await
+    }
+}

@@ -1,0 +1,78 @@
+//! The heal loop of runs, watches and `clean`. It retries each fault by itself, until the heal is verified or time is over.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep};
+
+/// Attempts that are made even if each takes all the time, as one that hangs does.
+const ATTEMPTS_MIN: u32 = 2;
+const FIRST_BACKOFF: Duration = Duration::from_millis(200);
+const BACKOFF_MAX: Duration = Duration::from_secs(2);
+
+/// A fault that may be active.
+#[derive(Debug, Clone)]
+pub(super) struct OpenFault {
+    /// Such as `kill n1`.
+    pub(super) name: String,
+    /// The command that heals it, without secrets.
+    pub(super) command: String,
+}
+
+/// Something that injects faults which can outlive this process.
+#[async_trait]
+pub(super) trait Heal: Send + Sync {
+    /// The faults whose heal has not been verified.
+    fn open_faults(&self) -> Vec<OpenFault>;
+
+    /// Tries once, in bounded time, to heal a fault. Succeeds, and forgets the fault, only if it has verified the heal.
+    async fn try_heal(&self, name: &str) -> Result<(), String>;
+}
+
+/// Heals one fault. The error is that of the last attempt.
+pub(super) async fn one(source: &dyn Heal, name: &str, patience: Duration) -> Result<(), String> {
+    let began = Instant::now();
+    let mut backoff = FIRST_BACKOFF;
+    let mut attempts = 0;
+
+    loop {
+        let Err(why) = source.try_heal(name).await else { return Ok(()) };
+        attempts += 1;
+        if attempts >= ATTEMPTS_MIN && began.elapsed() >= patience {
+            return Err(why);
+        }
+
+        tracing::info!("`{name}` is not healed yet: {why}");
+        sleep(backoff).await;
+        backoff = (backoff * 2).min(BACKOFF_MAX);
+    }
+}
+
+/// What [`all`] did, as a sentence for each fault.
+#[derive(Debug, Default)]
+pub(crate) struct HealReport {
+    pub(crate) healed: Vec<String>,
+    pub(crate) unhealed: Vec<String>,
+}
+
+/// Heals all open faults concurrently.
+pub(super) async fn all(sources: &[&dyn Heal], patience: Duration) -> HealReport {
+    let mut heals = Vec::new();
+    for source in sources {
+        for fault in source.open_faults() {
+            heals.push(async move { (one(*source, &fault.name, patience).await, fault) });
+        }
+    }
+
+    let mut report = HealReport::default();
+    for (outcome, OpenFault { name, command }) in join_all(heals).await {
+        match outcome {
+            Ok(()) => report.healed.push(format!("healed `{name}` with `{command}`")),
+            Err(why) => {
+                report.unhealed.push(format!("`{name}` is not healed: {why}; heal it with `{command}`"))
+            }
+        }
+    }
+    report
+}

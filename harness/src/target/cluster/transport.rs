@@ -1,0 +1,234 @@
+//! How growler reaches a cluster: shell commands with a deadline, and requests to its endpoints. Tests simulate this layer.
+
+use std::fs::{File, OpenOptions};
+use std::io::{ErrorKind, Read, Seek};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use growler_nemesis::network::switch::SwitchNetwork;
+use nix::errno::Errno;
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+use tokio::net::TcpStream;
+use tokio::process::Command;
+use tokio::time::timeout;
+
+use crate::spec::ClusterFile;
+use crate::target::endpoints::resolve;
+use crate::target::probe_client::ProbeClient;
+use crate::target::shortage;
+
+/// An endpoint that takes longer to respond is silent.
+const RESPONDS_WITHIN: Duration = Duration::from_secs(1);
+/// The most bytes of a command's output that are read.
+const OUTPUT_MAX: u64 = 64 * 1024;
+/// The most bytes of an HTTP response that are read. Metrics pages are long.
+const PAGE_MAX: usize = 16 * 1024 * 1024;
+/// The most characters of a command's output that an error quotes.
+const QUOTED_MAX: usize = 300;
+
+#[derive(Debug, Default)]
+pub(super) struct Output {
+    pub(super) stdout: String,
+    /// Never parsed: ssh and Compose print warnings here.
+    pub(super) stderr: String,
+}
+
+impl Output {
+    pub(super) fn both(&self) -> String {
+        format!("{}\n{}", self.stdout, self.stderr).trim().to_owned()
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum FailureKind {
+    /// The command or probe ran, and its result is "no".
+    Negative,
+    /// It could not be run.
+    NotRun,
+    /// It timed out or lost its connection, and may still take effect.
+    Indeterminate,
+}
+
+impl FailureKind {
+    fn of_exit(code: Option<i32>) -> Self {
+        match code {
+            Some(126 | 127) => Self::NotRun,
+            // The codes of timeout(1), of signals and of ssh.
+            None | Some(124 | 129..) => Self::Indeterminate,
+            Some(_) => Self::Negative,
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Failure {
+    pub(super) kind: FailureKind,
+    pub(super) reason: String,
+    pub(super) shortage: Option<Errno>,
+}
+
+impl Failure {
+    pub(super) fn new(kind: FailureKind, reason: String) -> Self {
+        Self { kind, reason, shortage: None }
+    }
+}
+
+/// What a request to a node's endpoint met.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Contact {
+    Responds,
+    /// Something accepts connections, but it may be a proxy in front of a dead node.
+    Accepts,
+    Silent,
+    Refuses,
+    /// The name does not resolve, or there is no route.
+    Unreachable,
+}
+
+#[async_trait]
+pub(super) trait Transport: Send + Sync {
+    /// Runs a command to its end; with `inside`, in that node's network namespace if it has one.
+    async fn execute(&self, command: &str, inside: Option<&str>) -> Result<Output, Failure>;
+
+    async fn contact(&self, url: &str) -> Contact;
+
+    /// The body of a successful response.
+    async fn page(&self, url: &str) -> Result<String, Failure>;
+}
+
+/// Kills a process group when it is dropped.
+struct Group(Option<Pid>);
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        if let Some(group) = self.0 {
+            let _ = killpg(group, Signal::SIGKILL);
+        }
+    }
+}
+
+pub(super) struct Shell {
+    file: Arc<ClusterFile>,
+    /// Holds the output of running commands.
+    scratch: PathBuf,
+    /// Counts output files, to name them.
+    outputs: AtomicU64,
+    switch: Option<Arc<SwitchNetwork>>,
+    http: ProbeClient,
+}
+
+impl Shell {
+    pub(super) fn new(file: &Arc<ClusterFile>, scratch: &Path, switch: Option<Arc<SwitchNetwork>>) -> Self {
+        Self {
+            file: Arc::clone(file),
+            scratch: scratch.to_owned(),
+            outputs: AtomicU64::default(),
+            http: ProbeClient::new(switch.as_ref().map(|_| SwitchNetwork::CONTROL.into())),
+            switch,
+        }
+    }
+
+    /// A file for a command's output. A background process could hold a pipe open for ever.
+    fn output_file(&self) -> std::io::Result<File> {
+        let path = self.scratch.join(format!("said-{}", self.outputs.fetch_add(1, Ordering::Relaxed)));
+        let file = OpenOptions::new().read(true).append(true).create_new(true).open(&path)?;
+        std::fs::remove_file(path)?;
+        Ok(file)
+    }
+
+    /// For an endpoint that gave no HTTP response.
+    async fn connect(&self, url: &str) -> Contact {
+        let Ok(address) = resolve(url).await else { return Contact::Unreachable };
+
+        match timeout(RESPONDS_WITHIN, TcpStream::connect(address)).await {
+            // A server with another protocol can show no more.
+            Ok(Ok(_)) if self.file.has_user_client() => Contact::Responds,
+            Ok(Ok(_)) => Contact::Accepts,
+            Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused => Contact::Refuses,
+            Ok(Err(_)) => Contact::Unreachable,
+            Err(_) => Contact::Silent,
+        }
+    }
+}
+
+#[async_trait]
+impl Transport for Shell {
+    async fn execute(&self, command: &str, inside: Option<&str>) -> Result<Output, Failure> {
+        let secrets = self.file.vars.secrets();
+        let shown = secrets.redact(command);
+        let not_run = |e: std::io::Error| Failure {
+            kind: FailureKind::NotRun,
+            reason: format!("`{shown}` cannot be run: {e}"),
+            shortage: shortage::of_os_error(e.raw_os_error()),
+        };
+        let lost = |e: std::io::Error| Failure::new(FailureKind::Indeterminate, format!("`{shown}`: {e}"));
+
+        let mut shell = Command::new("sh");
+        if let Some((switch, node)) = self.switch.as_ref().zip(inside) {
+            switch.run_on(node, shell.as_std_mut());
+        }
+        let stdout = self.output_file().map_err(not_run)?;
+        let stderr = self.output_file().map_err(not_run)?;
+        shell.args(["-c", command]).current_dir(self.file.folder()).process_group(0).kill_on_drop(true);
+        shell.stdin(Stdio::null());
+        shell.stdout(stdout.try_clone().map_err(not_run)?).stderr(stderr.try_clone().map_err(not_run)?);
+
+        let mut child = shell.spawn().map_err(not_run)?;
+        let mut group = Group(child.id().map(|id| Pid::from_raw(id.cast_signed())));
+        let Ok(ended) = timeout(self.file.deadline, child.wait()).await else {
+            let reason = format!("`{shown}` timed out after {:?} and was stopped", self.file.deadline);
+            return Err(Failure::new(FailureKind::Indeterminate, reason));
+        };
+        let status = ended.map_err(lost)?;
+        // A process that it left in the background may be the node itself.
+        group.0 = None;
+
+        let output = Output { stdout: read(stdout).map_err(lost)?, stderr: read(stderr).map_err(lost)? };
+        if status.success() {
+            return Ok(output);
+        }
+
+        let quoted: String = secrets.redact(&output.both()).chars().take(QUOTED_MAX).collect();
+        Err(Failure {
+            kind: FailureKind::of_exit(status.code()),
+            reason: format!("`{shown}` failed ({status}): {quoted}"),
+            shortage: shortage::in_output(&quoted),
+        })
+    }
+
+    async fn contact(&self, url: &str) -> Contact {
+        match self.http.get(url).timeout(RESPONDS_WITHIN).send().await {
+            Ok(response) if matches!(response.status().as_u16(), 502..=504) => Contact::Accepts,
+            Ok(_) => Contact::Responds,
+            Err(e) if e.is_timeout() => Contact::Silent,
+            Err(_) => self.connect(url).await,
+        }
+    }
+
+    async fn page(&self, url: &str) -> Result<String, Failure> {
+        let failure = |e: reqwest::Error| {
+            let kind = if e.is_timeout() { FailureKind::Indeterminate } else { FailureKind::Negative };
+            Failure::new(kind, format!("{url}: {}", e.without_url()))
+        };
+        let response = self.http.get(url).timeout(self.file.deadline).send().await;
+        let mut response = response.and_then(reqwest::Response::error_for_status).map_err(failure)?;
+
+        let mut body = Vec::new();
+        while let Some(part) = response.chunk().await.map_err(failure)?.filter(|_| body.len() < PAGE_MAX) {
+            body.extend_from_slice(&part);
+        }
+        Ok(String::from_utf8_lossy(&body).into_owned())
+    }
+}
+
+fn read(mut output: File) -> std::io::Result<String> {
+    let mut bytes = Vec::new();
+    output.rewind()?;
+    output.take(OUTPUT_MAX).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).trim().to_owned())
+}
