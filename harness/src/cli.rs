@@ -1,6 +1,7 @@
 //! The command line: one file a command. The options of a test are in [`crate::spec`].
 
 mod access;
+mod agent;
 mod app;
 mod audit;
 mod check;
@@ -90,6 +91,11 @@ enum Command {
     Repro(repro::ReproCommand),
     /// Annotate a running test; the note appears in its report
     Mark(mark::MarkCommand),
+    /// Inject faults on this host for a growler on another machine
+    ///
+    /// The key `agent` of a cluster file starts it, for example through ssh. It talks on stdin and stdout, and heals
+    /// its faults when the connection ends or goes silent.
+    Agent(agent::AgentCommand),
     /// Run the bundled DynamoDB-compatible store on this machine
     Store(store::StoreCommand),
     /// Remove directories and tables left by killed runs
@@ -131,6 +137,7 @@ pub(crate) fn run(cli: Cli) -> Result<Verdict, CommandError> {
         Command::Runs(c) => c.run(),
         Command::Repro(c) => c.run(),
         Command::Mark(c) => c.run(),
+        Command::Agent(c) => c.run(),
         Command::Store(c) => c.run(),
         Command::Clean(c) => c.run(),
         Command::Doctor(c) => c.run(),

@@ -63,7 +63,9 @@ impl System {
             }
             Target::Cluster(file) => {
                 let seed = spec.seeds.stream("packets");
-                Ok(Self::Cluster(OwnCluster::start(file, &logs, &spec.faults.kinds, seed).await?))
+                let cluster = OwnCluster::start(file, &logs, &spec.faults.kinds, seed).await?;
+                cluster.require_faults(&spec.faults.kinds).await?;
+                Ok(Self::Cluster(cluster))
             }
             Target::Endpoints(endpoints) => {
                 let proxied = !spec.faults.kinds.is_empty();

@@ -6,6 +6,7 @@
 mod disks;
 pub(crate) mod file_patterns;
 mod impairment;
+mod lease;
 mod shape;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +18,7 @@ use serde_json::Value;
 
 pub use disks::{Corruption, DiskErrors, DiskEvent, Disks};
 pub use impairment::{Impairment, Impairments};
+pub use lease::LeaseExpiry;
 pub use shape::{Membership, PlacedPartition, Placement, Placements, Splits};
 
 /// The name of a node. [`CLIENTS`] names all workers together, so that client links can be cut like any other.
@@ -100,6 +102,12 @@ pub trait Cluster: Send + Sync {
 
     /// Faults that only this cluster has.
     fn custom_faults(&self) -> Option<&dyn CustomFaults> {
+        None
+    }
+
+    /// The latest expiry of the node's lease, if its faults are leases. The nemesis then ends the faults that depend on it.
+    fn lease_expiry(&self, node: &str) -> Option<LeaseExpiry> {
+        let _ = node;
         None
     }
 }

@@ -31,6 +31,7 @@
 //!             └─► events, active faults, the plan with its outcomes
 //! ```
 
+mod agent;
 pub mod clock;
 pub mod cluster;
 mod compat;

@@ -6,6 +6,7 @@
 //! that is dropped during its run still tries to release them.
 
 mod events;
+mod leases;
 pub(crate) mod log_trigger;
 
 use std::sync::{Arc, OnceLock};
@@ -18,6 +19,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use self::events::{heal_value, start_value};
+use self::leases::Leases;
 use self::log_trigger::{LOGGED_BY, LogTrigger};
 use crate::cluster::{CLIENTS, Cluster, ClusterError, Grudge, LoadControl, NemesisEvent, NodeName};
 use crate::fault::properties::Property;
@@ -314,7 +316,7 @@ impl Executor {
                 self.stage.record_targets(index, &found.targets);
                 self.set_targets(index, &found.targets);
                 self.emit(kind.name, start_value(index, planned, kind, injection_ns));
-                waiting = self.until_heal(index, fault, planned, stop).await;
+                waiting = self.until_heal(index, fault, planned, invoked, stop).await;
             }
             Err(e) => {
                 tracing::warn!("cannot inject {}: {e}", planned.fault);
@@ -333,7 +335,9 @@ impl Executor {
         }
         planned.actual = Some([begun, self.stage.now()]);
         if is_recorded {
-            self.emit(kind.heal, heal_value(index, planned));
+            let mut value = heal_value(index, planned);
+            Leases::of(planned, &self.stage, invoked).record(planned, &mut value);
+            self.emit(kind.heal, value);
         }
         record_outcome(planned, injected.err(), evidence);
         self.ends(index);
@@ -372,19 +376,21 @@ impl Executor {
         index: FaultId,
         fault: &mut dyn Fault,
         planned: &PlannedFault,
+        invoked: u64,
         stop: &mut watch::Receiver<bool>,
     ) -> Option<u64> {
+        let leases = Leases::of(planned, &self.stage, invoked);
         let (end, observed) = (planned.planned[1], self.observer.get().zip(Outage::of(planned)));
         if let Some((observer, outage)) = observed {
             observer.outage_begins(index, outage, &planned.targets);
         }
         let Some((observer, Outage::Paused | Outage::CutOff)) = observed else {
-            self.watch(fault, end, stop).await;
+            self.watch(fault, &leases, end, stop).await;
             return None;
         };
         let notice = observer.notice().min(LONGEST_NOTICE).as_nanos() as u64;
-        self.watch(fault, end.saturating_sub(notice), stop).await;
-        if *stop.borrow() {
+        self.watch(fault, &leases, end.saturating_sub(notice), stop).await;
+        if *stop.borrow() || leases.have_expired() {
             return None;
         }
         observer.heal_is_near(index);
@@ -408,8 +414,14 @@ impl Executor {
         Ok(())
     }
 
-    /// Runs the fault's steps and polls for evidence until `end`, or until the run stops.
-    async fn watch(&self, fault: &mut dyn Fault, end: u64, stop: &mut watch::Receiver<bool>) {
+    /// Runs the fault's steps and polls for evidence until `end`, or until the run stops or a lease expires.
+    async fn watch(
+        &self,
+        fault: &mut dyn Fault,
+        leases: &Leases<'_>,
+        end: u64,
+        stop: &mut watch::Receiver<bool>,
+    ) {
         // Slow commands, such as kubectl's, may use up the window. Look once in any case.
         tokio::select! {
             biased;
@@ -417,7 +429,7 @@ impl Executor {
             _ = fault.evidence(&self.stage) => (),
         }
         let mut goes_on = true;
-        loop {
+        while !leases.have_expired() {
             // Never cancelled: that could leave a process half stopped or half killed.
             if goes_on && let Err(e) = self.step(fault).await {
                 tracing::warn!("a fault cannot continue: {e}");

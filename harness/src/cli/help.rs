@@ -11,7 +11,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Test an application", &["app", "store"]),
     ("Check a history", &["check", "export"]),
     ("Work with results", &["runs", "report", "compare", "replay", "shrink", "repro"]),
-    ("Set up and clean up", &["doctor", "clean", "completions", "man"]),
+    ("Set up and clean up", &["doctor", "clean", "agent", "completions", "man"]),
     ("Look things up", &["list", "help"]),
 ];
 

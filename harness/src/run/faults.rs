@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use growler_nemesis::cluster::Cluster;
-use growler_nemesis::internal::Property;
+use growler_nemesis::internal::{Property, fit_to_agents};
 use growler_nemesis::{Capability, Plan, PlanRequest};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 
 use crate::clock::nanoseconds;
-use crate::spec::{Target, TestSpec, needs};
+use crate::spec::{ClusterFile, Target, TestSpec, needs};
 
 /// The fraction of the main phase in which some fault should be active.
 const COVER: f64 = 0.4;
@@ -97,6 +97,9 @@ pub(crate) fn plan_for(
     }
     let mut plan = draw(spec, cluster, main_start_ns)?;
     aim_custom_faults(&mut plan, spec);
+    if spec.target.cluster().is_some_and(ClusterFile::has_agents) {
+        plan.faults.iter_mut().for_each(fit_to_agents);
+    }
     Ok(plan)
 }
 

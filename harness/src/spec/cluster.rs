@@ -1,12 +1,14 @@
 //! Parses a cluster file: `--cluster FILE.toml`.
 //!
-//! There are three kinds of node. A *process* has `run`: growler starts it on this machine, and it dies with growler. An
+//! There are four kinds of node. A *process* has `run`: growler starts it on this machine, and it dies with growler. An
 //! *externally managed* node has `start` and `kill`, which may use ssh, docker or kubectl. An *attached* node has neither,
-//! and growler leaves it alone. `[node]` holds the defaults, and `[nodes.NAME]` overrides them.
+//! and growler leaves it alone. A node with `agent` is controlled from its own host.
+//! `[node]` holds the defaults, and `[nodes.NAME]` overrides them.
 //!
 //! Commands are templates ([`Variables`]) that `sh` runs in the file's directory. Each is rendered with example
 //! addresses when the file is read, so a mistake is reported with its line before anything starts.
 
+mod agent;
 mod condition;
 mod membership;
 mod own_fault;
@@ -14,9 +16,9 @@ mod signal;
 mod support;
 mod template_context;
 mod vars;
+mod written_node;
 
 use std::collections::BTreeMap;
-use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -30,12 +32,14 @@ use toml::Spanned;
 
 use super::{Endpoints, toml_file};
 use crate::mechanism::Mechanism;
+use agent::{AgentKeys, have_agents};
 pub(crate) use condition::{Condition, HttpProbe};
 use membership::MembershipCommands;
 use own_fault::OwnFault;
 pub(crate) use support::needs;
 pub(crate) use template_context::{Addresses, Member, Ports, Variables};
 pub(crate) use vars::Vars;
+use written_node::WrittenNode;
 
 const FAILOVER: Duration = Duration::from_secs(3);
 
@@ -53,6 +57,8 @@ pub(crate) struct ClusterFile {
     pub(crate) failover: Duration,
     /// How long a command may take, and a node until it is ready.
     pub(crate) deadline: Duration,
+    /// How long an agent keeps its faults without word from growler.
+    pub(crate) lease: Duration,
     /// How many nodes faults may take away at a time.
     pub(crate) max_unavailable: usize,
     /// Run before the first node starts; `tear_down` runs after the last has ended.
@@ -108,13 +114,15 @@ pub(crate) enum Lifecycle {
     /// As a child process of growler, with this command.
     Process(String),
     Commands(Commands),
+    /// By `growler agent` on its host.
+    Agent(AgentKeys),
     /// Not by growler.
     Attached,
 }
 
 impl Lifecycle {
     pub(crate) fn can_shut_down(&self) -> bool {
-        matches!(self, Self::Process(_) | Self::Commands(Commands { shutdown: Some(_), .. }))
+        matches!(self, Self::Process(_) | Self::Agent(_) | Self::Commands(Commands { shutdown: Some(_), .. }))
     }
 }
 
@@ -141,6 +149,8 @@ struct Written {
     failover: Option<Duration>,
     #[serde(default, deserialize_with = "time")]
     deadline: Option<Duration>,
+    #[serde(default, deserialize_with = "time")]
+    lease: Option<Duration>,
     max_unavailable: Option<usize>,
     set_up: Option<Spanned<String>>,
     tear_down: Option<Spanned<String>>,
@@ -168,40 +178,6 @@ enum NetworkKind {
     #[default]
     Proxies,
     Namespaces,
-}
-
-#[derive(Debug, Clone, Deserialize)]
-#[serde(untagged, expecting = "a list of names, or a table of port numbers")]
-enum WrittenPorts {
-    Named(Vec<String>),
-    Fixed(BTreeMap<String, NonZeroU16>),
-}
-
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
-struct WrittenNode {
-    run: Option<Spanned<String>>,
-    start: Option<Spanned<String>>,
-    kill: Option<Spanned<String>>,
-    shutdown: Option<Spanned<String>>,
-    #[serde(default, deserialize_with = "signal::deserialize")]
-    shutdown_signal: Option<Signal>,
-    #[serde(default, deserialize_with = "time")]
-    shutdown_timeout: Option<Duration>,
-    pause: Option<Spanned<String>>,
-    resume: Option<Spanned<String>>,
-    status: Option<Spanned<String>>,
-    endpoint: Option<Spanned<String>>,
-    ready: Option<Spanned<Condition>>,
-    leads: Option<Spanned<Condition>>,
-    ports: Option<WrittenPorts>,
-    alarms: Option<Vec<String>>,
-    zone: Option<String>,
-    cell: Option<String>,
-    spare: Option<bool>,
-    upgrade: Option<Spanned<String>>,
-    #[serde(default)]
-    env: BTreeMap<String, String>,
 }
 
 fn time<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
@@ -293,6 +269,7 @@ impl ClusterFile {
             name: written.name.or(stem).unwrap_or_else(|| "cluster".to_owned()),
             failover: written.failover.unwrap_or(FAILOVER),
             deadline: written.deadline.unwrap_or(DEADLINE),
+            lease: agent::check(&nodes, written.lease).with_context(|| text.name.clone())?,
             max_unavailable: written.max_unavailable.unwrap_or(most),
             set_up: text.template("set-up", written.set_up, &first)?,
             tear_down: text.template("tear-down", written.tear_down, &first)?,
@@ -323,7 +300,11 @@ impl ClusterFile {
     pub(crate) fn urls(&self) -> Vec<String> {
         let names: Vec<String> = self.nodes.keys().cloned().collect();
         let of = |(index, node): (usize, &Node)| {
-            Variables::example(&names, index, &node.ports, &self.vars).fill(&node.endpoint).ok()
+            let mut place = Variables::example(&names, index, &node.ports, &self.vars);
+            for member in place.members.iter_mut().chain(&mut place.peers).chain([&mut place.own]) {
+                member.ip = self.nodes[&member.node].ip();
+            }
+            place.fill(&node.endpoint).ok()
         };
         self.nodes.values().enumerate().filter_map(of).collect()
     }
@@ -341,6 +322,7 @@ impl ClusterFile {
     /// Whether growler controls the links between nodes.
     pub(crate) fn has_peer_links(&self) -> bool {
         self.uses(Mechanism::Namespaces)
+            || self.has_agents()
             || self.is_ours() && self.nodes.values().all(|node| node.ports.len() > 1)
     }
 
@@ -370,7 +352,7 @@ impl Written {
                 bail!("{at}: a node cannot be called `{name}`: use letters, digits and inner hyphens");
             }
             let node = own.clone().over(self.node.clone());
-            if matches!(node.ports, Some(WrittenPorts::Fixed(_))) && self.network == NetworkKind::Proxies {
+            if node.has_fixed_ports() && self.network == NetworkKind::Proxies {
                 bail!("{at}: fixed ports need `{}`", Mechanism::Namespaces.setting());
             }
             let place = example(index, &node.ports());
@@ -388,7 +370,9 @@ impl Written {
         ];
         let mechanisms: Vec<_> =
             opted.into_iter().filter_map(|(mechanism, on)| on.then_some(mechanism)).collect();
-        if let Some(mechanism) = mechanisms.first().filter(|_| !are_ours(nodes)) {
+        let by_agents = have_agents(nodes).then_some(Mechanism::Clocks);
+        let local = mechanisms.iter().find(|mechanism| Some(**mechanism) != by_agents);
+        if let Some(mechanism) = local.filter(|_| !are_ours(nodes)) {
             bail!("{}: `{}` needs `run` for every node", text.name, mechanism.setting());
         }
         if self.network == NetworkKind::Namespaces && nodes.len() > SwitchNetwork::MAX_NODES {
@@ -398,100 +382,6 @@ impl Written {
             bail!("{}: `corrupt-files` needs `{}`", text.at(patterns), Mechanism::Disks.setting());
         }
         Ok(mechanisms)
-    }
-}
-
-impl WrittenNode {
-    fn ports(&self) -> Ports {
-        match &self.ports {
-            None => Ports::new(),
-            Some(WrittenPorts::Named(names)) => names.iter().map(|name| (name.clone(), None)).collect(),
-            Some(WrittenPorts::Fixed(ports)) => {
-                ports.iter().map(|(name, port)| (name.clone(), Some(port.get()))).collect()
-            }
-        }
-    }
-
-    /// Fills in the fields that this node lacks from the defaults in `all`.
-    fn over(self, all: Self) -> Self {
-        let mut env = all.env;
-        env.extend(self.env);
-        Self {
-            run: self.run.or(all.run),
-            start: self.start.or(all.start),
-            kill: self.kill.or(all.kill),
-            shutdown: self.shutdown.or(all.shutdown),
-            shutdown_signal: self.shutdown_signal.or(all.shutdown_signal),
-            shutdown_timeout: self.shutdown_timeout.or(all.shutdown_timeout),
-            pause: self.pause.or(all.pause),
-            resume: self.resume.or(all.resume),
-            status: self.status.or(all.status),
-            endpoint: self.endpoint.or(all.endpoint),
-            ready: self.ready.or(all.ready),
-            leads: self.leads.or(all.leads),
-            ports: self.ports.or(all.ports),
-            alarms: self.alarms.or(all.alarms),
-            zone: self.zone.or(all.zone),
-            cell: self.cell.or(all.cell),
-            spare: self.spare.or(all.spare),
-            upgrade: self.upgrade.or(all.upgrade),
-            env,
-        }
-    }
-
-    /// Validates the node. `at` is its position in the file.
-    fn checked(self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<Node> {
-        let (node, ports) = (&place.own.node, self.ports());
-        let of = |what: &str, command| text.template(what, command, place);
-        let (run, start, kill) = (of("run", self.run)?, of("start", self.start)?, of("kill", self.kill)?);
-        let (pause, resume) = (of("pause", self.pause)?, of("resume", self.resume)?);
-        let (status, shutdown) = (of("status", self.status)?, of("shutdown", self.shutdown)?);
-        if shutdown.is_some() && start.is_none() {
-            bail!("{at}: the node {node} has `shutdown` but no `start`; with `run`, use `shutdown-signal`");
-        }
-        if (self.shutdown_signal.is_some() || self.shutdown_timeout.is_some()) && run.is_none() {
-            bail!("{at}: the node {node} has `shutdown-signal` or `shutdown-timeout`, which need `run`");
-        }
-        let lifecycle = match (run, start, kill) {
-            (Some(run), None, None) => Lifecycle::Process(run),
-            (None, Some(start), Some(kill)) => {
-                Lifecycle::Commands(Commands { start, kill, shutdown, pause, resume, status })
-            }
-            (None, None, None) => Lifecycle::Attached,
-            (Some(_), ..) => bail!(
-                "{at}: the node {node} has `run` and `start` or `kill`: growler starts and kills what it runs"
-            ),
-            _ => bail!("{at}: the node {node} has one of `start` and `kill`, and needs both"),
-        };
-        let endpoint = match (of("endpoint", self.endpoint)?, &lifecycle) {
-            (Some(endpoint), _) => endpoint,
-            (None, Lifecycle::Process(_)) if place.own.address.contains_key(CLIENT) => {
-                format!("http://{{{{ address.{CLIENT} }}}}")
-            }
-            (None, _) => bail!("{at}: the node {node} has no `endpoint` for clients"),
-        };
-        let has_log = matches!(lifecycle, Lifecycle::Process(_));
-        let ready = text.condition("ready", self.ready, place, has_log)?;
-        let leads = text.condition("leads", self.leads, place, has_log)?;
-        let upgrade = of("upgrade", self.upgrade)?;
-        if upgrade.is_some() && matches!(lifecycle, Lifecycle::Attached) {
-            bail!("{at}: the node {node} has `upgrade` but neither `run` nor `start`");
-        }
-        Ok(Node {
-            lifecycle,
-            endpoint,
-            ports,
-            ready,
-            leads,
-            alarms: self.alarms.unwrap_or_default(),
-            env: self.env,
-            zone: self.zone,
-            cell: self.cell,
-            is_spare: self.spare.unwrap_or(false),
-            upgrade,
-            shutdown_signal: self.shutdown_signal.unwrap_or(Signal::SIGTERM),
-            shutdown_timeout: self.shutdown_timeout,
-        })
     }
 }
 

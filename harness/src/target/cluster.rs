@@ -3,8 +3,11 @@
 //! A node that growler starts gets its own ports, directory and log. It reaches each other node through a proxy that can cut
 //! that one link, or has a network namespace ([`sandbox`]). For an externally managed node, only client traffic is proxied.
 //! [`command_runner`] runs the user's commands and verifies their effect, and [`journal`] records how to heal their faults
-//! in case growler is killed. Every such fault ends through the loop in [`heal`].
+//! in case growler is killed. Nodes with `agent` get their faults from [`agents`]. Faults of both kinds end through
+//! the loop in [`heal`].
 
+mod agent_set_up;
+mod agents;
 mod command_runner;
 mod custom_faults;
 mod heal;
@@ -13,6 +16,7 @@ mod layout;
 mod membership;
 mod node_state;
 mod paths;
+mod processes;
 mod restoration;
 mod sandbox;
 mod transport;
@@ -20,15 +24,15 @@ mod trial;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::Context;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{
-    CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, DiskEvent, Disks, Membership, Network, NodeName,
-    Placements, ProcessState, Processes, Roles, Shutdown, Splits,
+    CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, Disks, LeaseExpiry, Membership, Network, NodeName,
+    Placements, ProcessState, Processes, Roles, Splits,
 };
 use growler_nemesis::{Exit, LocalProcesses, ProxyNetwork};
 use growler_workloads::dynamodb::Endpoint;
@@ -37,8 +41,10 @@ use super::Excuses;
 use super::leader_probe::LeaderProbe;
 use super::ports::Ports;
 use super::scratch::{Scratch, remove_abandoned_links};
+use crate::mechanism::Mechanism;
 use crate::spec::{ClusterFile, Condition, Lifecycle, Variables};
-use command_runner::{CommandRunner, Outage};
+use agents::{Agents, Attempt};
+use command_runner::CommandRunner;
 use heal::{Heal, HealReport};
 use journal::Journal;
 use layout::{choose_ports, commands, links, own_endpoints, places};
@@ -83,6 +89,8 @@ struct Nodes {
     processes: Arc<LocalProcesses>,
     /// Controls externally managed nodes, and runs all other commands and probes.
     runner: CommandRunner,
+    /// Set once the agents are connected, if the nodes have any.
+    agents: OnceLock<Agents>,
     network: Option<Arc<ProxyNetwork>>,
     excuses: Arc<Excuses>,
     /// Last, so that the processes end before their disks and links do.
@@ -132,8 +140,19 @@ impl OwnCluster {
         remove_abandoned_links();
         let excuses = Arc::new(Excuses::new(logs));
         let (file, changes) = (Arc::clone(file), parking_lot::Mutex::default());
-        let nodes =
-            Arc::new(Nodes { file, places, layouts, changes, processes, runner, network, excuses, sandbox });
+        let nodes = Arc::new(Nodes {
+            file,
+            places,
+            layouts,
+            changes,
+            processes,
+            runner,
+            agents: OnceLock::new(),
+            network,
+            excuses,
+            sandbox,
+        });
+        nodes.connect_before_set_up().await?;
         let connect_to = |node: &NodeName| nodes.network.as_ref()?.address(CLIENTS, node);
         let endpoints = endpoints
             .into_iter()
@@ -158,7 +177,10 @@ impl OwnCluster {
 
         let shell = Arc::new(Shell::new(file, scratch.path(), None));
         let runner = CommandRunner::new(file, &places, Journal::open(&file.path)?, shell);
-        let report = runner.heal_inherited().await;
+        let mut report = runner.heal_inherited().await;
+        if file.has_agents() {
+            Attempt::connect(file, &places, None).await?.clean(&mut report).await;
+        }
         if report.unhealed.is_empty() {
             remove_abandoned_links();
         }
@@ -243,11 +265,15 @@ impl OwnCluster {
 impl Nodes {
     /// Everything whose faults can outlive this process.
     fn healers(&self) -> Vec<&dyn Heal> {
-        vec![&self.runner]
+        match self.agents.get() {
+            Some(agents) => vec![&self.runner, agents],
+            None => vec![&self.runner],
+        }
     }
 
     async fn begin(&self) -> anyhow::Result<()> {
         self.runner.set_up().await.map_err(anyhow::Error::msg)?;
+        self.connect_after_set_up().await?;
         let mut founders = self.file.nodes.iter().filter(|(_, node)| !node.is_spare);
         for started in join_all(founders.clone().map(|(node, _)| self.start_first(node))).await {
             started?;
@@ -283,7 +309,8 @@ impl Nodes {
         };
         let place = self.place(node)?;
         let exits = async {
-            while !self.is_ours(node) || self.processes.state(node) != ProcessState::Dead {
+            let is_watched = self.is_ours(node) || self.file.has_agents();
+            while !is_watched || self.state(node) != ProcessState::Dead {
                 tokio::time::sleep(EXITS_WITHIN).await;
             }
         };
@@ -347,11 +374,19 @@ impl Cluster for Nodes {
     }
 
     fn network(&self) -> Option<&dyn Network> {
+        if let Some(agents) = self.agents.get() {
+            return self.network.is_some().then_some(agents);
+        }
+
         let switch = self.sandbox.switch.as_deref().map(|switch| switch as &dyn Network);
         switch.or(self.network.as_deref().map(|proxies| proxies as &dyn Network))
     }
 
     fn clocks(&self) -> Option<&dyn Clocks> {
+        if let Some(agents) = self.agents.get() {
+            return self.file.uses(Mechanism::Clocks).then_some(agents);
+        }
+
         self.sandbox.clocks.as_ref().map(|clocks| clocks as &dyn Clocks)
     }
 
@@ -366,96 +401,9 @@ impl Cluster for Nodes {
     fn custom_faults(&self) -> Option<&dyn CustomFaults> {
         (!self.file.faults.is_empty()).then_some(self)
     }
-}
 
-#[async_trait]
-impl Processes for Nodes {
-    async fn kill(&self, node: &str) -> Result<(), ClusterError> {
-        match self.lifecycle(node) {
-            Some(Lifecycle::Process(_)) => self.processes.kill(node).await,
-            _ => self.runner.take_away(self.place(node)?, Outage::Kill).await,
-        }
-    }
-
-    async fn start(&self, node: &str) -> Result<(), ClusterError> {
-        match self.lifecycle(node) {
-            Some(Lifecycle::Process(_)) => {
-                self.runner.starts(self.place(node)?);
-                self.processes.try_start(node).await.map_err(|e| self.runner.shortage.note_local(e))?;
-            }
-            _ => {
-                let joined = self.changes.lock().joined.get(node).cloned();
-                let place = joined.as_ref().unwrap_or(self.place(node)?);
-                self.runner.start(place).await.map_err(|why| error("start", node, &why))?;
-                if let Some(network) = &self.network {
-                    network.node_up(node)?;
-                }
-            }
-        }
-        self.ready(node).await.inspect(|()| self.changes.lock().has_started(node))
-    }
-
-    async fn pause(&self, node: &str) -> Result<(), ClusterError> {
-        match self.lifecycle(node) {
-            Some(Lifecycle::Process(_)) => self.processes.pause(node).await,
-            _ => self.runner.take_away(self.place(node)?, Outage::Pause).await,
-        }
-    }
-
-    async fn resume(&self, node: &str) -> Result<(), ClusterError> {
-        match self.lifecycle(node) {
-            Some(Lifecycle::Process(_)) => self.processes.resume(node).await,
-            _ => self.runner.restore(node).await.map_err(|why| error("resume", node, &why)),
-        }
-    }
-
-    fn state(&self, node: &str) -> ProcessState {
-        if self.is_ours(node) { self.processes.state(node) } else { self.runner.state(node) }
-    }
-
-    fn pid(&self, node: &str) -> Option<u32> {
-        self.processes.pid(node)
-    }
-
-    fn log(&self, node: &str) -> Option<PathBuf> {
-        self.processes.log(node)
-    }
-
-    fn note_disk(&self, node: &str, event: DiskEvent) {
-        self.excuses.note(node, event);
-    }
-
-    fn can_shut_down(&self) -> bool {
-        self.file.nodes.values().all(|node| node.lifecycle.can_shut_down())
-    }
-
-    async fn shut_down(&self, node: &str) -> Result<Shutdown, ClusterError> {
-        if let Some(own) = self.file.nodes.get(node).filter(|_| self.is_ours(node)) {
-            let limit = own.shutdown_timeout.unwrap_or(self.file.deadline);
-            return self.processes.shut_down_with(node, own.shutdown_signal, limit).await;
-        }
-        // Only the command knows how it ended the node.
-        self.runner.take_away(self.place(node)?, Outage::Shutdown).await?;
-        Ok(Shutdown::default())
-    }
-
-    fn can_upgrade(&self) -> bool {
-        self.file.nodes.values().all(|node| node.upgrade.is_some())
-    }
-
-    fn upgrade(&self, node: &str, upgraded: bool) -> Result<(), ClusterError> {
-        let flag = self.place(node)?.upgraded();
-        let set = match upgraded {
-            true => std::fs::write(&flag, ""),
-            // A heal may come twice, or before anything was upgraded.
-            false if !flag.exists() => Ok(()),
-            false => std::fs::remove_file(&flag),
-        };
-        set.map_err(|e| error("upgrade", node, &format!("{}: {e}", flag.display())))
-    }
-
-    fn is_ours(&self, node: &str) -> bool {
-        matches!(self.lifecycle(node), Some(Lifecycle::Process(_)))
+    fn lease_expiry(&self, node: &str) -> Option<LeaseExpiry> {
+        self.agents.get()?.expiry(node)
     }
 }
 

@@ -15,7 +15,8 @@ mod tree;
 mod vdso;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::fmt;
+use std::sync::Arc;
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -47,10 +48,21 @@ pub struct ProcessClocks {
     follower: Thread,
 }
 
+/// Gives the id of a node's main process, while it is alive.
+type FindRoot = dyn Fn(&str) -> Option<u32> + Send;
+
+struct Roots(Box<FindRoot>);
+
+impl fmt::Debug for Roots {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Roots").finish_non_exhaustive()
+    }
+}
+
 #[derive(Debug)]
 struct State {
     patch: Patch,
-    processes: Weak<LocalProcesses>,
+    roots: Roots,
     table: ProcessTable,
     nodes: BTreeMap<NodeName, Node>,
 }
@@ -71,7 +83,7 @@ impl ProcessClocks {
     pub fn create(nodes: &[NodeName]) -> Result<Self, Unavailable> {
         let state = Arc::new(Mutex::new(State {
             patch: Patch::for_this_kernel().map_err(Unavailable::new)?,
-            processes: Weak::new(),
+            roots: Roots(Box::new(|_| None)),
             table: ProcessTable::default(),
             nodes: nodes.iter().map(|node| (node.clone(), Node::default())).collect(),
         }));
@@ -88,7 +100,13 @@ impl ProcessClocks {
 
     /// Sets the processes whose clocks are controlled.
     pub fn follow(&self, processes: &Arc<LocalProcesses>) {
-        self.state.lock().processes = Arc::downgrade(processes);
+        let processes = Arc::downgrade(processes);
+        self.follow_pids(move |node| processes.upgrade()?.pid(node));
+    }
+
+    /// The same for processes that growler did not start.
+    pub(crate) fn follow_pids(&self, pid: impl Fn(&str) -> Option<u32> + Send + 'static) {
+        self.state.lock().roots = Roots(Box::new(pid));
     }
 
     /// Runs `work` off the runtime's threads: access to a process's memory can block.
@@ -152,10 +170,9 @@ impl Node {
 
 impl State {
     fn find_processes(&mut self) -> Result<(), PatchError> {
-        let processes = self.processes.upgrade();
         self.table.refresh().map_err(|e| PatchError::Failed(format!("cannot list /proc: {e}")))?;
         for (name, node) in &mut self.nodes {
-            let root = processes.as_ref().and_then(|processes| processes.pid(name));
+            let root = (self.roots.0)(name);
             node.tree.refresh(root, &self.table).map_err(|e| PatchError::Failed(e.to_string()))?;
         }
         Ok(())

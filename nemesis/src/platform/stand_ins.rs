@@ -49,6 +49,14 @@ pub async fn probe() -> Result<String, Unavailable> {
     needs_linux()
 }
 
+pub async fn serve_agent(_directory: &std::path::Path, _watchdog: Command) -> io::Result<()> {
+    needs_linux().map_err(io::Error::other)
+}
+
+pub async fn watch_agent(_directory: &std::path::Path) -> io::Result<()> {
+    needs_linux().map_err(io::Error::other)
+}
+
 pub(crate) async fn spawn<T>(_: Command) -> io::Result<T> {
     needs_linux().map_err(io::Error::other)
 }

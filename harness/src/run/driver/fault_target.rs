@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{
-    Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Mishap, Mishaps, Network, NodeName,
-    Placements, Processes, Requests, Roles, Splits,
+    Clocks, Cluster, ClusterError, CustomFaults, Disks, LeaseExpiry, Membership, Mishap, Mishaps, Network,
+    NodeName, Placements, Processes, Requests, Roles, Splits,
 };
 use growler_workloads::dynamodb::{ClientFactory, mishaps};
 
@@ -92,6 +92,10 @@ impl<C: Injector> Cluster for WithClients<C> {
 
     fn custom_faults(&self) -> Option<&dyn CustomFaults> {
         self.cluster.custom_faults()
+    }
+
+    fn lease_expiry(&self, node: &str) -> Option<LeaseExpiry> {
+        self.cluster.lease_expiry(node)
     }
 }
 

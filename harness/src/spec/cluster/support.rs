@@ -1,7 +1,7 @@
 //! Which faults a cluster supports, given its file and this machine.
 
 use growler_nemesis::cluster::Unavailable;
-use growler_nemesis::internal::Property;
+use growler_nemesis::internal::{Facility, Property};
 use growler_nemesis::stage::Capability;
 
 use super::{ClusterFile, Lifecycle};
@@ -18,13 +18,20 @@ impl ClusterFile {
             let mut needed = kinds.iter().flat_map(|kind| needs(kind));
             *mechanism == Mechanism::Namespaces || needed.any(|need| Mechanism::of(*need) == Some(*mechanism))
         };
-        self.mechanisms.iter().copied().filter(is_needed).collect()
+        self.local_mechanisms().iter().copied().filter(is_needed).collect()
+    }
+
+    /// Those that must work on this machine. Agents check their own hosts.
+    fn local_mechanisms(&self) -> &[Mechanism] {
+        if self.has_agents() { &[] } else { &self.mechanisms }
     }
 
     /// Why this machine cannot inject this kind of fault, if it cannot.
     pub(crate) fn unavailable(&self, kind: &str) -> Option<Unavailable> {
         let mechanisms = needs(kind).iter().filter_map(|need| Mechanism::of(*need));
-        mechanisms.filter(|mechanism| self.uses(*mechanism)).find_map(|mechanism| mechanism.probe().err())
+        mechanisms
+            .filter(|mechanism| self.local_mechanisms().contains(mechanism))
+            .find_map(|mechanism| mechanism.probe().err())
     }
 
     /// Why the file does not allow this kind of fault, if it does not.
@@ -35,7 +42,13 @@ impl ClusterFile {
 
     /// What links between nodes would need, if this kind of fault affects only client links.
     pub(crate) fn lacks_peer_links(&self, kind: &str) -> Option<&'static str> {
-        if !needs(kind).contains(&Capability::Network) || self.nodes.len() < 2 || self.has_peer_links() {
+        if !needs(kind).contains(&Capability::Network) || self.nodes.len() < 2 {
+            return None;
+        }
+        if self.has_agents() && Facility::needed_by(kind).is_empty() {
+            return Some("between nodes, agents can only drop packets");
+        }
+        if self.has_peer_links() {
             return None;
         }
 
@@ -47,7 +60,12 @@ impl ClusterFile {
 
     fn lacks_capability(&self, kind: &str, need: Capability) -> Option<String> {
         if let Some(mechanism) = Mechanism::of(need) {
-            let nodes = if self.is_ours() { "" } else { ", and nodes that growler starts with `run`" };
+            if self.has_agents() && need == Capability::Packets {
+                return (self.nodes.len() < 2).then(|| format!("the fault {kind} needs two nodes"));
+            }
+
+            let is_possible = self.is_ours() || self.has_agents() && mechanism == Mechanism::Clocks;
+            let nodes = if is_possible { "" } else { ", and nodes that growler starts with `run`" };
             let setting = mechanism.setting();
             return (!self.uses(mechanism)).then(|| format!("the fault {kind} needs `{setting}`{nodes}"));
         }
@@ -73,7 +91,7 @@ impl ClusterFile {
 
     fn lacks_process_control(&self, pauses: bool) -> Option<String> {
         let is_able = |lifecycle: &Lifecycle| match lifecycle {
-            Lifecycle::Process(_) => true,
+            Lifecycle::Process(_) | Lifecycle::Agent(_) => true,
             Lifecycle::Commands(commands) => !pauses || commands.pause.is_some() && commands.resume.is_some(),
             Lifecycle::Attached => false,
         };

@@ -21,7 +21,10 @@ const FIRST_PORT: u16 = 15_001;
 
 /// The IP address of the node with this number, from 1.
 fn ip(file: &ClusterFile, index: usize) -> Ipv4Addr {
-    if file.uses(Mechanism::Namespaces) { SwitchNetwork::address(index) } else { Ipv4Addr::LOCALHOST }
+    if file.uses(Mechanism::Namespaces) {
+        return SwitchNetwork::address(index);
+    }
+    file.nodes.values().nth(index - 1).map_or(Ipv4Addr::LOCALHOST, Node::ip)
 }
 
 pub(super) fn choose_ports(

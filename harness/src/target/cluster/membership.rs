@@ -87,6 +87,10 @@ impl Nodes {
     /// Makes the node's next starts use the members of this moment.
     fn prepare_start(&self, place: Variables) -> Result<(), ClusterError> {
         let place = Variables { joining: true, ..place };
+        if let Some(agents) = self.agents.get() {
+            agents.expect_join(&place.own.node);
+        }
+
         let written = layout::write_joined_script(&self.file.nodes[&place.own.node], &place);
         written.map_err(|e| error("join", &place.own.node, &format!("{e:#}")))?;
         let mut changes = self.changes.lock();
@@ -112,6 +116,10 @@ impl Membership for Nodes {
 
     async fn leave(&self, node: &str, members: &[NodeName]) -> Result<(), ClusterError> {
         self.runner.expect_exit(node);
+        if let Some(agents) = self.agents.get() {
+            agents.expect_exit(node);
+        }
+
         self.change("leave", self.file.membership.leave.as_ref(), node, members).await.map(drop)
     }
 
@@ -157,6 +165,9 @@ impl Membership for Nodes {
 
     fn departed(&self, node: &str) {
         self.runner.forget(node);
+        if let Some(agents) = self.agents.get() {
+            agents.forget(node);
+        }
     }
 }
 

@@ -21,6 +21,7 @@ impl OwnCluster {
     /// Whether a heal has run out of time. No further fault should begin then.
     pub(crate) fn has_given_up(&self) -> bool {
         self.nodes.runner.has_given_up()
+            || self.nodes.agents.get().is_some_and(|agents| agents.gave_up.lock().is_some())
     }
 
     /// Tries briefly to heal what is left. Returns a sentence for each fault that remains.
@@ -41,7 +42,8 @@ impl OwnCluster {
 
 impl Nodes {
     pub(super) async fn finish_heals(&self, errors: &[ClusterError]) -> Option<FailedHeals> {
-        let since = self.runner.take_gave_up();
+        let of_agents = self.agents.get().and_then(|agents| agents.gave_up.lock().take());
+        let since = self.runner.take_gave_up().into_iter().chain(of_agents).min();
         let report = heal::all(&self.healers(), self.file.deadline).await;
 
         // A node that runs but does not become ready has been healed, and has not recovered.
@@ -57,6 +59,11 @@ impl Nodes {
     pub(super) async fn leave_as_found(&self) -> Vec<String> {
         let mut troubles = heal::all(&self.healers(), self.file.deadline / 2).await.unhealed;
         troubles.extend(self.runner.stop_started().await);
+        if let Some(agents) = self.agents.get() {
+            troubles.extend(agents.stop_started().await);
+            agents.close().await;
+        }
+
         troubles.extend(self.processes.shutdown().await.err().map(|e| e.to_string()));
         troubles.extend(self.runner.tear_down().await.err());
         troubles

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use growler_nemesis::cluster::{CLIENTS, Cluster, NodeName};
-use growler_nemesis::internal::{Property, TrialSite};
+use growler_nemesis::internal::{Property, TrialSite, fit_to_agents};
 use growler_nemesis::network::grudge::{complete, isolate, merge};
 use growler_nemesis::stage::Capability;
 use growler_nemesis::{Nemesis, Outcome, Plan, PlannedFault, faults};
@@ -67,7 +67,10 @@ impl OwnCluster {
                 trials.push(Trial { fault: name, works, reason: reason.to_owned(), was_tried: false });
                 continue;
             }
-            let obstacle = file.lacks(kind).or_else(|| Some(file.unavailable(kind)?.to_string()));
+            let obstacle = match file.lacks(kind).or_else(|| Some(file.unavailable(kind)?.to_string())) {
+                None => self.hosts_lack(kind).await,
+                obstacle => obstacle,
+            };
             let unused = unused_disk.clone().filter(|_| needs(kind).contains(&Capability::Disks));
             let unhealed =
                 self.has_given_up().then(|| "not tried: an earlier fault was not healed".to_owned());
@@ -112,13 +115,16 @@ impl OwnCluster {
         detail: Value,
         lasts: Duration,
     ) -> Trial {
-        let fault = PlannedFault {
+        let mut fault = PlannedFault {
             fault: kind.to_owned(),
             targets: targets.to_vec(),
             detail,
             planned: [0, nanoseconds(lasts)],
             ..PlannedFault::default()
         };
+        if self.file().has_agents() {
+            fit_to_agents(&mut fault);
+        }
         let plan = Plan { seed: 0, faults: vec![fault] };
         let (_go_on, stop) = watch::channel(false);
         let nemesis = Nemesis::new(plan, self.cluster(), RunClock::start().as_function(), Arc::new(|_| ()));

@@ -36,13 +36,18 @@ impl CommandRunner {
         let external: Vec<_> = external.map(|(name, _)| name).collect();
         let observations = join_all(external.iter().map(|node| self.observe_untouched(node))).await;
         for (node, seen) in external.into_iter().zip(observations).filter(|(_, seen)| seen.may_exist()) {
-            self.preexisting.lock().get_or_insert_with(|| node.clone());
+            self.note_preexisting(node);
             if !seen.is_surely_down() {
                 self.record(node).origin = Origin::Found;
             }
         }
 
         self.run("set-up", place, command).await.map(drop)
+    }
+
+    /// The node may have existed before `set-up`.
+    pub(in crate::target::cluster) fn note_preexisting(&self, node: &str) {
+        self.preexisting.lock().get_or_insert_with(|| node.to_owned());
     }
 
     /// Runs `tear-down`, unless it could destroy what `set-up` did not create.

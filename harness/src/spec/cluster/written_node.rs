@@ -1,0 +1,205 @@
+//! `[node]` and `[nodes.NAME]` as they are written, and their validation.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroU16;
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use nix::sys::signal::Signal;
+use serde::Deserialize;
+use toml::Spanned;
+
+use super::agent::{AgentKeys, parse_addresses};
+use super::{CLIENT, Commands, Condition, Lifecycle, Node, Ports, Text, Variables, signal, time};
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(untagged, expecting = "a list of names, or a table of port numbers")]
+enum WrittenPorts {
+    Named(Vec<String>),
+    Fixed(BTreeMap<String, NonZeroU16>),
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub(super) struct WrittenNode {
+    agent: Option<Spanned<String>>,
+    pid: Option<Spanned<String>>,
+    ip: Option<Spanned<String>>,
+    logs: Option<Spanned<String>>,
+    run: Option<Spanned<String>>,
+    start: Option<Spanned<String>>,
+    kill: Option<Spanned<String>>,
+    shutdown: Option<Spanned<String>>,
+    #[serde(default, deserialize_with = "signal::deserialize")]
+    shutdown_signal: Option<Signal>,
+    #[serde(default, deserialize_with = "time")]
+    shutdown_timeout: Option<Duration>,
+    pause: Option<Spanned<String>>,
+    resume: Option<Spanned<String>>,
+    status: Option<Spanned<String>>,
+    endpoint: Option<Spanned<String>>,
+    ready: Option<Spanned<Condition>>,
+    leads: Option<Spanned<Condition>>,
+    ports: Option<WrittenPorts>,
+    alarms: Option<Vec<String>>,
+    zone: Option<String>,
+    cell: Option<String>,
+    spare: Option<bool>,
+    upgrade: Option<Spanned<String>>,
+    #[serde(default)]
+    env: BTreeMap<String, String>,
+}
+
+impl WrittenNode {
+    pub(super) fn has_fixed_ports(&self) -> bool {
+        matches!(self.ports, Some(WrittenPorts::Fixed(_)))
+    }
+
+    pub(super) fn ports(&self) -> Ports {
+        match &self.ports {
+            None => Ports::new(),
+            Some(WrittenPorts::Named(names)) => names.iter().map(|name| (name.clone(), None)).collect(),
+            Some(WrittenPorts::Fixed(ports)) => {
+                ports.iter().map(|(name, port)| (name.clone(), Some(port.get()))).collect()
+            }
+        }
+    }
+
+    /// Fills in the fields that this node lacks from the defaults in `all`.
+    pub(super) fn over(self, all: Self) -> Self {
+        let mut env = all.env;
+        env.extend(self.env);
+        Self {
+            agent: self.agent.or(all.agent),
+            pid: self.pid.or(all.pid),
+            ip: self.ip.or(all.ip),
+            logs: self.logs.or(all.logs),
+            run: self.run.or(all.run),
+            start: self.start.or(all.start),
+            kill: self.kill.or(all.kill),
+            shutdown: self.shutdown.or(all.shutdown),
+            shutdown_signal: self.shutdown_signal.or(all.shutdown_signal),
+            shutdown_timeout: self.shutdown_timeout.or(all.shutdown_timeout),
+            pause: self.pause.or(all.pause),
+            resume: self.resume.or(all.resume),
+            status: self.status.or(all.status),
+            endpoint: self.endpoint.or(all.endpoint),
+            ready: self.ready.or(all.ready),
+            leads: self.leads.or(all.leads),
+            ports: self.ports.or(all.ports),
+            alarms: self.alarms.or(all.alarms),
+            zone: self.zone.or(all.zone),
+            cell: self.cell.or(all.cell),
+            spare: self.spare.or(all.spare),
+            upgrade: self.upgrade.or(all.upgrade),
+            env,
+        }
+    }
+
+    /// The lifecycle of a node without `agent`.
+    fn lifecycle(&self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<Lifecycle> {
+        let node = &place.own.node;
+        if self.pid.is_some() || self.ip.is_some() || self.logs.is_some() {
+            bail!("{at}: the node {node} has `pid`, `ip` or `logs`, which need `agent`");
+        }
+
+        let of = |what: &str, command: &Option<Spanned<String>>| text.template(what, command.clone(), place);
+        let (run, start, kill) = (of("run", &self.run)?, of("start", &self.start)?, of("kill", &self.kill)?);
+        let (pause, resume) = (of("pause", &self.pause)?, of("resume", &self.resume)?);
+        let (status, shutdown) = (of("status", &self.status)?, of("shutdown", &self.shutdown)?);
+        if shutdown.is_some() && start.is_none() {
+            bail!("{at}: the node {node} has `shutdown` but no `start`; with `run`, use `shutdown-signal`");
+        }
+        if (self.shutdown_signal.is_some() || self.shutdown_timeout.is_some()) && run.is_none() {
+            bail!("{at}: the node {node} has `shutdown-signal` or `shutdown-timeout`, which need `run`");
+        }
+        Ok(match (run, start, kill) {
+            (Some(run), None, None) => Lifecycle::Process(run),
+            (None, Some(start), Some(kill)) => {
+                Lifecycle::Commands(Commands { start, kill, shutdown, pause, resume, status })
+            }
+            (None, None, None) => Lifecycle::Attached,
+            (Some(_), ..) => bail!(
+                "{at}: the node {node} has `run` and `start` or `kill`: growler starts and kills what it runs"
+            ),
+            _ => bail!("{at}: the node {node} has one of `start` and `kill`, and needs both"),
+        })
+    }
+
+    fn agent_keys(
+        &self,
+        command: String,
+        text: &Text<'_>,
+        at: &str,
+        place: &Variables,
+    ) -> anyhow::Result<AgentKeys> {
+        let node = &place.own.node;
+        let unused = [
+            ("run", self.run.is_some()),
+            ("ports", self.ports.is_some()),
+            ("pause", self.pause.is_some()),
+            ("resume", self.resume.is_some()),
+            ("status", self.status.is_some()),
+        ];
+        if let Some((key, _)) = unused.iter().find(|(_, is_set)| *is_set) {
+            bail!("{at}: the node {node} has `agent`, which works with `pid` and `start`: remove `{key}`");
+        }
+
+        let of = |what: &str, command: &Option<Spanned<String>>| text.template(what, command.clone(), place);
+        let Some((pid, start)) = of("pid", &self.pid)?.zip(of("start", &self.start)?) else {
+            bail!("{at}: the node {node} has `agent`, and needs `pid` and `start`");
+        };
+
+        let ip = place.fill(&of("ip", &self.ip)?.unwrap_or_default())?;
+        let addresses = parse_addresses(&ip).with_context(|| format!("{at}: the `ip` of {node}"))?;
+
+        Ok(AgentKeys {
+            command,
+            pid,
+            start,
+            kill: of("kill", &self.kill)?,
+            shutdown: of("shutdown", &self.shutdown)?,
+            logs: of("logs", &self.logs)?,
+            addresses,
+        })
+    }
+
+    /// Validates the node. `at` is its position in the file.
+    pub(super) fn checked(self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<Node> {
+        let (node, ports) = (&place.own.node, self.ports());
+        let of = |what: &str, command| text.template(what, command, place);
+        let lifecycle = match of("agent", self.agent.clone())? {
+            Some(command) => Lifecycle::Agent(self.agent_keys(command, text, at, place)?),
+            None => self.lifecycle(text, at, place)?,
+        };
+        let endpoint = match (of("endpoint", self.endpoint)?, &lifecycle) {
+            (Some(endpoint), _) => endpoint,
+            (None, Lifecycle::Process(_)) if place.own.address.contains_key(CLIENT) => {
+                format!("http://{{{{ address.{CLIENT} }}}}")
+            }
+            (None, _) => bail!("{at}: the node {node} has no `endpoint` for clients"),
+        };
+        let has_log = matches!(lifecycle, Lifecycle::Process(_));
+        let ready = text.condition("ready", self.ready, place, has_log)?;
+        let leads = text.condition("leads", self.leads, place, has_log)?;
+        let upgrade = of("upgrade", self.upgrade)?;
+        if upgrade.is_some() && matches!(lifecycle, Lifecycle::Attached) {
+            bail!("{at}: the node {node} has `upgrade` but neither `run` nor `start`");
+        }
+        Ok(Node {
+            lifecycle,
+            endpoint,
+            ports,
+            ready,
+            leads,
+            alarms: self.alarms.unwrap_or_default(),
+            env: self.env,
+            zone: self.zone,
+            cell: self.cell,
+            is_spare: self.spare.unwrap_or(false),
+            upgrade,
+            shutdown_signal: self.shutdown_signal.unwrap_or(Signal::SIGTERM),
+            shutdown_timeout: self.shutdown_timeout,
+        })
+    }
+}

@@ -1,0 +1,230 @@
+//! The nodes of a cluster file with `agent`: connects to their agents, and gives the nemesis their links, clocks and processes.
+
+mod clocks;
+mod network;
+mod processes;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail, ensure};
+use async_trait::async_trait;
+use futures_util::future::join_all;
+use growler_nemesis::ProxyNetwork;
+use growler_nemesis::cluster::{ClusterError, LeaseExpiry, NodeName};
+use growler_nemesis::internal::{AgentConfig, ConnectError, Effect, Facility, NodeSpec, RemoteNode};
+use parking_lot::Mutex;
+
+use super::error;
+use super::heal::{self, Heal, HealReport, OpenFault};
+use crate::spec::{ClusterFile, Variables};
+
+pub(super) struct Agents {
+    file: Arc<ClusterFile>,
+    nodes: BTreeMap<NodeName, AgentNode>,
+    /// They carry the clients' traffic, in a run with faults.
+    proxies: Option<Arc<ProxyNetwork>>,
+    links: tokio::sync::Mutex<network::Links>,
+    /// When a heal first ran out of time.
+    pub(super) gave_up: Mutex<Option<Instant>>,
+}
+
+struct AgentNode {
+    remote: RemoteNode,
+    config: AgentConfig,
+    record: Mutex<processes::Record>,
+}
+
+/// The agents that were reached, and why the others were not.
+pub(super) struct Attempt {
+    agents: Agents,
+    failures: BTreeMap<NodeName, ConnectError>,
+}
+
+impl Attempt {
+    pub(super) async fn connect(
+        file: &Arc<ClusterFile>,
+        places: &BTreeMap<NodeName, Variables>,
+        proxies: Option<Arc<ProxyNetwork>>,
+    ) -> anyhow::Result<Self> {
+        let configs = places.values().map(|place| config(file, place)).collect::<anyhow::Result<Vec<_>>>()?;
+        let outcomes = join_all(configs.iter().cloned().map(RemoteNode::connect)).await;
+
+        let mut nodes = BTreeMap::new();
+        let mut failures = BTreeMap::new();
+        for (config, outcome) in configs.into_iter().zip(outcomes) {
+            let name = config.spec.name.clone();
+            match outcome {
+                Ok(remote) => _ = nodes.insert(name, AgentNode { remote, config, record: Mutex::default() }),
+                Err(e) => _ = failures.insert(name, e),
+            }
+        }
+
+        let agents = Agents {
+            file: Arc::clone(file),
+            nodes,
+            proxies,
+            links: tokio::sync::Mutex::default(),
+            gave_up: Mutex::default(),
+        };
+        Ok(Self { agents, failures })
+    }
+
+    /// A node that is there, or of which that is unknown.
+    pub(super) fn existing_node(&self) -> Option<&NodeName> {
+        let existing = self.agents.nodes.iter().find(|(_, node)| node.remote.may_exist());
+        existing.map(|(name, _)| name).or_else(|| self.failures.keys().next())
+    }
+
+    /// Whether `set-up` may be what is missing: it may create the hosts, or install growler on them.
+    pub(super) fn needs_set_up(&self) -> bool {
+        let is_locked = self.failures.values().any(|failure| matches!(failure, ConnectError::Locked(_)));
+        self.agents.file.set_up.is_some() && !self.failures.is_empty() && !is_locked
+    }
+
+    fn sentences(&self) -> Vec<String> {
+        self.failures
+            .iter()
+            .map(|(node, e)| self.agents.redact(&format!("no agent on {node}: {e}")))
+            .collect()
+    }
+
+    /// Requires all agents, and heals what earlier runs have left.
+    pub(super) async fn complete(self) -> anyhow::Result<Agents> {
+        if !self.failures.is_empty() {
+            self.agents.close().await;
+            bail!("{}", self.sentences().join("\n"));
+        }
+
+        let report = heal::all(&[&self.agents], self.agents.patience()).await;
+        for line in &report.healed {
+            tracing::warn!("an earlier run was killed: {line}");
+        }
+        ensure!(report.unhealed.is_empty(), "an earlier run left faults: {}", report.unhealed.join("; "));
+        Ok(self.agents)
+    }
+
+    /// Heals the hosts that were reached. Any other may have faults, and so counts as unhealed.
+    pub(super) async fn clean(self, report: &mut HealReport) {
+        let own = heal::all(&[&self.agents], self.agents.patience()).await;
+        self.agents.close().await;
+
+        report.healed.extend(own.healed);
+        report.unhealed.extend(own.unhealed);
+        report.unhealed.extend(self.sentences());
+    }
+}
+
+/// Renders a node's commands, and creates its log.
+fn config(file: &ClusterFile, place: &Variables) -> anyhow::Result<AgentConfig> {
+    let node = &file.nodes[&place.own.node];
+    let keys = node.agent().context("the node has no `agent`")?;
+    let fill = |template: &Option<String>| template.as_ref().map(|template| place.fill(template)).transpose();
+
+    let spec = NodeSpec {
+        name: place.own.node.clone(),
+        pid: place.fill(&keys.pid)?,
+        start: place.fill(&keys.start)?,
+        kill: fill(&keys.kill)?,
+        shutdown: fill(&keys.shutdown)?,
+        shutdown_signal: node.shutdown_signal.as_str().to_owned(),
+        shutdown_timeout: node.shutdown_timeout.unwrap_or(file.deadline),
+        logs: fill(&keys.logs)?,
+        lease: file.lease,
+        deadline: file.deadline,
+    };
+
+    let log = PathBuf::from(&place.log);
+    if let Some(directory) = log.parent().filter(|_| spec.logs.is_some()) {
+        let created = std::fs::create_dir_all(directory).and_then(|()| std::fs::write(&log, ""));
+        created.with_context(|| format!("cannot create {}", log.display()))?;
+    }
+    Ok(AgentConfig { command: place.fill(&keys.command)?, directory: file.folder().to_owned(), log, spec })
+}
+
+impl Agents {
+    pub(super) async fn close(&self) {
+        join_all(self.nodes.values().map(|node| node.remote.close())).await;
+    }
+
+    pub(super) fn expiry(&self, node: &str) -> Option<LeaseExpiry> {
+        self.nodes.get(node)?.remote.expiry()
+    }
+
+    /// What the hosts lack for this kind of fault, with the remedies.
+    pub(super) async fn lacks(&self, kind: &str) -> Option<String> {
+        let mut lacking: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        for facility in Facility::needed_by(kind) {
+            let checks = join_all(self.nodes.values().map(|node| node.remote.check(facility))).await;
+            for (name, checked) in self.nodes.keys().zip(checks) {
+                let needs_address = facility == Facility::Firewall && !self.file.nodes[name].is_spare;
+                let addressed = if needs_address { self.addresses(name).map(drop) } else { Ok(()) };
+                if let Err(why) = checked.and(addressed) {
+                    lacking.entry(why).or_default().push(name);
+                }
+            }
+        }
+
+        let sentences: Vec<_> =
+            lacking.iter().map(|(why, nodes)| format!("{}: {why}", nodes.join(", "))).collect();
+        (!sentences.is_empty()).then(|| self.redact(&sentences.join("; ")))
+    }
+
+    fn node(&self, name: &str) -> Result<&AgentNode, ClusterError> {
+        self.nodes.get(name).ok_or_else(|| error("find", name, "there is no such node"))
+    }
+
+    /// Messages quote commands, and are stored with the run.
+    fn redact(&self, text: &str) -> String {
+        self.file.vars.secrets().redact(text)
+    }
+
+    fn error(&self, action: &'static str, node: &str, why: &str) -> ClusterError {
+        error(action, node, &self.redact(why))
+    }
+
+    /// A heal may first have to notice a silent connection.
+    fn patience(&self) -> Duration {
+        self.file.deadline.saturating_add(self.file.lease)
+    }
+
+    /// Heals an effect, if it may be active.
+    async fn undo(&self, node: &str, effect: Effect) -> Result<(), String> {
+        let healed = heal::one(self, &fault_name(effect, node), self.patience()).await;
+        if healed.is_err() {
+            self.gave_up.lock().get_or_insert_with(Instant::now);
+        }
+        healed
+    }
+
+    fn effects(&self) -> Vec<(&NodeName, Effect)> {
+        let mut effects = Vec::new();
+        for (name, node) in &self.nodes {
+            effects.extend(node.remote.effects().into_iter().map(|effect| (name, effect)));
+        }
+        effects
+    }
+}
+
+fn fault_name(effect: Effect, node: &str) -> String {
+    format!("{effect} {node}")
+}
+
+#[async_trait]
+impl Heal for Agents {
+    fn open_faults(&self) -> Vec<OpenFault> {
+        let command = format!("growler clean --cluster {}", self.file.path.display());
+        let effects = self.effects().into_iter();
+        effects
+            .map(|(node, effect)| OpenFault { name: fault_name(effect, node), command: command.clone() })
+            .collect()
+    }
+
+    async fn try_heal(&self, name: &str) -> Result<(), String> {
+        let open = self.effects().into_iter().find(|(node, effect)| fault_name(*effect, node) == name);
+        let Some((node, effect)) = open else { return Ok(()) };
+        self.nodes[node].remote.heal(effect).await.map_err(|why| self.redact(&why))
+    }
+}

@@ -1,0 +1,187 @@
+//! The links of nodes with agents. The receiving node's firewall drops a peer's packets, and proxies carry the clients' traffic.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use async_trait::async_trait;
+use futures_util::future::join_all;
+use growler_nemesis::ProxyNetwork;
+use growler_nemesis::cluster::{
+    CLIENTS, ClusterError, Flaw, Grudge, Impairment, Impairments, Network, NodeName,
+};
+use growler_nemesis::internal::{Effect, Filter, Loss, PeerRule, split_links};
+
+use super::Agents;
+
+/// Spared even if no agent came through it, since it may lead to a jump host.
+const SSH_PORT: u16 = 22;
+
+/// What one node drops, by peer.
+type Losses = BTreeMap<NodeName, Loss>;
+
+/// The faults on the links between nodes.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Links {
+    cuts: Grudge,
+    impairments: Impairments,
+}
+
+impl Links {
+    fn losses(&self, node: &str) -> Losses {
+        let impaired = self.impairments.iter().filter(|((_, to), _)| to == node);
+        let mut losses: Losses =
+            impaired.map(|((from, _), how)| (from.clone(), Loss::Random(how.loss))).collect();
+
+        losses.extend(self.cuts.get(node).into_iter().flatten().map(|from| (from.clone(), Loss::Total)));
+        losses
+    }
+}
+
+impl Agents {
+    /// The addresses from which peers see a node. One that a peer has too, such as that of `docker0`, identifies neither.
+    pub(super) fn addresses(&self, name: &str) -> Result<BTreeSet<IpAddr>, String> {
+        let node = self.nodes.get(name).ok_or("there is no such node")?;
+        let mut addresses = match self.file.nodes[name].agent() {
+            Some(keys) if !keys.addresses.is_empty() => keys.addresses.iter().copied().collect(),
+            _ => node.remote.status().addresses,
+        };
+
+        for (_, peer) in self.nodes.iter().filter(|(peer, _)| *peer != name) {
+            addresses = &addresses - &peer.remote.status().addresses;
+        }
+        if addresses.is_empty() {
+            return Err(
+                "it has no address that its peers lack; give each node its own host or network namespace, \
+                        and set `ip` if addresses are translated"
+                    .to_owned(),
+            );
+        }
+        Ok(addresses)
+    }
+
+    fn filter(&self, losses: Losses) -> Result<Filter, String> {
+        let mut rules = Vec::new();
+        for (peer, loss) in losses {
+            match self.addresses(&peer) {
+                Ok(addresses) => rules.push(PeerRule { peer, addresses, loss }),
+                // Such as a spare. It gets its rule when it starts.
+                Err(_) if self.nodes.get(&peer).is_some_and(|node| node.remote.status().pid.is_none()) => (),
+                Err(why) => return Err(format!("{peer}: {why}")),
+            }
+        }
+
+        let ports = self.nodes.values().filter_map(|node| node.remote.status().ssh_port);
+        Ok(Filter { rules, spared_ports: ports.chain([SSH_PORT]).collect() })
+    }
+
+    async fn change_links(&self, change: impl FnOnce(&mut Links)) -> Result<(), ClusterError> {
+        let mut links = self.links.lock().await;
+        let before = links.clone();
+        change(&mut links);
+
+        let changes =
+            self.nodes.keys().map(|node| self.change_losses(node, before.losses(node), links.losses(node)));
+        let outcomes = join_all(changes).await;
+        for (node, outcome) in self.nodes.keys().zip(outcomes) {
+            outcome.map_err(|why| self.error("set the links of", node, &why))?;
+        }
+        Ok(())
+    }
+
+    async fn change_losses(&self, node: &str, before: Losses, wanted: Losses) -> Result<(), String> {
+        let remote = &self.nodes[node].remote;
+        if wanted == before {
+            return Ok(());
+        }
+        if wanted.keys().any(|peer| !before.contains_key(peer)) {
+            return remote.filter(self.filter(wanted)?).await;
+        }
+
+        // The end of a lease has ended the remaining faults too, and this heal must not bring them back.
+        if !wanted.is_empty() && self.is_filtering(node) {
+            let changed = remote.filter(self.filter(wanted)?).await;
+            if self.is_filtering(node) {
+                return changed;
+            }
+        }
+        self.undo(node, Effect::Filtered).await
+    }
+
+    fn is_filtering(&self, node: &str) -> bool {
+        let remote = &self.nodes[node].remote;
+        remote.effects().contains(&Effect::Filtered) && !remote.has_expired(Effect::Filtered)
+    }
+
+    /// Sends the active filters again: a container may have come back with another address.
+    pub(super) async fn refresh_links(&self) {
+        let links = self.links.lock().await;
+        for (name, node) in &self.nodes {
+            if self.is_filtering(name)
+                && let Ok(filter) = self.filter(links.losses(name))
+                && let Err(why) = node.remote.filter(filter).await
+            {
+                tracing::warn!("cannot update the links of {name}: {}", self.redact(&why));
+            }
+        }
+    }
+
+    /// The proxies, if these are all links of clients.
+    fn proxies_for(&self, action: &'static str, links: &Grudge) -> Result<&ProxyNetwork, ClusterError> {
+        if !split_links(links).1.is_empty() {
+            return Err(self.error(action, "links", "between nodes, agents can only drop packets"));
+        }
+        self.proxies.as_deref().ok_or_else(|| self.error(action, "links", "this run has no proxies"))
+    }
+}
+
+fn is_only_loss(mut impairment: Impairment) -> bool {
+    impairment.loss = 0.0;
+    impairment == Impairment::default()
+}
+
+#[async_trait]
+impl Network for Agents {
+    async fn set_grudge(&self, grudge: &Grudge) -> Result<(), ClusterError> {
+        let (of_clients, of_peers) = split_links(grudge);
+        of_peers.keys().try_for_each(|node| self.node(node).map(drop))?;
+
+        self.proxies_for("cut", &of_clients)?.set_grudge(&of_clients).await?;
+        self.change_links(|links| links.cuts = of_peers).await
+    }
+
+    async fn set_delay(&self, on: &Grudge, delay_ms: u64) -> Result<(), ClusterError> {
+        self.proxies_for("slow", on)?.set_delay(on, delay_ms).await
+    }
+
+    async fn set_flaw(&self, on: &Grudge, flaw: Option<Flaw>) -> Result<(), ClusterError> {
+        self.proxies_for("spoil", on)?.set_flaw(on, flaw).await
+    }
+
+    async fn set_impairments(&self, all: &Impairments) -> Result<(), ClusterError> {
+        for ((from, to), impairment) in all {
+            if from == CLIENTS || to == CLIENTS || !is_only_loss(*impairment) {
+                return Err(self.error(
+                    "impair",
+                    "links",
+                    "agents support only `loss`, and only between nodes",
+                ));
+            }
+            self.node(to)?;
+        }
+        self.change_links(|links| links.impairments.clone_from(all)).await
+    }
+
+    fn sees_packets(&self) -> bool {
+        true
+    }
+
+    fn counters(&self) -> BTreeMap<String, BTreeMap<String, u64>> {
+        let mut all = self.proxies.as_deref().map(Network::counters).unwrap_or_default();
+        for (to, node) in &self.nodes {
+            for (from, counters) in node.remote.status().counters {
+                all.insert(format!("{from}->{to}"), counters);
+            }
+        }
+        all
+    }
+}

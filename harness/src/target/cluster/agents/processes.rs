@@ -1,0 +1,245 @@
+//! The processes of nodes with agents. The command runner keeps the count for `max-unavailable`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use growler_nemesis::cluster::{ClusterError, NodeName, ProcessState, Shutdown};
+use growler_nemesis::internal::Effect;
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+
+use super::{AgentNode, Agents};
+use crate::spec::Variables;
+use crate::target::cluster::command_runner::CommandRunner;
+use crate::target::cluster::heal::{self, Heal, OpenFault};
+use crate::target::endpoints::resolve;
+
+const POLL: Duration = Duration::from_millis(50);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A node's part in this run.
+#[derive(Debug, Default)]
+pub(super) struct Record {
+    /// It has run, so a start is from now on only the heal of a fault.
+    has_run: bool,
+    /// It was known to be down when growler first started it, and is stopped at the end.
+    was_down: bool,
+    /// It was asked to leave the cluster, and may exit by itself.
+    is_leaving: bool,
+}
+
+impl Agents {
+    pub(in crate::target::cluster) fn state(&self, node: &str) -> ProcessState {
+        self.nodes.get(node).map_or(ProcessState::Dead, |node| node.remote.state())
+    }
+
+    pub(in crate::target::cluster) fn pid(&self, node: &str) -> Option<u32> {
+        self.nodes.get(node)?.remote.status().pid
+    }
+
+    pub(in crate::target::cluster) fn log(&self, node: &str) -> Option<PathBuf> {
+        let config = &self.nodes.get(node)?.config;
+        config.spec.logs.as_ref().map(|_| config.log.clone())
+    }
+
+    pub(in crate::target::cluster) async fn stop(
+        &self,
+        runner: &CommandRunner,
+        place: &Variables,
+        is_graceful: bool,
+    ) -> Result<Shutdown, ClusterError> {
+        let name = &place.own.node;
+        let node = self.node(name)?;
+        let failed = |why: String| self.error(if is_graceful { "shutdown" } else { "kill" }, name, &why);
+        let restart = self.start_command(place, false).map_err(failed)?;
+
+        runner.reserve_outage(name).await.map_err(failed)?;
+        let killed = match node.remote.stop(is_graceful, restart).await {
+            Err(_) if node.record.lock().is_leaving && node.remote.status().is_down => None,
+            stopped => stopped.map_err(failed)?,
+        };
+
+        let signal = killed.map(|_| self.file.nodes[name].shutdown_signal.as_str());
+        Ok(Shutdown { signal, exit_code: None, killed })
+    }
+
+    /// Also succeeds if the node crashes after its restart. Its state then shows that, and the nemesis reports it.
+    pub(in crate::target::cluster) async fn start(
+        &self,
+        runner: &CommandRunner,
+        place: &Variables,
+    ) -> Result<(), ClusterError> {
+        let name = &place.own.node;
+        let node = self.node(name)?;
+        let addresses = node.remote.status().addresses;
+
+        let started = self.try_start(node, place).await;
+        // If it is still down, it now counts like a node that failed by itself.
+        if !node.remote.effects().contains(&Effect::Paused) {
+            runner.end_outage(name);
+        }
+        started.map_err(|why| self.error("start", name, &why))?;
+
+        if node.remote.status().addresses != addresses {
+            self.refresh_links().await;
+        }
+        self.proxies.as_ref().map_or(Ok(()), |proxies| proxies.node_up(name))
+    }
+
+    async fn try_start(&self, node: &AgentNode, place: &Variables) -> Result<(), String> {
+        let is_upgrade = place.upgraded().exists();
+        node.remote.select_start(self.start_command(place, is_upgrade)?, is_upgrade);
+
+        let is_first = !node.record.lock().has_run;
+        if node.remote.effects().contains(&Effect::Down) {
+            self.undo(&place.own.node, Effect::Down).await?;
+        } else if is_first {
+            self.start_first(node, place).await?;
+        } else {
+            return Ok(());
+        }
+
+        let listens = timeout(self.file.deadline, self.await_listener(node, place)).await;
+        if is_first && listens != Ok(true) {
+            let why =
+                if listens.is_ok() { "it exited before it listened" } else { "its endpoint does not listen" };
+            return Err(why.to_owned());
+        }
+        Ok(())
+    }
+
+    async fn start_first(&self, node: &AgentNode, place: &Variables) -> Result<(), String> {
+        if !node.remote.is_down().await? {
+            return Ok(());
+        }
+
+        // A forwarded port may accept connections for a dead node, so only a response counts.
+        let endpoint = self.endpoint(place);
+        if crate::target::probe_client::direct().get(&endpoint).timeout(CONNECT_TIMEOUT).send().await.is_ok()
+        {
+            return Err(format!(
+                "its endpoint responds, but `{}` names no live process",
+                node.config.spec.pid
+            ));
+        }
+
+        node.record.lock().was_down = true;
+        node.remote.start().await
+    }
+
+    fn endpoint(&self, place: &Variables) -> String {
+        place.fill(&self.file.nodes[&place.own.node].endpoint).unwrap_or_default()
+    }
+
+    /// Waits until the node's endpoint accepts a connection. False if the node dies first.
+    async fn await_listener(&self, node: &AgentNode, place: &Variables) -> bool {
+        let endpoint = self.endpoint(place);
+        while node.remote.state() != ProcessState::Dead {
+            if let Ok(address) = resolve(&endpoint).await
+                && let Ok(Ok(_)) = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await
+            {
+                return true;
+            }
+            sleep(POLL).await;
+        }
+        false
+    }
+
+    fn start_command(&self, place: &Variables, is_upgrade: bool) -> Result<String, String> {
+        let node = &self.file.nodes[&place.own.node];
+        let template = if is_upgrade { node.upgrade.as_ref() } else { node.agent().map(|keys| &keys.start) };
+        place.fill(template.ok_or("the cluster file has no command for it")?).map_err(|e| format!("{e:#}"))
+    }
+
+    pub(in crate::target::cluster) async fn pause(
+        &self,
+        runner: &CommandRunner,
+        node: &str,
+    ) -> Result<(), ClusterError> {
+        let remote = &self.node(node)?.remote;
+        runner.reserve_outage(node).await.map_err(|why| self.error("pause", node, &why))?;
+        remote.pause().await.map_err(|why| self.error("pause", node, &why))
+    }
+
+    pub(in crate::target::cluster) async fn resume(
+        &self,
+        runner: &CommandRunner,
+        node: &str,
+    ) -> Result<(), ClusterError> {
+        let resumed = self.undo(node, Effect::Paused).await;
+        runner.end_outage(node);
+        resumed.map_err(|why| self.error("resume", node, &why))
+    }
+
+    pub(in crate::target::cluster) fn has_run(&self, node: &str) -> bool {
+        self.nodes.get(node).is_some_and(|node| node.record.lock().has_run)
+    }
+
+    /// The node has become ready.
+    pub(in crate::target::cluster) fn note_run(&self, node: &str) {
+        self.nodes[node].record.lock().has_run = true;
+    }
+
+    /// A node is about to join, or to join again. That start may fail, and is then repeated.
+    pub(in crate::target::cluster) fn expect_join(&self, node: &str) {
+        self.nodes[node].record.lock().has_run = false;
+    }
+
+    pub(in crate::target::cluster) fn expect_exit(&self, node: &str) {
+        self.nodes[node].record.lock().is_leaving = true;
+    }
+
+    /// A node has left for good.
+    pub(in crate::target::cluster) fn forget(&self, node: &str) {
+        let node = &self.nodes[node];
+        *node.record.lock() = Record::default();
+        node.remote.retire();
+    }
+
+    /// Stops the nodes that growler started. Returns the failures, as sentences.
+    pub(in crate::target::cluster) async fn stop_started(&self) -> Vec<String> {
+        let starts = Starts(self);
+        // The cluster ran before, and now depends on the spares that joined it.
+        if starts.nodes().all(|(name, _)| self.file.nodes[name].is_spare) {
+            return Vec::new();
+        }
+        heal::all(&[&starts], self.file.deadline).await.unhealed
+    }
+}
+
+/// The first starts of nodes, as changes that the heal loop undoes.
+struct Starts<'a>(&'a Agents);
+
+impl Starts<'_> {
+    fn nodes(&self) -> impl Iterator<Item = (&NodeName, &AgentNode)> {
+        self.0.nodes.iter().filter(|(_, node)| node.record.lock().was_down)
+    }
+
+    fn name(node: &str) -> String {
+        format!("start {node}")
+    }
+}
+
+#[async_trait]
+impl Heal for Starts<'_> {
+    fn open_faults(&self) -> Vec<OpenFault> {
+        let open = self.nodes().map(|(name, node)| {
+            let spec = &node.config.spec;
+            // To `kill`, the 0 of a stopped service would mean its own process group.
+            let kill = spec.kill.clone().unwrap_or_else(|| format!("kill $({} | grep -vx 0)", spec.pid));
+            OpenFault {
+                name: Self::name(name),
+                command: self.0.redact(&format!("{kill} # on the host of {name}")),
+            }
+        });
+        open.collect()
+    }
+
+    async fn try_heal(&self, name: &str) -> Result<(), String> {
+        let Some((_, node)) = self.nodes().find(|(node, _)| Self::name(node) == name) else { return Ok(()) };
+        node.remote.remove().await.map_err(|why| self.0.redact(&why))?;
+        node.record.lock().was_down = false;
+        Ok(())
+    }
+}

@@ -1,0 +1,150 @@
+//! Hands each action on a node's process to whoever controls it: an agent, growler itself, or the user's commands.
+
+use std::path::PathBuf;
+
+use async_trait::async_trait;
+use growler_nemesis::cluster::{ClusterError, DiskEvent, ProcessState, Processes, Shutdown};
+
+use super::agents::Agents;
+use super::command_runner::Outage;
+use super::{Nodes, error};
+use crate::spec::{Lifecycle, Variables};
+
+impl Nodes {
+    /// The variables of a node's next start.
+    fn current_place(&self, node: &str) -> Result<Variables, ClusterError> {
+        Ok(self.changes.lock().joined.get(node).unwrap_or(self.place(node)?).clone())
+    }
+
+    async fn start_by_agent(&self, agents: &Agents, node: &str) -> Result<(), ClusterError> {
+        let is_restart = agents.has_run(node);
+        agents.start(&self.runner, &self.current_place(node)?).await?;
+
+        match self.ready(node).await {
+            // The heal worked, and the nemesis reports the crash.
+            Err(_) if is_restart && agents.state(node) == ProcessState::Dead => Ok(()),
+            Err(e) => Err(e),
+            Ok(()) => {
+                agents.note_run(node);
+                self.changes.lock().has_started(node);
+                Ok(())
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl Processes for Nodes {
+    async fn kill(&self, node: &str) -> Result<(), ClusterError> {
+        if let Some(agents) = self.agents.get() {
+            return agents.stop(&self.runner, &self.current_place(node)?, false).await.map(drop);
+        }
+
+        match self.lifecycle(node) {
+            Some(Lifecycle::Process(_)) => self.processes.kill(node).await,
+            _ => self.runner.take_away(self.place(node)?, Outage::Kill).await,
+        }
+    }
+
+    async fn start(&self, node: &str) -> Result<(), ClusterError> {
+        if let Some(agents) = self.agents.get() {
+            return self.start_by_agent(agents, node).await;
+        }
+
+        match self.lifecycle(node) {
+            Some(Lifecycle::Process(_)) => {
+                self.runner.starts(self.place(node)?);
+                self.processes.try_start(node).await.map_err(|e| self.runner.shortage.note_local(e))?;
+            }
+            _ => {
+                self.runner
+                    .start(&self.current_place(node)?)
+                    .await
+                    .map_err(|why| error("start", node, &why))?;
+                if let Some(network) = &self.network {
+                    network.node_up(node)?;
+                }
+            }
+        }
+        self.ready(node).await.inspect(|()| self.changes.lock().has_started(node))
+    }
+
+    async fn pause(&self, node: &str) -> Result<(), ClusterError> {
+        if let Some(agents) = self.agents.get() {
+            return agents.pause(&self.runner, node).await;
+        }
+
+        match self.lifecycle(node) {
+            Some(Lifecycle::Process(_)) => self.processes.pause(node).await,
+            _ => self.runner.take_away(self.place(node)?, Outage::Pause).await,
+        }
+    }
+
+    async fn resume(&self, node: &str) -> Result<(), ClusterError> {
+        if let Some(agents) = self.agents.get() {
+            return agents.resume(&self.runner, node).await;
+        }
+
+        match self.lifecycle(node) {
+            Some(Lifecycle::Process(_)) => self.processes.resume(node).await,
+            _ => self.runner.restore(node).await.map_err(|why| error("resume", node, &why)),
+        }
+    }
+
+    fn state(&self, node: &str) -> ProcessState {
+        if let Some(agents) = self.agents.get() {
+            return agents.state(node);
+        }
+
+        if self.is_ours(node) { self.processes.state(node) } else { self.runner.state(node) }
+    }
+
+    fn pid(&self, node: &str) -> Option<u32> {
+        self.processes.pid(node).or_else(|| self.agents.get()?.pid(node))
+    }
+
+    fn log(&self, node: &str) -> Option<PathBuf> {
+        self.processes.log(node).or_else(|| self.agents.get()?.log(node))
+    }
+
+    fn note_disk(&self, node: &str, event: DiskEvent) {
+        self.excuses.note(node, event);
+    }
+
+    fn can_shut_down(&self) -> bool {
+        self.file.nodes.values().all(|node| node.lifecycle.can_shut_down())
+    }
+
+    async fn shut_down(&self, node: &str) -> Result<Shutdown, ClusterError> {
+        if let Some(agents) = self.agents.get() {
+            return agents.stop(&self.runner, &self.current_place(node)?, true).await;
+        }
+
+        if let Some(own) = self.file.nodes.get(node).filter(|_| self.is_ours(node)) {
+            let limit = own.shutdown_timeout.unwrap_or(self.file.deadline);
+            return self.processes.shut_down_with(node, own.shutdown_signal, limit).await;
+        }
+        // Only the command knows how it ended the node.
+        self.runner.take_away(self.place(node)?, Outage::Shutdown).await?;
+        Ok(Shutdown::default())
+    }
+
+    fn can_upgrade(&self) -> bool {
+        self.file.nodes.values().all(|node| node.upgrade.is_some())
+    }
+
+    fn upgrade(&self, node: &str, upgraded: bool) -> Result<(), ClusterError> {
+        let flag = self.place(node)?.upgraded();
+        let set = match upgraded {
+            true => std::fs::write(&flag, ""),
+            // A heal may come twice, or before anything was upgraded.
+            false if !flag.exists() => Ok(()),
+            false => std::fs::remove_file(&flag),
+        };
+        set.map_err(|e| error("upgrade", node, &format!("{}: {e}", flag.display())))
+    }
+
+    fn is_ours(&self, node: &str) -> bool {
+        matches!(self.lifecycle(node), Some(Lifecycle::Process(_)))
+    }
+}

@@ -1,0 +1,22 @@
+//! Faults on other machines. An *agent* runs on a node's host, and the *driver* talks to it over any command's stdin and stdout.
+//!
+//! ```text
+//! RemoteNode ─► Session ══ ssh ══► server ─► Host (process, firewall, clock) ─► journal
+//!                                    └─ heartbeats ─► watchdog ─► Host ◄──────────┘
+//! ```
+//!
+//! A session has one lease. When that ends, the agent heals everything and exits, so a late request finds nobody to apply it.
+//! The next session needs the node's lock, which the agent and its watchdog hold while they heal.
+
+#[cfg(target_os = "linux")]
+mod host;
+#[cfg(target_os = "linux")]
+mod lease;
+pub(crate) mod plans;
+pub(crate) mod protocol;
+pub(crate) mod remote_node;
+#[cfg(target_os = "linux")]
+pub(crate) mod server;
+pub(crate) mod session;
+#[cfg(target_os = "linux")]
+pub(crate) mod watchdog;

@@ -1,0 +1,98 @@
+//! A node on this host, and the faults on it. Each is journaled before it is injected, and forgotten after its heal.
+
+mod clock;
+mod firewall;
+pub(super) mod journal;
+pub(super) mod logs;
+mod namespace;
+pub(super) mod process;
+mod ruleset;
+mod service;
+pub(super) mod shell;
+
+use std::sync::Arc;
+
+use self::clock::Clock;
+use self::firewall::Firewall;
+use self::journal::Journal;
+use self::service::Service;
+use super::protocol::{Effect, Facility, NodeSpec, Request, Response, Status};
+
+pub(super) struct Host {
+    pub(super) journal: Arc<Journal>,
+    pub(super) service: Arc<Service>,
+    pub(super) firewall: Firewall,
+    clock: Clock,
+    ssh_port: Option<u16>,
+}
+
+impl Host {
+    /// The caller must hold the node's lock.
+    pub(super) fn new(spec: &NodeSpec, journal: Journal) -> Self {
+        let journal = Arc::new(journal);
+        let service = Arc::new(Service::new(spec.clone(), Arc::clone(&journal)));
+
+        Self {
+            firewall: Firewall::new(spec, Arc::clone(&service), Arc::clone(&journal)),
+            clock: Clock::new(&spec.name, Arc::clone(&service), Arc::clone(&journal)),
+            ssh_port: process::ssh_port(),
+            journal,
+            service,
+        }
+    }
+
+    pub(super) fn status(&self) -> Status {
+        Status {
+            pid: self.service.pid(),
+            is_down: self.service.is_down(),
+            addresses: self.service.addresses(),
+            ssh_port: self.ssh_port,
+            counters: self.firewall.counters(),
+        }
+    }
+
+    pub(super) async fn execute(&self, request: Request) -> Result<Response, String> {
+        match request {
+            Request::Stop { is_graceful, restart } => return self.service.stop(is_graceful, restart).await,
+            Request::Start { command, is_upgrade } => return self.service.start(&command, is_upgrade).await,
+            Request::ReadClock => return Ok(Response::Clock { offset_ns: self.clock.offset_ns().await? }),
+            Request::Look => _ = self.service.find().await?,
+            Request::Check(Facility::Signals) => self.service.check_signals()?,
+            Request::Check(Facility::Firewall) => self.firewall.check().await?,
+            Request::Check(Facility::Clocks) => self.clock.check().await?,
+            Request::Retire => self.journal.update(|entries| entries.restart = None)?,
+            Request::Pause => self.service.pause().await?,
+            Request::Filter(filter) => self.firewall.set(filter).await?,
+            Request::Skew(setting) => self.clock.skew(setting).await?,
+            Request::Heal(effect) => self.heal(effect).await?,
+        }
+        Ok(Response::Done)
+    }
+
+    /// Does nothing unless the journal lists the effect.
+    async fn heal(&self, effect: Effect) -> Result<(), String> {
+        match effect {
+            Effect::Paused => self.service.resume(),
+            Effect::Filtered => self.firewall.clear().await,
+            Effect::Skewed => self.clock.reset().await,
+            Effect::Upgraded => self.service.roll_back().await,
+            Effect::Down => self.service.restart().await,
+        }
+    }
+
+    /// Tries once to heal all that the journal lists. One failure does not keep the rest from being healed.
+    pub(super) async fn heal_all(&self) -> Result<(), String> {
+        let effects = self.journal.entries().effects();
+        if effects.is_empty() {
+            return Ok(());
+        }
+
+        let mut failures = Vec::new();
+        for effect in effects {
+            if let Err(why) = self.heal(effect).await {
+                failures.push(format!("cannot heal the {effect}: {why}"));
+            }
+        }
+        if failures.is_empty() { self.journal.note_heal() } else { Err(failures.join("; ")) }
+    }
+}

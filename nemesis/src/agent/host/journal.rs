@@ -1,0 +1,159 @@
+//! A node's files in the state directory: its lock, and the journal of what must be healed.
+
+use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
+use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use nix::time::ClockId;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use super::process::Process;
+use crate::agent::protocol::{ConnectError, Effect, NodeSpec, encode};
+
+/// Whose network namespace has the node's table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum TableSite {
+    Agent,
+    Node,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Entries {
+    pub(super) paused: Vec<Process>,
+    pub(super) table: Option<TableSite>,
+    pub(super) is_skewed: bool,
+    pub(super) is_upgraded: bool,
+    /// The command that starts the node, while a fault holds it down.
+    pub(super) restart: Option<String>,
+    /// The processes that are being stopped. They must not pass for a healthy node.
+    pub(super) stopping: Vec<Process>,
+    pub(super) is_stop_graceful: bool,
+    /// The shell of a start that is under way. It outlives the agent, and must not be repeated.
+    pub(super) starting: Option<Process>,
+    /// When the host last healed by itself, on its monotonic clock.
+    healed_at: Option<Duration>,
+}
+
+impl Entries {
+    pub(crate) fn effects(&self) -> Vec<Effect> {
+        let effects = [
+            (Effect::Paused, !self.paused.is_empty()),
+            (Effect::Filtered, self.table.is_some()),
+            (Effect::Skewed, self.is_skewed),
+            (Effect::Upgraded, self.is_upgraded),
+            (Effect::Down, self.restart.is_some()),
+        ];
+        effects.into_iter().filter_map(|(effect, is_active)| is_active.then_some(effect)).collect()
+    }
+
+    pub(crate) fn healed_ago(&self) -> Option<Duration> {
+        monotonic_time()?.checked_sub(self.healed_at?)
+    }
+}
+
+pub(crate) struct Journal {
+    pub(super) directory: PathBuf,
+    path: PathBuf,
+    entries: Mutex<Entries>,
+}
+
+impl Journal {
+    /// The caller must hold the node's [`lock`].
+    pub(crate) fn read(directory: &Path, spec: &NodeSpec) -> Result<Self, String> {
+        let path = directory.join(format!("{}.json", key(spec)));
+        let entries = match fs::read(&path) {
+            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|e| {
+                format!("{} is damaged ({e}): check the node, then delete it", path.display())
+            })?,
+            Err(e) if e.kind() == io::ErrorKind::NotFound => Entries::default(),
+            Err(e) => return Err(format!("cannot read {}: {e}", path.display())),
+        };
+        Ok(Self { directory: directory.to_owned(), path, entries: Mutex::new(entries) })
+    }
+
+    pub(crate) fn entries(&self) -> Entries {
+        self.entries.lock().clone()
+    }
+
+    /// Changes the file atomically. It need not be synced: it has to outlive processes, not the kernel.
+    pub(super) fn update(&self, change: impl FnOnce(&mut Entries)) -> Result<(), String> {
+        let mut entries = self.entries.lock();
+        let mut changed = entries.clone();
+        change(&mut changed);
+
+        if changed != *entries {
+            self.write(&changed).map_err(|e| format!("cannot write {}: {e}", self.path.display()))?;
+            *entries = changed;
+        }
+        Ok(())
+    }
+
+    pub(super) fn note_heal(&self) -> Result<(), String> {
+        self.update(|entries| entries.healed_at = monotonic_time())
+    }
+
+    fn write(&self, entries: &Entries) -> io::Result<()> {
+        let temporary = self.path.with_extension("new");
+        private_file().truncate(true).open(&temporary)?.write_all(&encode(entries))?;
+        fs::rename(temporary, &self.path)
+    }
+}
+
+/// Takes the node's lock, and writes this process's id into it. It is held until every copy of the file is closed.
+pub(crate) fn lock(directory: &Path, spec: &NodeSpec) -> Result<File, ConnectError> {
+    let path = directory.join(format!("{}.lock", key(spec)));
+    let unusable = |e: io::Error| {
+        ConnectError::Failed(format!(
+            "the agent cannot keep its state in {}: {e}; run it as root, with `sudo growler agent`, or give it a \
+             directory of its own with --state-dir",
+            directory.display()
+        ))
+    };
+
+    create_private(directory).map_err(unusable)?;
+    let mut file = private_file().open(&path).map_err(unusable)?;
+    match file.try_lock() {
+        Ok(()) => (),
+        Err(TryLockError::WouldBlock) => return Err(ConnectError::Locked(path.display().to_string())),
+        Err(TryLockError::Error(e)) => return Err(unusable(e)),
+    }
+
+    file.set_len(0).and_then(|()| writeln!(file, "{}", std::process::id())).map_err(unusable)?;
+    Ok(file)
+}
+
+/// The journal holds commands, so whoever can write it has the agent's rights.
+fn create_private(directory: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+
+    let metadata = directory.metadata()?;
+    if metadata.uid() != nix::unistd::geteuid().as_raw() || metadata.mode() & 0o022 != 0 {
+        return Err(io::Error::other("another user owns it or can write to it"));
+    }
+    Ok(())
+}
+
+pub(super) fn private_file() -> OpenOptions {
+    let mut options = OpenOptions::new();
+    options.read(true).write(true).create(true).truncate(false).mode(0o600);
+    options
+}
+
+/// Names a node's files and table. Two clusters on one host may both have an `n1`, but not with the same `pid`.
+pub(super) fn key(spec: &NodeSpec) -> String {
+    // FNV-1a: the standard library's hash may change between builds.
+    let bytes = spec.name.bytes().chain([0]).chain(spec.pid.bytes());
+    let hash = bytes.fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+
+    let name: String = spec.name.chars().filter(char::is_ascii_alphanumeric).take(32).collect();
+    format!("{name}-{hash:08x}")
+}
+
+fn monotonic_time() -> Option<Duration> {
+    ClockId::CLOCK_MONOTONIC.now().ok().map(Duration::from)
+}

@@ -1,0 +1,234 @@
+//! The messages between driver and agent: one JSON value per line.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::{ClockSetting, NodeName};
+
+/// Both sides must have the same. Raise the protocol's number when a message changes.
+pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 1)");
+
+/// A node, as its agent knows it. The commands are rendered, and run on the host.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct NodeSpec {
+    /// Its name.
+    pub name: NodeName,
+    /// Prints the id of its main process.
+    pub pid: String,
+    /// Starts it, and returns.
+    pub start: String,
+    /// Replaces SIGKILL.
+    pub kill: Option<String>,
+    /// Replaces the shutdown signal.
+    pub shutdown: Option<String>,
+    /// The name of the signal that asks it to exit.
+    pub shutdown_signal: String,
+    /// How long it then has before SIGKILL.
+    pub shutdown_timeout: Duration,
+    /// Follows its log.
+    pub logs: Option<String>,
+    /// How long faults outlast the connection.
+    pub lease: Duration,
+    /// How long a command may take.
+    pub deadline: Duration,
+}
+
+/// What faults can leave on a host, in the order in which it is healed: the quick ones first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Effect {
+    /// The node's processes are stopped.
+    Paused,
+    /// Packets to the node are dropped.
+    Filtered,
+    /// The node's clock is wrong.
+    Skewed,
+    /// The node runs its other version.
+    Upgraded,
+    /// The node is dead.
+    Down,
+}
+
+impl fmt::Display for Effect {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Paused => "pause",
+            Self::Filtered => "partition",
+            Self::Skewed => "clock",
+            Self::Upgraded => "upgrade",
+            Self::Down => "kill",
+        })
+    }
+}
+
+/// What a fault needs from a host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Facility {
+    /// Signals to the node's processes.
+    Signals,
+    /// A table of nftables in the node's network namespace.
+    Firewall,
+    /// Patching the node's clocks.
+    Clocks,
+}
+
+/// Which of a peer's packets a node drops.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Loss {
+    /// All: the link is cut.
+    Total,
+    /// Each with this probability.
+    Random(f64),
+}
+
+/// The rule for the packets of one peer.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct PeerRule {
+    /// Its name.
+    pub peer: NodeName,
+    /// The source addresses of its packets.
+    pub addresses: BTreeSet<IpAddr>,
+    /// Which of them are dropped.
+    pub loss: Loss,
+}
+
+/// All that a node drops.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Filter {
+    /// At most one for each peer.
+    pub rules: Vec<PeerRule>,
+    /// The TCP ports of control connections, which may come from a peer's host.
+    pub spared_ports: BTreeSet<u16>,
+}
+
+/// Counters by peer and name.
+pub(super) type Counters = BTreeMap<NodeName, BTreeMap<String, u64>>;
+
+/// What the agent last saw of its node.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Status {
+    /// The main process, if it is alive.
+    pub pid: Option<u32>,
+    /// Whether the node is known to be down. With neither this nor a process, its state is unknown.
+    pub is_down: bool,
+    /// The addresses in its network namespace.
+    pub addresses: BTreeSet<IpAddr>,
+    /// The port of the SSH server that started the agent, if one did.
+    pub ssh_port: Option<u16>,
+    /// What was dropped, by peer, with the counters' names of `Network::counters`.
+    pub counters: Counters,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum DriverMessage {
+    Open(Box<NodeSpec>),
+    /// Echoes a heartbeat. The lease runs from that heartbeat, so a delayed renewal gains no time.
+    Renew {
+        sent: Duration,
+    },
+    Request {
+        id: u64,
+        request: Request,
+    },
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Request {
+    /// Refreshes the status.
+    Look,
+    Check(Facility),
+    /// `restart` is the command that heals it. Without one, the node is meant to stay down.
+    Stop {
+        is_graceful: bool,
+        restart: Option<String>,
+    },
+    Start {
+        command: String,
+        is_upgrade: bool,
+    },
+    /// The node has left its cluster, and must not be restarted.
+    Retire,
+    Pause,
+    Filter(Filter),
+    Skew(ClockSetting),
+    ReadClock,
+    Heal(Effect),
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Response {
+    Done,
+    /// The node was in the wanted state already.
+    Unchanged,
+    /// Whether a graceful stop by signal needed SIGKILL.
+    Stopped {
+        was_killed: Option<bool>,
+    },
+    Clock {
+        offset_ns: i64,
+    },
+}
+
+/// What an agent found when it took its node's lock.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Opened {
+    pub(super) status: Status,
+    /// False only if `pid` knows of no such node, not even a stopped one.
+    pub(super) may_exist: bool,
+    /// What earlier sessions have left.
+    pub(super) effects: Vec<Effect>,
+    /// How long ago the host last healed a fault by itself.
+    pub(super) healed_ago: Option<Duration>,
+}
+
+/// Why there is no session with an agent.
+#[derive(Debug, Clone, Serialize, Deserialize, thiserror::Error)]
+#[serde(rename_all = "kebab-case")]
+pub enum ConnectError {
+    /// Another agent has the node.
+    #[error("it is being tested by another run, whose agent holds the lock {0}")]
+    Locked(String),
+    /// Any other reason, with the remedy if one is known.
+    #[error("{0}")]
+    Failed(String),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum AgentMessage {
+    /// The first line. Its form never changes, so that any two versions can tell that they differ.
+    Hello {
+        version: String,
+    },
+    Opened(Opened),
+    Refused(ConnectError),
+    /// `sent` is the age of the session.
+    Heartbeat {
+        sent: Duration,
+        status: Status,
+    },
+    Response {
+        id: u64,
+        result: Result<Response, String>,
+        status: Status,
+    },
+    Log(String),
+    /// The lease is over, for this reason.
+    Ended(String),
+}
+
+/// A message as a line.
+pub(super) fn encode(message: &impl Serialize) -> Vec<u8> {
+    let mut line = serde_json::to_vec(message).expect("all keys of messages are strings");
+    line.push(b'\n');
+    line
+}

@@ -1,0 +1,316 @@
+//! A node behind an agent, across sessions: reconnects, and remembers each effect until an agent confirms its heal.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::task::AbortHandle;
+use tokio::time::{sleep, timeout};
+
+use super::protocol::{ConnectError, Counters, Effect, Facility, Filter, Request, Response, Status};
+use super::session::{AgentConfig, Session};
+use crate::cluster::{ClockSetting, LeaseExpiry, ProcessState};
+
+const FIRST_BACKOFF: Duration = Duration::from_millis(250);
+const BACKOFF_MAX: Duration = Duration::from_secs(3);
+/// How long one attempt to heal waits for a new session.
+const RECONNECT_WAIT: Duration = Duration::from_secs(2);
+
+/// A node that an agent controls. Dropping it ends the lease.
+pub struct RemoteNode {
+    shared: Arc<Shared>,
+    reconnecting: AbortHandle,
+}
+
+struct Shared {
+    config: AgentConfig,
+    state: Mutex<State>,
+    reconnected: Notify,
+}
+
+struct State {
+    /// The latest session, which may have ended.
+    session: Arc<Session>,
+    /// Why the latest attempt to replace it failed.
+    failure: Option<ConnectError>,
+    /// The end of the session before it.
+    expiry: Option<LeaseExpiry>,
+    /// The totals of earlier sessions.
+    counters: Counters,
+    /// What may be active.
+    effects: BTreeMap<Effect, Origin>,
+    /// The state that the latest request verified.
+    process: ProcessState,
+    /// Whether this run has started the node. Only then is its death a crash: others may stop their own nodes.
+    was_started: bool,
+    /// The command of the next start, and whether that runs the other version.
+    start: (String, bool),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    LatestSession,
+    EarlierSession,
+}
+
+impl RemoteNode {
+    /// Starts the agent, and takes the node's lock. Its effects are then those that earlier runs have left.
+    pub async fn connect(config: AgentConfig) -> Result<Self, ConnectError> {
+        let session = Session::open(&config).await?;
+        let state = State {
+            effects: session.opened.effects.iter().map(|effect| (*effect, Origin::EarlierSession)).collect(),
+            session,
+            failure: None,
+            expiry: None,
+            counters: Counters::new(),
+            process: ProcessState::Running,
+            was_started: false,
+            start: (config.spec.start.clone(), false),
+        };
+
+        let shared = Arc::new(Shared { config, state: Mutex::new(state), reconnected: Notify::new() });
+        let reconnecting = tokio::spawn(Arc::clone(&shared).stay_connected()).abort_handle();
+        Ok(Self { shared, reconnecting })
+    }
+
+    /// Ends the lease, and frees the node for the next run.
+    pub async fn close(&self) {
+        self.reconnecting.abort();
+        self.shared.session().close().await;
+    }
+
+    /// False only if `pid` knew of no such node when the session began.
+    #[must_use]
+    pub fn may_exist(&self) -> bool {
+        self.shared.session().opened.may_exist
+    }
+
+    /// The latest status, with the counters of all sessions.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        self.shared.state.lock().status()
+    }
+
+    /// The last verified state.
+    #[must_use]
+    pub fn state(&self) -> ProcessState {
+        let state = self.shared.state.lock();
+        if state.was_started && state.session.status().is_down { ProcessState::Dead } else { state.process }
+    }
+
+    /// The effects whose heal has not been verified.
+    #[must_use]
+    pub fn effects(&self) -> Vec<Effect> {
+        self.shared.state.lock().effects.keys().copied().collect()
+    }
+
+    /// Whether the lease of this effect is over. It must then be healed, and not changed.
+    #[must_use]
+    pub fn has_expired(&self, effect: Effect) -> bool {
+        let state = self.shared.state.lock();
+        let origin = state.effects.get(&effect);
+        origin.is_some_and(|origin| *origin == Origin::EarlierSession || state.session.end().is_some())
+    }
+
+    /// The latest end of a lease.
+    #[must_use]
+    pub fn expiry(&self) -> Option<LeaseExpiry> {
+        let state = self.shared.state.lock();
+        state.session.end().map(|end| LeaseExpiry::new(end.at, None)).or(state.expiry)
+    }
+
+    /// Asks whether the node is down. An error means that its state is unknown.
+    pub async fn is_down(&self) -> Result<bool, String> {
+        self.call(Request::Look).await?;
+        Ok(self.status().is_down)
+    }
+
+    /// The error says what the host lacks, with the remedy.
+    pub async fn check(&self, facility: Facility) -> Result<(), String> {
+        self.call(Request::Check(facility)).await.map(drop)
+    }
+
+    /// Stops the node, until [`Effect::Down`] is healed. Returns whether a graceful stop needed SIGKILL, if that is known.
+    pub async fn stop(&self, is_graceful: bool, restart: String) -> Result<Option<bool>, String> {
+        let response =
+            self.inject(Effect::Down, Request::Stop { is_graceful, restart: Some(restart) }).await?;
+
+        let mut state = self.shared.state.lock();
+        let Response::Stopped { was_killed } = response else {
+            state.effects.remove(&Effect::Down);
+            return Err("it was already down".to_owned());
+        };
+        state.process = ProcessState::Dead;
+        state.effects.remove(&Effect::Paused);
+        state.effects.remove(&Effect::Upgraded);
+        Ok(was_killed)
+    }
+
+    /// Kills the node for good.
+    pub async fn remove(&self) -> Result<(), String> {
+        self.await_session().await;
+        self.call(Request::Stop { is_graceful: false, restart: None }).await.map(drop)
+    }
+
+    /// The node has left its cluster: the end of the lease must not restart it.
+    pub fn retire(&self) {
+        let mut state = self.shared.state.lock();
+        state.effects.remove(&Effect::Down);
+        drop(state.session.send(Request::Retire));
+    }
+
+    /// Sets the command of the next start.
+    pub fn select_start(&self, command: String, is_upgrade: bool) {
+        self.shared.state.lock().start = (command, is_upgrade);
+    }
+
+    /// Starts the node, unless it runs. If it crashes at once, this succeeds and its state is dead.
+    pub async fn start(&self) -> Result<(), String> {
+        let (command, is_upgrade) = self.shared.state.lock().start.clone();
+        let request = Request::Start { command, is_upgrade };
+        let response = if is_upgrade {
+            self.inject(Effect::Upgraded, request).await?
+        } else {
+            self.call(request).await?
+        };
+
+        let mut state = self.shared.state.lock();
+        state.was_started |= response == Response::Done;
+        if state.process == ProcessState::Dead {
+            state.process = ProcessState::Running;
+        }
+        Ok(())
+    }
+
+    /// Pauses the node, until [`Effect::Paused`] is healed.
+    pub async fn pause(&self) -> Result<(), String> {
+        self.inject(Effect::Paused, Request::Pause).await?;
+        self.shared.state.lock().process = ProcessState::Stopped;
+        Ok(())
+    }
+
+    /// Replaces what the node drops, until [`Effect::Filtered`] is healed.
+    pub async fn filter(&self, filter: Filter) -> Result<(), String> {
+        self.inject(Effect::Filtered, Request::Filter(filter)).await.map(drop)
+    }
+
+    /// Sets the node's clock, until [`Effect::Skewed`] is healed.
+    pub async fn skew(&self, setting: ClockSetting) -> Result<(), String> {
+        self.inject(Effect::Skewed, Request::Skew(setting)).await.map(drop)
+    }
+
+    /// How far the node's clock is from its host's.
+    pub async fn clock_offset_ns(&self) -> Result<i64, String> {
+        match self.call(Request::ReadClock).await? {
+            Response::Clock { offset_ns } => Ok(offset_ns),
+            other => Err(format!("the agent responded with {other:?}")),
+        }
+    }
+
+    /// Tries once to heal an effect, and forgets it if the agent confirms that.
+    pub async fn heal(&self, effect: Effect) -> Result<(), String> {
+        self.await_session().await;
+        match effect {
+            // Whatever the journal says: a reboot may have erased it.
+            Effect::Down => self.start().await?,
+            _ => _ = self.call(Request::Heal(effect)).await?,
+        }
+
+        let mut state = self.shared.state.lock();
+        state.effects.remove(&effect);
+        if effect == Effect::Paused && state.process == ProcessState::Stopped {
+            state.process = ProcessState::Running;
+        }
+        Ok(())
+    }
+
+    async fn await_session(&self) {
+        let reconnected = self.shared.reconnected.notified();
+        if self.shared.session().end().is_some() {
+            let _ = timeout(RECONNECT_WAIT, reconnected).await;
+        }
+    }
+
+    async fn call(&self, request: Request) -> Result<Response, String> {
+        let session = self.shared.state.lock().live_session()?;
+        session.call(request).await
+    }
+
+    /// Notes the effect first: a request may be applied although its response is lost.
+    async fn inject(&self, effect: Effect, request: Request) -> Result<Response, String> {
+        let session = {
+            let mut state = self.shared.state.lock();
+            let session = state.live_session()?;
+            state.effects.insert(effect, Origin::LatestSession);
+            session
+        };
+        session.call(request).await
+    }
+}
+
+impl Drop for RemoteNode {
+    fn drop(&mut self) {
+        self.reconnecting.abort();
+        self.shared.session().abandon("the run is over");
+    }
+}
+
+impl Shared {
+    fn session(&self) -> Arc<Session> {
+        Arc::clone(&self.state.lock().session)
+    }
+
+    async fn stay_connected(self: Arc<Self>) {
+        loop {
+            let reason = self.session().ended().await;
+            tracing::warn!("lost the agent of {}: {reason}; reconnecting", self.config.spec.name);
+
+            let mut backoff = FIRST_BACKOFF;
+            let session = loop {
+                sleep(backoff).await;
+                backoff = (backoff * 2).min(BACKOFF_MAX);
+                match Session::open(&self.config).await {
+                    Ok(session) => break session,
+                    Err(e) => self.state.lock().failure = Some(e),
+                }
+            };
+
+            self.state.lock().replace_session(session);
+            self.reconnected.notify_waiters();
+        }
+    }
+}
+
+impl State {
+    fn live_session(&self) -> Result<Arc<Session>, String> {
+        let Some(end) = self.session.end() else { return Ok(Arc::clone(&self.session)) };
+        Err(format!("the agent was lost: {}", self.failure.as_ref().map_or(end.reason, ToString::to_string)))
+    }
+
+    fn status(&self) -> Status {
+        let mut status = self.session.status();
+        for (peer, counters) in &self.counters {
+            for (name, count) in counters {
+                *status.counters.entry(peer.clone()).or_default().entry(name.clone()).or_default() += count;
+            }
+        }
+        status
+    }
+
+    fn replace_session(&mut self, session: Arc<Session>) {
+        let opened = &session.opened;
+        let healed_ago = opened.healed_ago.filter(|_| opened.effects.is_empty());
+        let healed = healed_ago.and_then(|ago| Instant::now().checked_sub(ago));
+        self.expiry = self.session.end().map(|end| LeaseExpiry::new(end.at, healed));
+
+        let effects = self.effects.keys().chain(&opened.effects);
+        self.effects = effects.map(|effect| (*effect, Origin::EarlierSession)).collect();
+        self.counters = self.status().counters;
+        self.failure = None;
+        // The host may have been rebooted.
+        self.was_started &= !opened.status.is_down;
+        self.session = session;
+    }
+}

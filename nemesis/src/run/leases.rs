@@ -1,0 +1,59 @@
+//! Faults that end early, because the lease of a node that applied them has expired.
+
+use std::time::Instant;
+
+use serde_json::{Value, json};
+
+use crate::agent::plans::leaseholders;
+use crate::cluster::{LeaseExpiry, NodeName};
+use crate::plan::PlannedFault;
+use crate::stage::Stage;
+
+/// The leases on which one fault depends.
+pub(super) struct Leases<'a> {
+    stage: &'a Stage,
+    nodes: Vec<NodeName>,
+    /// When the fault's injection began.
+    since_ns: u64,
+}
+
+impl<'a> Leases<'a> {
+    pub(super) fn of(fault: &PlannedFault, stage: &'a Stage, since_ns: u64) -> Self {
+        Self { stage, nodes: leaseholders(fault), since_ns }
+    }
+
+    pub(super) fn have_expired(&self) -> bool {
+        self.expiries().next().is_some()
+    }
+
+    /// If a lease has expired, says so in the heal's event. If the hosts have reported when they healed, that is the fault's end.
+    pub(super) fn record(&self, fault: &mut PlannedFault, event: &mut Value) {
+        let Some(expired_ns) = self.expiries().map(|expiry| self.run_time(expiry.expired)).min() else {
+            return;
+        };
+        event["lease_expired_ns"] = json!(expired_ns);
+
+        let heals: Option<Vec<u64>> = self.expiries().map(|expiry| self.healed_ns(expiry)).collect();
+        let Some(mut ended_ns) = heals.into_iter().flatten().max() else { return };
+        // The driver healed the other nodes once it had noticed.
+        if self.expiries().count() < self.nodes.len() {
+            ended_ns = ended_ns.max(expired_ns);
+        }
+
+        event["ended_ns"] = json!(ended_ns);
+        fault.actual = fault.actual.map(|[begun_ns, _]| [begun_ns.min(ended_ns), ended_ns]);
+    }
+
+    fn expiries(&self) -> impl Iterator<Item = LeaseExpiry> {
+        let latest = self.nodes.iter().filter_map(|node| self.stage.cluster().lease_expiry(node));
+        latest.filter(|expiry| self.run_time(expiry.expired) >= self.since_ns)
+    }
+
+    fn healed_ns(&self, expiry: LeaseExpiry) -> Option<u64> {
+        Some(self.run_time(expiry.healed?)).filter(|healed_ns| *healed_ns >= self.since_ns)
+    }
+
+    fn run_time(&self, moment: Instant) -> u64 {
+        self.stage.now().saturating_sub(moment.elapsed().as_nanos().try_into().unwrap_or(u64::MAX))
+    }
+}
