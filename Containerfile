@@ -5,9 +5,10 @@ COPY . .
 RUN cargo build --release --locked --package growler
 
 # Growler gets a role's credentials from the AWS CLI. That of bookworm is too old for EKS Pod Identity.
+# Cluster files reach their hosts with ssh.
 FROM docker.io/library/debian:trixie-slim
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends awscli ca-certificates tini \
+    && apt-get install --yes --no-install-recommends awscli ca-certificates openssh-client tini \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 growler \
     && useradd --uid 10001 --gid 10001 --create-home growler

@@ -18,11 +18,15 @@ spec:
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true
+        seccompProfile: { type: RuntimeDefault }
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
       containers:
         - name: growler
           image: GROWLER_IMAGE
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           args: [merge, /results/RUN_NAME/shards, --out, /results/RUN_NAME/merged]
           volumeMounts:
             - { name: results, mountPath: /results }

@@ -26,11 +26,15 @@ spec:
       terminationGracePeriodSeconds: 120 # to heal faults and delete tables
       securityContext:
         runAsNonRoot: true
+        seccompProfile: { type: RuntimeDefault }
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
       containers:
         - name: growler
           image: GROWLER_IMAGE
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           # Kubernetes counts from 0, and growler from 1.
           command: [tini, --, sh, -c]
           args:
