@@ -54,6 +54,7 @@ mod shortages;
 mod shrink;
 mod shutdown;
 mod spending;
+mod ssh;
 mod store;
 mod suite;
 mod suite_options;

@@ -14,17 +14,22 @@ fn example(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../examples/clusters/{name}.toml"))
 }
 
+/// An example as an earlier release had it, with a command for each action.
+fn released(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/runs/recipes/{name}.toml"))
+}
+
 /// An example in a directory of its own, with loopback endpoints and the mock of one tool.
 struct Recipe(TempDir);
 
 impl Recipe {
-    fn new(name: &str, tool: &str) -> Self {
+    fn new(file: &Path, tool: &str) -> Self {
         let recipe = Self(tempfile::tempdir().unwrap());
         let mock = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/mock_commands.py");
         std::os::unix::fs::symlink(mock, recipe.path(tool)).unwrap();
         let mut text = format!(
             "failover = '1s'\n{}",
-            fs::read_to_string(example(name)).unwrap().replace("failover", "# failover")
+            fs::read_to_string(file).unwrap().replace("failover", "# failover")
         );
         for node in ["n1", "n2", "n3"] {
             let (port, section) = (reserve_address().port(), format!("[nodes.{node}]"));
@@ -52,12 +57,13 @@ impl Recipe {
         faults.map(|fault| trials.iter().find(|trial| trial["fault"] == fault).unwrap()["works"] == true)
     }
 
-    /// Whether a command of a custom fault succeeds. It may use no template variable.
+    /// Whether a command of a custom fault succeeds. It may use no template variable but `duration`.
     fn succeeds(&self, fault: &str, key: &str) -> bool {
         let file: toml::Table =
             toml::from_str(&fs::read_to_string(self.path("cluster.toml")).unwrap()).unwrap();
         let script =
             file["faults"][fault][key].as_str().unwrap().replace("{% raw %}", "").replace("{% endraw %}", "");
+        let script = script.replace("{{ duration }}", "30");
         let mut shell = std::process::Command::new("sh");
         shell.args(["-c", &format!("PATH=$PWD:$PATH\n{script}")]).current_dir(&self.0);
         shell.output().unwrap().status.success()
@@ -66,7 +72,7 @@ impl Recipe {
 
 #[test]
 fn the_compose_recipe_restores_aliases_and_takes_no_error_as_proof() {
-    let recipe = Recipe::new("compose", "docker");
+    let recipe = Recipe::new(&released("compose"), "docker");
     assert_eq!(recipe.works(["kill", "shutdown", "pause", "custom cut"]), [true; 4]);
     assert_eq!(fs::read_to_string(recipe.path("aliases")).unwrap(), "n1 n1-peer");
     assert!(!recipe.succeeds("cut", "proof") && recipe.succeeds("cut", "end"));
@@ -76,7 +82,7 @@ fn the_compose_recipe_restores_aliases_and_takes_no_error_as_proof() {
 
 #[test]
 fn the_kubernetes_recipe_counts_only_an_injected_partition() {
-    let recipe = Recipe::new("kubernetes", "kubectl");
+    let recipe = Recipe::new(&example("kubernetes"), "kubectl");
     assert_eq!(recipe.works(["kill", "custom partition"]), [true; 2]);
     assert!(!recipe.succeeds("partition", "proof") && recipe.succeeds("partition", "end"));
     assert!(recipe.succeeds("partition", "begin") && recipe.succeeds("partition", "proof"));
@@ -89,7 +95,20 @@ fn the_kubernetes_recipe_counts_only_an_injected_partition() {
 
 #[test]
 fn the_systemd_recipe_kills_stops_and_pauses() {
-    assert_eq!(Recipe::new("systemd", "ssh").works(["kill", "shutdown", "pause"]), [true; 3]);
+    assert_eq!(Recipe::new(&released("systemd"), "ssh").works(["kill", "shutdown", "pause"]), [true; 3]);
+}
+
+/// Only a dry run, since their agents would change this machine's firewall.
+#[test]
+fn the_recipes_with_an_agent_offer_partitions() {
+    for name in ["compose", "systemd", "ssh"] {
+        let out = tempfile::tempdir().unwrap();
+        let test = TestRun::new(out.path()).option("--cluster", example(name));
+        let output = test
+            .options("--dry-run --allow-remote --time 60s --faults partition,packet,kill,shutdown,pause")
+            .output();
+        assert_eq!(code(output.status), 0, "{name}: {}", stderr(&output));
+    }
 }
 
 /// Unquoted, `> {{ shared }}/secret` used to overwrite the file named by the first word of `TMPDIR`.

@@ -47,17 +47,18 @@ def docker(command):
 def kubectl(command):
     condition = r"""-o jsonpath={\.status\.conditions\[\?\(@\.type==["'](\w+)["']\)\]\.status}"""
     if found := re.fullmatch(r"delete pod (store-\d) --grace-period=1", command):
-        Path(found[1]).write_text("False")
-    elif re.fullmatch(r"rollout status statefulset/store --timeout=\d+s", command):
-        for pod in Path().glob("store-?"):
-            pod.write_text("True")
-    elif (found := re.fullmatch(rf"get pod (store-\d) {condition}", command)) and found[2] == "Ready":
-        print(read(found[1], "True"), end="")
-    elif command == "apply -f -" and "kind: NetworkChaos" in sys.stdin.read():
+        Path(found[1]).write_text("false")
+    elif re.fullmatch(r"wait pod/store-\d --for=create --timeout=\d+s", command):
+        pass
+    elif found := re.fullmatch(r"wait pod/(store-\d) --for=condition=Ready --timeout=\d+s", command):
+        Path(found[1]).write_text("true")
+    elif found := re.fullmatch(r"get pod (store-\d) --ignore-not-found -o jsonpath={.status.containerStatuses\[0\].started}", command):
+        print(read(found[1], "true"), end="")
+    elif command == "apply -f -" and re.search(r"(?s)kind: NetworkChaos.*duration: [1-9]\d*s\n", sys.stdin.read()):
         Path("chaos").touch()
-    elif command == "delete networkchaos partition --ignore-not-found":
+    elif command == "delete networkchaos growler-partition --ignore-not-found":
         Path("chaos").unlink(missing_ok=True)
-    elif (found := re.fullmatch(rf"get networkchaos partition {condition}", command)) and Path("chaos").exists():
+    elif (found := re.fullmatch(rf"get networkchaos growler-partition {condition}", command)) and Path("chaos").exists():
         print(read(found[1], "True"), end="")
     else:
         sys.exit(f"unknown: kubectl {command}")
