@@ -83,7 +83,7 @@ def require(condition: bool, failure: str) -> None:
 
 
 def wait_until(condition: Callable[[], bool], failure: str) -> None:
-    deadline = time.monotonic() + 60
+    deadline = time.monotonic() + 120
     while not condition():
         require(time.monotonic() < deadline, failure)
         time.sleep(0.5)
@@ -174,6 +174,7 @@ def main() -> None:
     (args.out / "fault.json").write_text(json.dumps(plan(args.fault, target)))
 
     growler = start_growler(args.out, args.seed)
+    wait_until(lambda: "main" in (args.out / "growler.log").read_text().splitlines(), "the run did not start")
     wait_until(lambda: symptom in symptoms(target), "the fault did not begin")
     seen_at = time.monotonic()
 
