@@ -9,6 +9,7 @@ import json
 import os
 import shlex
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -52,13 +53,24 @@ ROWS = {
 }
 LEASE_ROWS = {f"lease-{fault}-{death}": (fault, death) for death in DEATHS for fault in SYMPTOMS}
 
+started: list[subprocess.Popen[bytes]] = []
+
 
 def run_on_hosts(growler: str, command: list[str], log: Path) -> int:
     command = [str(HERE / "hosts.sh"), growler, *command]
     with log.open("w") as output, tempfile.TemporaryDirectory() as temporary:
         print(shlex.join(command), file=output, flush=True)
         env = os.environ | CREDENTIALS | {"TMPDIR": temporary}
-        return subprocess.run(command, cwd=ROOT, env=env, stdin=subprocess.DEVNULL, stdout=output, stderr=output).returncode
+        # Linux may divide the CPU by session. The hosts have many, which would starve growlers that shared one.
+        process = subprocess.Popen(command, cwd=ROOT, env=env, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True)
+        started.append(process)
+        return process.wait()
+
+
+def interrupt_runs() -> None:
+    for process in started:
+        if process.poll() is None:
+            os.killpg(process.pid, signal.SIGINT)
 
 
 def test_detection(growler: str, row: Row, seed: int, out: Path) -> tuple[bool, str]:
@@ -125,7 +137,9 @@ def main() -> int:
     try:
         runs = [pool.submit(test, os.path.abspath(growler), name, seed, out) for seed in dict.fromkeys(args.seeds) for name in chosen]
         outcomes = [run.result() for run in runs]
-    except KeyboardInterrupt:  # the running growlers got the signal too
+    except KeyboardInterrupt:
+        pool.shutdown(wait=False, cancel_futures=True)
+        interrupt_runs()
         return 130
     finally:
         pool.shutdown(cancel_futures=True)
