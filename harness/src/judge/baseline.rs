@@ -22,7 +22,7 @@ const OF_WHOLE_RUNS: [&str; 16] = [
 /// means that something else went wrong.
 pub(crate) fn update(path: &Path, gate: &mut Gate, results: &Results) -> Result<(), RunError> {
     if results.verdict != Verdict::Pass {
-        return Ok(());
+        return skip_crashes(path, gate, results);
     }
 
     let sweep = sweep_of(&gate.workload);
@@ -33,6 +33,20 @@ pub(crate) fn update(path: &Path, gate: &mut Gate, results: &Results) -> Result<
     })?;
     gate.written = true;
     Ok(())
+}
+
+/// A run whose server crashed does not pass, and no later one would unless it skips the suspects.
+fn skip_crashes(path: &Path, gate: &Gate, results: &Results) -> Result<(), RunError> {
+    let suspects = &results.observed.skip;
+    // Ctrl-C may have stopped the server too.
+    if suspects.is_empty() || results.verdict == Verdict::Interrupted {
+        return Ok(());
+    }
+
+    BaselineFile::update(path, |file| {
+        let record = file.workloads.entry(gate.workload.clone()).or_default();
+        record.skip.extend(suspects.iter().cloned());
+    })
 }
 
 /// The command that reruns the failing case that matters most, and fails while it does.

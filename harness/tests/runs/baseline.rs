@@ -1,7 +1,9 @@
 //! `--baseline`, `--baseline-update` and `--case` from the command line. `results/tests/baseline.rs` has the rules.
 
 use std::fs;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
+use std::process::{Command, Stdio};
 
 use growler_results::internal::Record;
 use serde_json::{Value, json};
@@ -170,4 +172,30 @@ fn the_whole_sweep_can_be_stored_in_few_patterns() {
     let text = json!(record).to_string();
     assert!(serde_json::from_str::<Record>(&text).unwrap() == record);
     assert!(text.len() < 10 * record.recorded.len(), "{} bytes", text.len());
+}
+
+#[test]
+fn an_update_skips_the_suspects_of_a_crash_and_records_nothing_else() {
+    let directory = tempfile::tempdir().unwrap();
+    let here = directory.path();
+    let store = Store::start(&["--nodes", "1"]);
+    let (_, upstream) = store.url().rsplit_once(':').unwrap();
+    let mut relay = Command::new("python3")
+        .args(["-c", include_str!("../support/crashing_relay.py"), upstream])
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let port = BufReader::new(relay.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+
+    let test = format!(
+        "test --endpoint http://127.0.0.1:{port} --workload api --time 5m --max-requests 1200 {FLOORS}"
+    );
+    let printed = exits_with(4, here, &format!("{test} --baseline b.json --baseline-update"));
+    relay.wait().unwrap();
+
+    let record: Record =
+        serde_json::from_value(json(&here.join("b.json"))["workloads"]["api"].take()).unwrap();
+    assert!(printed.contains("b.json: 0 new") && printed.contains("server-crash"), "{printed}");
+    assert!(record.skip.iter().any(|case| case.contains("pend")), "{:?}", record.skip);
+    assert!(record.recorded.is_empty());
 }

@@ -165,12 +165,8 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
         ));
     }
     if run.new.iter().chain(&run.added).chain(&run.unrecorded).any(|change| change.name == SERVER_CRASH) {
-        let remedy = if run.written {
-            "later runs skip each suspect"
-        } else {
-            "after --baseline-update, runs skip each suspect"
-        };
-        notes.push(format!("a case crashed the server, which needs a restart; {remedy}"));
+        notes.push("a case crashed the server, which needs a restart; --baseline-update makes later runs skip each suspect, \
+             even if it records nothing else".to_owned());
     }
     if !run.fixed.is_empty() && !run.update {
         notes.push("record the fixes with --baseline-update, so that the gate protects them".to_owned());

@@ -99,6 +99,7 @@ fn joined(mut first: Failure, mut second: Failure) -> Failure {
     first.tables.extend(second.tables);
     first.requests.extend(second.requests);
     first.ops.extend(second.ops);
+    first.ops.sort_unstable();
     first.features = first.features.union(second.features).operations();
     first.difference = second.difference;
     first
