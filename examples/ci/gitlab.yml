@@ -13,6 +13,11 @@ stages: [test, report]
   services:
     - name: $SERVER_IMAGE
       alias: server
+  # A service is not on loopback, so growler needs credentials for it. If your server verifies them, set the real ones
+  # in the project's settings, which take precedence.
+  variables:
+    AWS_ACCESS_KEY_ID: any
+    AWS_SECRET_ACCESS_KEY: any
 
 .report:
   after_script:
@@ -30,7 +35,8 @@ growler:
   script:
     - growler test --endpoint http://server:8000 --allow-remote --wait 60s --workload cas-register --rate 500
 
-# A suite on three runners. In the [defaults] of growler.toml, set endpoint = "http://server:8000" and allow-remote = true.
+# A suite on three runners. In the [defaults] of growler.toml, set endpoint = "http://server:8000", allow-remote = true
+# and wait = "60s".
 growler-shard:
   extends: [.growler, .server]
   stage: test
