@@ -70,6 +70,16 @@ pub use {
     run::{Counters, Load, Mode},
 };
 
+/// For growler's own tests. Not part of the public interface.
+#[doc(hidden)]
+pub mod internal {
+    /// The definition of the command line, from which the manual's reference of options is generated.
+    #[must_use]
+    pub fn command() -> clap::Command {
+        <crate::cli::Cli as clap::CommandFactory>::command()
+    }
+}
+
 /// Runs the `growler` command with the process's own arguments.
 #[must_use]
 pub fn main() -> ExitCode {

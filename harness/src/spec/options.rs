@@ -225,7 +225,7 @@ pub(crate) struct TestOptions {
     /// Comma-separated fault kinds, or `none`: see `growler list faults`
     ///
     /// [default: those of partition,kill,pause,clock that the cluster supports; none for endpoints and
-    /// externally managed nodes. The global-table and restore workloads have their own: see docs/guides/running-tests.md]
+    /// externally managed nodes. The global-table and restore workloads have their own: see docs/reference/runs.md]
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = listed_name())]
     #[arg(help_heading = FAULTS)]
     pub(crate) faults: Vec<String>,
