@@ -300,3 +300,19 @@ fn a_plan_is_written_and_read_as_documented() {
     let plan: Plan = serde_json::from_str(short).unwrap();
     fault::build(0, &plan.faults[0]).map(|_| ()).unwrap();
 }
+
+#[test]
+fn overlapping_faults_stay_within_the_limit_of_nodes() {
+    for seed in 0..200 {
+        let mut request = request(seed, &["kill", "pause", "restart", "shutdown"], 5, 10.0 + seed as f64);
+        request.can.most_away = 1 + seed as usize % 2;
+        let faults = Plan::random(&request).unwrap().faults;
+
+        for now in faults.iter().map(|fault| fault.planned[0]) {
+            let active = faults.iter().filter(|fault| (fault.planned[0]..fault.planned[1]).contains(&now));
+            let leaders = active.clone().filter(|fault| fault.targets.is_empty()).count();
+            let named: BTreeSet<_> = active.flat_map(|fault| &fault.targets).collect();
+            assert!(leaders + named.len() <= request.can.most_away, "seed {seed}");
+        }
+    }
+}

@@ -15,7 +15,7 @@ use super::recording::log_times::LogTimes;
 use super::recording::outside_cpu::CpuSampler;
 use super::recovery::Probes;
 use super::{Run, SET_UP};
-use crate::target::System;
+use crate::target::{OwnCluster, System};
 
 impl Run {
     /// Starts, tests and stops the system, and timestamps its logs meanwhile.
@@ -38,6 +38,7 @@ impl Run {
             Err(e) => return self.notes.environment.push(format!("{e:#}")),
         };
         self.use_system(&system, began).await;
+        self.notes.warnings.extend(system.own_cluster().into_iter().flat_map(OwnCluster::spared));
         self.note_troubles(system.shut_down().await);
     }
 

@@ -19,6 +19,8 @@ mod paths;
 mod processes;
 mod restoration;
 mod sandbox;
+#[cfg(test)]
+mod tests;
 mod transport;
 mod trial;
 

@@ -331,3 +331,20 @@ fn doctor_starts_a_client_that_knows_only_the_custom_workload() {
     let said = cluster.growler(0, "doctor --cluster c.toml");
     assert!(said.contains("with the functions of: custom\n"), "{said}");
 }
+
+#[test]
+fn a_fault_that_outlasts_its_end_is_reported_until_it_is_healed() {
+    let fault = "deadline = '5s'\n[faults.f]\nbegin = 'echo {{ duration }} >on'\nend = ': undo'\nproof = 'test -e on'";
+    let cluster = Cluster::new("", fault);
+    let faults = cluster.inject(4, json!([{"fault": "custom", "detail": {"name": "f"}}]));
+
+    let planned_ns = faults[0]["planned"][1].as_u64().unwrap() - faults[0]["planned"][0].as_u64().unwrap();
+    assert!(cluster.read("on").trim().parse::<u64>().unwrap() * 1_000_000_000 > planned_ns);
+    assert_eq!(cluster.recorded("test.json")["heal_failed"], true);
+    assert!(cluster.growler(4, "check runs/latest").contains("heal it with `: undo`"));
+    assert!(cluster.growler(4, "clean --cluster c.toml").contains("heal it with `: undo`"));
+
+    fs::remove_file(cluster.path("on")).unwrap();
+    cluster.growler(0, "clean --cluster c.toml");
+    assert!(!cluster.path("c.broken.json").exists());
+}

@@ -80,13 +80,29 @@ enum Origin {
     Found,
     /// It was surely down, and growler started it.
     Started,
+    /// Growler ran `start`, but does not know whether that is why it runs.
+    Doubtful,
 }
 
 /// Until when commands with an indeterminate outcome may still arrive.
 #[derive(Debug, Default)]
 struct InFlight {
     injection: Option<Instant>,
+    /// Another fault was open at the injection, so an effect does not show that it has arrived.
+    is_masked: bool,
     start: Option<Instant>,
+}
+
+impl InFlight {
+    /// Waits until an injection has had its effect, or can no longer arrive.
+    async fn await_injection<F: Future<Output = bool>>(&mut self, has_effect: impl Fn() -> F) {
+        while self.injection.is_some_and(|latest| Instant::now() < latest)
+            && (self.is_masked || !has_effect().await)
+        {
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        self.injection = None;
+    }
 }
 
 pub(super) struct CommandRunner {
@@ -268,31 +284,24 @@ impl CommandRunner {
         }
     }
 
-    /// Polls until a node is in the wanted state. The error is the last observation.
-    async fn await_state(
-        &self,
-        node: &str,
-        wanted: ProcessState,
-        deadline: Instant,
-    ) -> Result<(), Observation> {
+    /// Waits for the effect of a command that succeeded.
+    async fn verify(&self, node: &str, command: &str, wanted: ProcessState) -> Result<(), String> {
+        let began = Instant::now();
+        let deadline = self.file.deadline;
         loop {
             let seen = self.observe(node).await;
             if seen.shows(wanted) {
                 return Ok(());
             }
-            if Instant::now() >= deadline {
-                return Err(seen);
+            if began.elapsed() >= deadline {
+                let command = self.redact(command);
+                return Err(format!(
+                    "`{command}` succeeded, but {node} is {} {deadline:?} later",
+                    seen.state()
+                ));
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }
-    }
-
-    /// Waits for the effect of a command that succeeded.
-    async fn verify(&self, node: &str, command: &str, wanted: ProcessState) -> Result<(), String> {
-        let deadline = self.file.deadline;
-        self.await_state(node, wanted, Instant::now() + deadline).await.map_err(|seen| {
-            format!("`{}` succeeded, but {node} is {} {deadline:?} later", self.redact(command), seen.state())
-        })
     }
 
     /// A custom fault's name in the journal.

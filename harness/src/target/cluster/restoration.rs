@@ -2,9 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use growler_nemesis::cluster::{ClusterError, NodeName};
+use async_trait::async_trait;
+use growler_nemesis::cluster::{ClusterError, NodeName, Processes};
 
-use super::{AWAIT_READY, Nodes, OwnCluster, heal};
+use super::heal::{self, Heal, OpenFault};
+use super::{AWAIT_READY, Nodes, OwnCluster};
+use crate::spec::Lifecycle;
 
 /// The faults that were not healed in time.
 #[derive(Debug)]
@@ -26,12 +29,17 @@ impl OwnCluster {
 
     /// Tries briefly to heal what is left. Returns a sentence for each fault that remains.
     pub(crate) async fn heal_again(&self) -> Vec<String> {
-        heal::all(&self.nodes.healers(), Duration::ZERO).await.unhealed
+        self.nodes.heal_all(Duration::ZERO).await
     }
 
     /// Heals what a nemesis with these errors has left. None if it healed everything in time.
     pub(crate) async fn finish_heals(&self, errors: &[ClusterError]) -> Option<FailedHeals> {
         self.nodes.finish_heals(errors).await
+    }
+
+    /// Notes on the commands that the shut-down skips.
+    pub(crate) fn spared(&self) -> Vec<String> {
+        self.nodes.runner.spared()
     }
 
     /// Heals all faults, and stops what growler started. Returns the failures, as sentences.
@@ -40,24 +48,73 @@ impl OwnCluster {
     }
 }
 
+/// The upgrade of an external node, if the nemesis has not rolled it back.
+struct Rollback<'a> {
+    nodes: &'a Nodes,
+    node: &'a str,
+}
+
+impl Rollback<'_> {
+    async fn run(&self) -> Result<(), ClusterError> {
+        if !self.open_faults().is_empty() {
+            if let Err(error) = self.nodes.kill(self.node).await {
+                // The kill may have worked all the same.
+                return self.nodes.start(self.node).await.and(Err(error));
+            }
+            self.nodes.upgrade(self.node, false)?;
+        }
+        self.nodes.start(self.node).await
+    }
+}
+
+#[async_trait]
+impl Heal for Rollback<'_> {
+    fn open_faults(&self) -> Vec<OpenFault> {
+        let place = &self.nodes.places[self.node];
+        let Some(Lifecycle::Commands(commands)) = self.nodes.lifecycle(self.node) else { return Vec::new() };
+        if !place.upgraded().exists() {
+            return Vec::new();
+        }
+
+        let command = place.fill(&format!("({}); {}", commands.kill, commands.start)).unwrap_or_default();
+        let command = self.nodes.file.vars.secrets().redact(&command);
+        vec![OpenFault { name: format!("upgrade {}", self.node), command }]
+    }
+
+    async fn try_heal(&self, _: &str) -> Result<(), String> {
+        self.run().await.map_err(|error| error.to_string())
+    }
+}
+
 impl Nodes {
+    /// Returns a sentence for each fault that remains.
+    async fn heal_all(&self, patience: Duration) -> Vec<String> {
+        let mut unhealed = heal::all(&self.healers(), patience).await.unhealed;
+
+        // In turn, since each takes its node down.
+        for node in self.places.keys() {
+            unhealed.extend(heal::all(&[&Rollback { nodes: self, node }], patience).await.unhealed);
+        }
+        unhealed
+    }
+
     pub(super) async fn finish_heals(&self, errors: &[ClusterError]) -> Option<FailedHeals> {
         let of_agents = self.agents.get().and_then(|agents| agents.gave_up.lock().take());
         let since = self.runner.take_gave_up().into_iter().chain(of_agents).min();
-        let report = heal::all(&self.healers(), self.file.deadline).await;
+        let unhealed = self.heal_all(self.file.deadline).await;
 
         // A node that runs but does not become ready has been healed, and has not recovered.
         let has_error = !self.file.is_ours() && errors.iter().any(|error| error.action != AWAIT_READY);
-        if since.is_none() && !has_error && report.unhealed.is_empty() {
+        if since.is_none() && !has_error && unhealed.is_empty() {
             return None;
         }
 
         let crashed = self.runner.crashed_after_restart().await;
-        Some(FailedHeals { since, unhealed: report.unhealed, crashed })
+        Some(FailedHeals { since, unhealed, crashed })
     }
 
     pub(super) async fn leave_as_found(&self) -> Vec<String> {
-        let mut troubles = heal::all(&self.healers(), self.file.deadline / 2).await.unhealed;
+        let mut troubles = self.heal_all(self.file.deadline / 2).await;
         troubles.extend(self.runner.stop_started().await);
         if let Some(agents) = self.agents.get() {
             troubles.extend(agents.stop_started().await);
@@ -66,6 +123,8 @@ impl Nodes {
 
         troubles.extend(self.processes.shutdown().await.err().map(|e| e.to_string()));
         troubles.extend(self.runner.tear_down().await.err());
+
+        self.runner.spared().iter().for_each(|note| tracing::warn!("{note}"));
         troubles
     }
 }

@@ -8,7 +8,7 @@ use std::time::Instant;
 use async_trait::async_trait;
 use growler_nemesis::cluster::{NodeName, ProcessState};
 
-use super::{CommandRunner, InFlight, LOOK_EVERY, Origin, Outage};
+use super::{CommandRunner, InFlight, Origin, Outage};
 use crate::spec::Variables;
 use crate::target::cluster::heal::{self, Heal, HealReport, OpenFault};
 use crate::target::cluster::transport::{Contact, FailureKind};
@@ -126,7 +126,7 @@ impl CommandRunner {
         self.gave_up.lock().take()
     }
 
-    fn open_entry(&self, node: &str) -> Option<String> {
+    pub(super) fn open_entry(&self, node: &str) -> Option<String> {
         Outage::ALL
             .iter()
             .map(|outage| outage.entry(node))
@@ -148,15 +148,8 @@ impl CommandRunner {
         let resume = recorded(Outage::Pause);
         let start = recorded(Outage::Kill).or_else(|| recorded(Outage::Shutdown));
 
-        if let Some(latest) = in_flight.injection {
-            match (&resume, &start) {
-                (Some(_), None) => drop(self.await_state(node, ProcessState::Stopped, latest).await),
-                (None, Some(_)) => drop(self.await_state(node, ProcessState::Dead, latest).await),
-                // One effect would hide the other.
-                _ => tokio::time::sleep_until(latest.into()).await,
-            }
-            in_flight.injection = None;
-        }
+        let effect = if start.is_some() { ProcessState::Dead } else { ProcessState::Stopped };
+        in_flight.await_injection(|| async { self.observe(node).await.shows(effect) }).await;
 
         if let Some(resume) = &resume {
             self.resume(node, resume, start.is_some()).await?;
@@ -170,14 +163,15 @@ impl CommandRunner {
     }
 
     async fn resume(&self, node: &str, command: &str, was_killed: bool) -> Result<(), String> {
-        if was_killed && self.observe(node).await.shows(ProcessState::Dead) {
+        if was_killed && self.observe(node).await.is_surely_down() {
             return Ok(());
         }
 
         let resumed = self.execute("resume", command).await;
         let seen = self.observe(node).await;
-        // It has crashed, which is for the recovery probes to report.
-        if seen.is_surely_down() {
+        let has_arrived = !resumed.as_ref().is_err_and(|failure| failure.kind != FailureKind::Negative);
+        // If it has crashed, that is for the recovery probes to report.
+        if (has_arrived && seen.is_surely_down()) || (was_killed && seen.shows(ProcessState::Dead)) {
             return Ok(());
         }
 
@@ -216,12 +210,7 @@ impl CommandRunner {
         let place = self.custom_place(name, place);
         let proof = &self.file.faults[name].proof;
 
-        while in_flight.injection.is_some_and(|latest| Instant::now() < latest)
-            && self.holds("proof", &place, proof).await.is_err()
-        {
-            tokio::time::sleep(LOOK_EVERY).await;
-        }
-        in_flight.injection = None;
+        in_flight.await_injection(|| async { self.holds("proof", &place, proof).await.is_ok() }).await;
 
         self.execute("end", &end).await.map_err(|failure| failure.reason)?;
         match self.holds("proof", &place, proof).await {

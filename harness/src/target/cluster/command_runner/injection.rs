@@ -34,11 +34,12 @@ impl CommandRunner {
         let mut in_flight = self.turn(node).await;
         // Its death would pass for evidence, and the heal would hide its crash.
         let is_leaving = self.record(node).is_leaving;
-        if !is_leaving && self.observe(node).await.shows(ProcessState::Dead) {
+        if !is_leaving && self.observe(node).await.is_surely_down() {
             return Err("it is already down".to_owned());
         }
 
         self.reserve_outage(node).await?;
+        in_flight.is_masked = self.open_entry(node).is_some();
         self.write_ahead(&outage.entry(node), &undo)?;
         self.send(outage.action(), &command, &mut in_flight.injection).await?;
         self.verify(node, &command, wanted).await?;
@@ -126,6 +127,7 @@ impl CommandRunner {
         let entry = self.custom_entry(name, &place.own.node);
 
         let mut in_flight = self.turn(&entry).await;
+        in_flight.is_masked = self.journal.command(&entry).is_some();
         self.write_ahead(&entry, &render("end", &place, &fault.end)?)?;
         self.send("begin", &begin, &mut in_flight.injection).await
     }

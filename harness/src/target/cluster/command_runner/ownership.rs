@@ -56,12 +56,10 @@ impl CommandRunner {
             return Ok(());
         };
 
-        let preexisting = self.preexisting.lock().clone();
-        let Some(node) = preexisting else { return self.run("tear-down", place, command).await.map(drop) };
-
-        let command = self.redact(&render("tear-down", place, command)?);
-        tracing::warn!("skipped tear-down, because {node} may have existed before set-up: `{command}`");
-        Ok(())
+        if self.preexisting.lock().is_some() {
+            return Ok(());
+        }
+        self.run("tear-down", place, command).await.map(drop)
     }
 
     pub(super) async fn start_first(&self, place: &Variables) -> Result<(), String> {
@@ -71,23 +69,38 @@ impl CommandRunner {
 
         let seen = self.observe_untouched(node).await;
         if !seen.is_available() {
-            self.note_origin(node, &seen);
-            self.send("start", &command, &mut in_flight.start).await?;
+            let started = self.send("start", &command, &mut in_flight.start).await;
+            self.note_start(node, started.is_ok() && seen.is_surely_down());
+            started?;
             self.verify(node, &command, ProcessState::Running).await?;
         }
         self.end_outage(node);
         Ok(())
     }
 
-    fn note_origin(&self, node: &str, seen: &Observation) {
+    fn note_start(&self, node: &str, is_certain: bool) {
         let mut record = self.record(node);
-        match record.origin {
-            Origin::Unknown if seen.is_surely_down() => record.origin = Origin::Started,
-            Origin::Unknown => {
-                tracing::warn!("{node} may have been running before, so it will not be stopped")
-            }
-            Origin::Found | Origin::Started => (),
+        if record.origin != Origin::Found {
+            record.origin = if is_certain { Origin::Started } else { Origin::Doubtful };
         }
+    }
+
+    /// What growler leaves alone because it may not be its own, each with the command that it does not run.
+    pub(in crate::target::cluster) fn spared(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        for node in self.places.keys().filter(|node| self.record(node).origin == Origin::Doubtful) {
+            let kill = Starts(self).kill_command(node).unwrap_or_default();
+            notes.push(format!("skipped stopping {node}, because growler may not have started it: `{kill}`"));
+        }
+
+        let tear_down = self.file.tear_down.as_ref().zip(self.places.values().next());
+        if let Some((node, (command, place))) = self.preexisting.lock().as_ref().zip(tear_down) {
+            let command = place.fill(command).unwrap_or_default();
+            notes.push(format!(
+                "skipped tear-down, because {node} may have existed before set-up: `{command}`"
+            ));
+        }
+        notes.iter().map(|note| self.redact(note)).collect()
     }
 
     /// A node was asked to leave the cluster, and may exit by itself.
