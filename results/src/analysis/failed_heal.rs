@@ -30,3 +30,26 @@ pub(crate) fn excuse(input: &mut VerdictInput) {
 fn is_excused(finding: &Finding) -> bool {
     EXCUSED.contains(&finding.anomaly.kind.as_str())
 }
+
+#[cfg(test)]
+mod tests {
+    use growler_checker::anomaly::STALE_READ;
+    use growler_checker::internal::facts::run::RunFacts;
+
+    use super::*;
+    use crate::verdict::{run_finding, run_report};
+
+    #[test]
+    fn wrong_data_is_not_excused() {
+        let facts = RunFacts::Crash { node: String::new(), at_ns: 0, reason: String::new() };
+        for (other, validity) in [(DIVERGED, Validity::Unknown), (STALE_READ, Validity::Invalid)] {
+            let findings = [UNAVAILABLE, other].map(|name| run_finding(name, facts.clone(), String::new()));
+            let mut input = VerdictInput::default();
+            input.add_check("check", run_report(findings));
+
+            excuse(&mut input);
+            assert_eq!(input.evaluation.validity(), validity);
+            assert!(!input.evaluation.findings().any(is_excused));
+        }
+    }
+}

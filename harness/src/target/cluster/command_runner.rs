@@ -78,6 +78,8 @@ enum Origin {
     Unknown,
     /// It ran before `set-up`, or before a fault of an earlier run.
     Found,
+    /// It may have run before `set-up`.
+    PossiblyFound,
     /// It was surely down, and growler started it.
     Started,
     /// Growler ran `start`, but does not know whether that is why it runs.

@@ -64,6 +64,9 @@ impl CommandRunner {
         }
 
         let mut report = heal::all(&[self], self.file.deadline).await;
+        // Their first start in this run is still to come.
+        self.records.lock().values_mut().for_each(|record| record.is_member = false);
+
         if let Some(last) = report.unhealed.last_mut() {
             *last += &format!(" (the journal is {})", self.journal.path.display());
         }

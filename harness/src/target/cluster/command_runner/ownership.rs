@@ -37,8 +37,10 @@ impl CommandRunner {
         let observations = join_all(external.iter().map(|node| self.observe_untouched(node))).await;
         for (node, seen) in external.into_iter().zip(observations).filter(|(_, seen)| seen.may_exist()) {
             self.note_preexisting(node);
-            if !seen.is_surely_down() {
+            if seen.is_available() {
                 self.record(node).origin = Origin::Found;
+            } else if !seen.is_surely_down() {
+                self.record(node).origin = Origin::PossiblyFound;
             }
         }
 
@@ -80,9 +82,11 @@ impl CommandRunner {
 
     fn note_start(&self, node: &str, is_certain: bool) {
         let mut record = self.record(node);
-        if record.origin != Origin::Found {
-            record.origin = if is_certain { Origin::Started } else { Origin::Doubtful };
-        }
+        record.origin = match record.origin {
+            Origin::Unknown if is_certain => Origin::Started,
+            Origin::Unknown | Origin::PossiblyFound => Origin::Doubtful,
+            settled => settled,
+        };
     }
 
     /// What growler leaves alone because it may not be its own, each with the command that it does not run.
