@@ -1,6 +1,7 @@
 //! What a user does with growler, from the command line to the files that are left.
 
 mod action;
+mod agent;
 mod applications;
 mod audit;
 mod bad_input;

@@ -168,8 +168,12 @@ impl Service {
         }
 
         self.freeze(main)?;
-        await_condition(self.spec.deadline, || main.is_stopped() || !main.is_alive()).await;
-        if main.is_stopped() { Ok(()) } else { Err(format!("process {} did not stop", main.pid)) }
+        let has_settled = await_condition(self.spec.deadline, || main.is_stopped() || !main.is_alive()).await;
+        if has_settled && main.is_alive() {
+            Ok(())
+        } else {
+            Err(format!("process {} did not stop", main.pid))
+        }
     }
 
     /// Sends SIGSTOP to the whole tree, and returns it.

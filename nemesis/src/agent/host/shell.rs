@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 
 use super::journal::private_file;
@@ -43,13 +44,18 @@ pub(super) struct Job<'a> {
 
 impl<'a> Job<'a> {
     pub(super) fn spawn(command: &'a str, directory: &Path) -> Result<Self, String> {
-        Self::try_spawn(command, directory).map_err(|e| format!("cannot run `{command}` on the host: {e}"))
+        Self::of(shell(command), command, directory)
     }
 
-    fn try_spawn(command: &'a str, directory: &Path) -> io::Result<Self> {
+    fn of(shell: Command, command: &'a str, directory: &Path) -> Result<Self, String> {
+        Self::try_spawn(shell, command, directory)
+            .map_err(|e| format!("cannot run `{command}` on the host: {e}"))
+    }
+
+    fn try_spawn(mut shell: Command, command: &'a str, directory: &Path) -> io::Result<Self> {
         let stdout = output_file(directory)?;
         let stderr = output_file(directory)?;
-        let child = shell(command).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?).spawn()?;
+        let child = shell.stdout(stdout.try_clone()?).stderr(stderr.try_clone()?).spawn()?;
         Ok(Self { command, child, stdout, stderr })
     }
 
@@ -72,8 +78,16 @@ impl<'a> Job<'a> {
 
 /// Runs a command that dies with this call and with the agent, so that it cannot act after a heal.
 pub(super) async fn run(command: &str, directory: &Path, limit: Duration) -> Result<Output, String> {
-    let job = Job::spawn(command, directory)?;
+    // It waits for a line, since the agent could die before the tripwire is armed.
+    let mut gated = shell(&format!("read -r _ || exit; exec </dev/null; {command}"));
+    gated.stdin(Stdio::piped());
+    let mut job = Job::of(gated, command, directory)?;
+
     let _tripwire = group(&job.child).and_then(Tripwire::arm);
+    if let Some(mut gate) = job.child.stdin.take() {
+        // After a syntax error it is gone, and its status says so.
+        let _ = gate.write_all(b"\n").await;
+    }
     job.wait(limit).await
 }
 
