@@ -201,7 +201,10 @@ fn take_notes(run: &mut Run) -> Vec<Note> {
     let mut notes = std::mem::take(&mut run.notes.typed);
     notes.extend(run.notes.warnings.drain(..).map(Note::remark));
     notes.extend(run.notes.plan.as_ref().and_then(super::power_losses::note));
-    if !run.spec.target.runs_nodes() {
+    if run.spec.target.cluster().is_some_and(crate::spec::ClusterFile::has_agents) {
+        let text = "agents see no exit status: a node's death counts as a crash only once growler has started or restarted it";
+        notes.push(Note::new(NoteKind::NodesNotWatched, text));
+    } else if !run.spec.target.runs_nodes() {
         notes.push(Note::new(NoteKind::NodesNotWatched, RunEnd::UNWATCHED));
     }
     notes

@@ -201,12 +201,12 @@ impl Service {
 
     pub(super) async fn stop(&self, is_graceful: bool, restart: Option<String>) -> Result<Response, String> {
         let Some(main) = self.find().await? else {
-            let is_held_down = self.journal.entries().restart.is_some();
-            return Ok(if is_held_down {
-                Response::Stopped { was_killed: None }
-            } else {
-                Response::Unchanged
-            });
+            if self.journal.entries().restart.is_none() {
+                return Ok(Response::Unchanged);
+            }
+            // A fault holds it down already.
+            self.journal.update(|entries| entries.restart = restart)?;
+            return Ok(Response::Stopped { was_killed: None });
         };
         self.check_signals()?;
 
