@@ -167,7 +167,8 @@ impl DoctorCommand {
             )
             .internal()?;
         } else {
-            super::print(&format!("{:<18} started: {}{logs}", "nodes", nodes.join(", ")));
+            let state = if file.has_agents() { "running" } else { "started" };
+            super::print(&format!("{:<18} {state}: {}{logs}", "nodes", nodes.join(", ")));
             let told = match &leaders {
                 None => "unknown: the file has no `leads`, so no fault is aimed at a leader".to_owned(),
                 Some(leaders) if leaders.is_empty() => {

@@ -202,7 +202,7 @@ fn take_notes(run: &mut Run) -> Vec<Note> {
     notes.extend(run.notes.warnings.drain(..).map(Note::remark));
     notes.extend(run.notes.plan.as_ref().and_then(super::power_losses::note));
     if run.spec.target.cluster().is_some_and(crate::spec::ClusterFile::has_agents) {
-        let text = "agents see no exit status: a node's death counts as a crash only once growler has started or restarted it";
+        let text = "agents watch only for `alarms`, and for the death of a node that growler has started";
         notes.push(Note::new(NoteKind::NodesNotWatched, text));
     } else if !run.spec.target.runs_nodes() {
         notes.push(Note::new(NoteKind::NodesNotWatched, RunEnd::UNWATCHED));

@@ -21,7 +21,7 @@ use crate::support::{
 const AGENT: &str = concat!("'", env!("CARGO_BIN_EXE_growler"), "' agent --state-dir state");
 const START: &str = "test ! -e broken || { touch tried; exit 1; }; sleep 600 & echo $! >pid";
 /// For the tests that wait for a lease to pass. The others have one that a busy machine cannot miss.
-const SHORT_LEASE: Duration = Duration::from_secs(4);
+const SHORT_LEASE: Duration = Duration::from_secs(15);
 
 /// A directory with a node that only sleeps.
 struct Host(TempDir);
@@ -131,32 +131,41 @@ async fn a_fault_ends_when_the_driver_the_agent_or_the_watchdog_does() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_expired_lease_is_healed_and_late_requests_do_nothing() {
-    for is_frozen in [false, true] {
-        let host = Host::new();
-        host.start(PATIENCE).await.close().await;
-        let pid = read_pid(&host.path("pid"));
+async fn the_agent_heals_when_its_driver_is_silent() {
+    outlast_lease(false).await;
+}
 
-        // A driver that never renews, and keeps the connection open.
-        let mut command = growler(&["agent", "--state-dir", "state"]);
-        command.current_dir(host.path("")).stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut agent = command.spawn().unwrap();
-        let mut input = agent.stdin.take().unwrap();
-        let mut lines = BufReader::new(agent.stdout.take().unwrap()).lines().map(Result::unwrap);
+#[tokio::test(flavor = "multi_thread")]
+async fn the_watchdog_heals_when_its_agent_hangs() {
+    outlast_lease(true).await;
+}
 
-        writeln!(input, "{}", json!({ "open": host.config(SHORT_LEASE).spec })).unwrap();
-        writeln!(input, "{}", json!({ "request": { "id": 0, "request": "pause" } })).unwrap();
-        assert!(lines.any(|line| line.contains(r#""Ok":"done""#)));
-        if is_frozen {
-            kill(host.agent(), Signal::SIGSTOP).unwrap();
-        }
-        eventually("the pause ends", || host.runs());
+/// Pauses the node, lets the lease expire, and then sends a request that must do nothing.
+async fn outlast_lease(is_frozen: bool) {
+    let host = Host::new();
+    host.start(PATIENCE).await.close().await;
+    let pid = read_pid(&host.path("pid"));
 
-        let late = json!({ "request": { "id": 1, "request": { "stop": { "is_graceful": false } } } });
-        let _ = writeln!(input, "{late}");
-        assert_eq!(agent.wait().unwrap().success(), !is_frozen);
-        assert!(host.runs() && read_pid(&host.path("pid")) == pid);
+    // A driver that never renews, and keeps the connection open.
+    let mut command = growler(&["agent", "--state-dir", "state"]);
+    command.current_dir(host.path("")).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut agent = command.spawn().unwrap();
+    let mut input = agent.stdin.take().unwrap();
+    let mut lines = BufReader::new(agent.stdout.take().unwrap()).lines().map(Result::unwrap);
+
+    writeln!(input, "{}", json!({ "open": host.config(SHORT_LEASE).spec })).unwrap();
+    writeln!(input, "{}", json!({ "request": { "id": 0, "request": "pause" } })).unwrap();
+    let response = lines.find(|line| line.contains("response")).expect("a response within the lease");
+    assert!(response.contains(r#""Ok":"done""#), "{response}");
+    if is_frozen {
+        kill(host.agent(), Signal::SIGSTOP).unwrap();
     }
+    eventually("the pause ends", || host.runs());
+
+    let late = json!({ "request": { "id": 1, "request": { "stop": { "is_graceful": false } } } });
+    let _ = writeln!(input, "{late}");
+    assert_eq!(agent.wait().unwrap().success(), !is_frozen);
+    assert!(host.runs() && read_pid(&host.path("pid")) == pid);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -148,10 +148,11 @@ impl RemoteNode {
         Ok(was_killed)
     }
 
-    /// Kills the node for good.
+    /// Stops the node for good: gracefully, if it has a command for that.
     pub async fn remove(&self) -> Result<(), String> {
         self.await_session().await;
-        self.call(Request::Stop { is_graceful: false, restart: None }).await.map(drop)
+        let is_graceful = self.shared.config.spec.shutdown.is_some();
+        self.call(Request::Stop { is_graceful, restart: None }).await.map(drop)
     }
 
     /// The node has left its cluster: the end of the lease must not restart it.

@@ -95,7 +95,7 @@ impl Attempt {
     pub(super) async fn complete(self) -> anyhow::Result<Agents> {
         if !self.failures.is_empty() {
             self.agents.close().await;
-            bail!("{}", self.sentences().join("\n"));
+            bail!("{}", self.sentences().join("; "));
         }
 
         let report = heal::all(&[&self.agents], self.agents.patience()).await;
