@@ -76,8 +76,12 @@ fn now() -> i64 {
 
 /// `growler clean --yes`, which watches marks as long as it is told: what it said, with exit code 0.
 fn cleaned(url: &str, watch: &str) -> String {
+    cleaned_with_code(0, url, watch)
+}
+
+fn cleaned_with_code(expected: i32, url: &str, watch: &str) -> String {
     let finished = run(&["clean", "--endpoint", url, "--yes", "--watch", watch]);
-    assert_eq!(code(finished.status), 0, "{}{}", stdout(&finished), stderr(&finished));
+    assert_eq!(code(finished.status), expected, "{}{}", stdout(&finished), stderr(&finished));
     stdout(&finished)
 }
 
@@ -207,7 +211,7 @@ fn what_the_server_says_to_be_young_is_kept_whatever_its_name_says() {
     };
     let said = cleaned(&made(&format!("{}.25", now() - 120)), "1h");
     assert!(said.contains("kept: it is 2 min old"), "{said}");
-    let said = cleaned(&made(r#""yesterday""#), "1h");
+    let said = cleaned_with_code(4, &made(r#""yesterday""#), "1h");
     assert!(said.contains("kept") && said.contains("its creation time is invalid: \"yesterday\""), "{said}");
     assert_eq!(store.tables().len(), 1);
     let said = cleaned(&made(&(now() - 7200).to_string()), "10ms");
@@ -220,7 +224,7 @@ fn a_mark_that_is_no_number_tells_nothing_so_the_tables_are_kept() {
     let canary = "growler-20200101T000000000Z-canary";
     make(&store, canary);
     mark(&store, canary, r#"{"S":"yes"}"#);
-    let said = cleaned(store.url(), "1h");
+    let said = cleaned_with_code(4, store.url(), "1h");
     assert!(said.contains("whether its run is alive: its heartbeat is not a timestamp: \"yes\""), "{said}");
     assert_eq!(store.tables(), [canary]);
 }

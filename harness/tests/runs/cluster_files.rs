@@ -336,6 +336,10 @@ fn doctor_starts_a_client_that_knows_only_the_custom_workload() {
 fn a_fault_that_outlasts_its_end_is_reported_until_it_is_healed() {
     let fault = "deadline = '5s'\n[faults.f]\nbegin = 'echo {{ duration }} >on'\nend = ': undo'\nproof = 'test -e on'";
     let cluster = Cluster::new("", fault);
+    // On a busy machine, no node would start within that deadline.
+    let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let attached = format!("[nodes.n1]\nendpoint = 'http://{}'", server.local_addr().unwrap());
+    fs::write(cluster.path("c.toml"), cluster.read("c.toml").replace(NODES, &attached)).unwrap();
     let faults = cluster.inject(4, json!([{"fault": "custom", "detail": {"name": "f"}}]));
 
     let planned_ns = faults[0]["planned"][1].as_u64().unwrap() - faults[0]["planned"][0].as_u64().unwrap();

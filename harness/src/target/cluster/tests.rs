@@ -140,8 +140,8 @@ async fn a_cluster_ends_as_it_began_or_the_verdict_says_what_is_left() {
 
     let installed: usize = outcomes.iter().map(|(installed, _)| installed).sum();
     let left = outcomes.iter().filter(|(_, is_left)| *is_left).count();
-    eprintln!("{installed} faults took effect, and {left} seeds left something");
-    assert!(installed > 100 && (1..100).contains(&left));
+    assert!(installed > 100, "only {installed} faults took effect");
+    assert!((1..100).contains(&left), "{left} seeds left something");
 }
 
 #[tokio::test]
