@@ -54,12 +54,14 @@ def kubectl(command):
         Path(found[1]).write_text("true")
     elif found := re.fullmatch(r"get pod (store-\d) --ignore-not-found -o jsonpath={.status.containerStatuses\[0\].started}", command):
         print(read(found[1], "true"), end="")
+    elif (found := re.fullmatch(rf"get pod (store-\d) {condition}", command)) and found[2] == "Ready":
+        print(read(found[1], "true").title(), end="")
     elif command == "apply -f -" and re.search(r"(?s)kind: NetworkChaos.*duration: [1-9]\d*s\n", sys.stdin.read()):
         Path("chaos").touch()
     elif command == "delete networkchaos growler-partition --ignore-not-found":
         Path("chaos").unlink(missing_ok=True)
-    elif (found := re.fullmatch(rf"get networkchaos growler-partition {condition}", command)) and Path("chaos").exists():
-        print(read(found[1], "True"), end="")
+    elif found := re.fullmatch(rf"get networkchaos growler-partition --ignore-not-found {condition}", command):
+        print(read(found[1], "True") if Path("chaos").exists() else "", end="")
     else:
         sys.exit(f"unknown: kubectl {command}")
 
