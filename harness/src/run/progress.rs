@@ -118,15 +118,15 @@ struct FaultChanges {
     client_links: bool,
     now: Vec<ActiveFault>,
     begun: Vec<String>,
-    healed: Vec<String>,
+    ended: Vec<String>,
 }
 
 impl FaultChanges {
     fn update(&mut self, now: &[ActiveFault]) {
         let is_in = |all: &[ActiveFault], one: &ActiveFault| all.iter().any(|fault| fault.index == one.index);
         // A fault's targets may be known only after it began.
-        let healed = self.now.iter().filter(|fault| !is_in(now, fault)).map(|fault| self.describe(fault));
-        self.healed.extend(healed.collect::<Vec<_>>());
+        let ended = self.now.iter().filter(|fault| !is_in(now, fault)).map(|fault| self.describe(fault));
+        self.ended.extend(ended.collect::<Vec<_>>());
         self.begun
             .extend(now.iter().filter(|fault| !is_in(&self.now, fault)).map(|fault| fault.fault.clone()));
         self.now = now.to_vec();
@@ -142,7 +142,7 @@ impl FaultChanges {
     /// Describes the active faults and the changes, and forgets the changes.
     fn take(&mut self) -> String {
         let mut told = self.in_force();
-        for (what, names) in [("begun", &mut self.begun), ("healed", &mut self.healed)] {
+        for (what, names) in [("begun", &mut self.begun), ("ended", &mut self.ended)] {
             if !names.is_empty() {
                 told += &format!("; {what}: {}", std::mem::take(names).join(", "));
             }
@@ -173,7 +173,7 @@ mod tests {
         changes.update(&[fault(0, "kill", &[])]);
         changes.update(&[fault(0, "kill", &["n1"])]);
         changes.update(&[]);
-        assert_eq!(changes.take(), "none; begun: kill; healed: kill n1");
+        assert_eq!(changes.take(), "none; begun: kill; ended: kill n1");
         changes.update(&[fault(1, "partition", &["n1", "n2"])]);
         assert_eq!(changes.take(), "partition n1+n2; begun: partition");
         assert_eq!(changes.take(), "partition n1+n2");

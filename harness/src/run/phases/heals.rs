@@ -21,7 +21,7 @@ impl Run {
             nemesis.await.inspect_err(|e| self.notes.internal.push(format!("the nemesis failed: {e}")));
         let errors = report.as_ref().map(|report| report.heal_errors.clone()).unwrap_or_default();
         if let Ok(report) = report {
-            self.note_faults(report);
+            self.note_faults(system, report);
         }
 
         let failed = match system.own_cluster() {
@@ -37,13 +37,15 @@ impl Run {
         self.notes.environment.extend(errors.iter().map(|e| format!("a fault could not be healed: {e}")));
     }
 
-    fn note_faults(&mut self, report: NemesisReport) {
+    fn note_faults(&mut self, system: &System, mut report: NemesisReport) {
         // This nemesis does not know what an earlier window has killed.
-        if !self.test.heal_failed {
-            let at_ns = self.clock.now_ns();
-            let crashes = report.crashed.into_iter().map(|e| Crash { node: e.node, at_ns, reason: e.reason });
-            self.notes.crashes.extend(crashes);
+        if let Some(cluster) = system.own_cluster().filter(|_| self.test.heal_failed) {
+            report.crashed.retain(|crash| !cluster.holds_down(&crash.node));
         }
+
+        let at_ns = self.clock.now_ns();
+        let crashes = report.crashed.into_iter().map(|e| Crash { node: e.node, at_ns, reason: e.reason });
+        self.notes.crashes.extend(crashes);
         self.notes.plan = Some(report.plan);
     }
 
@@ -52,7 +54,7 @@ impl Run {
         self.test.timings.recoveries.retain(|recovery| recovery.healed_ns < since_ns);
 
         for node in failed.crashed {
-            let reason = "it ran after its restart, and is down now".to_owned();
+            let reason = "it was started again, and then went down".to_owned();
             self.notes.crashes.push(Crash { node, at_ns: self.clock.now_ns(), reason });
         }
         if failed.unhealed.is_empty() {

@@ -45,13 +45,14 @@ impl Outage {
     }
 
     /// Its name in the journal.
-    fn entry(self, node: &str) -> String {
+    pub(super) fn entry(self, node: &str) -> String {
         format!("{} {node}", self.action())
     }
 }
 
 /// What growler knows about an external node.
 #[derive(Debug, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "independent observations")]
 struct NodeRecord {
     /// The state in which a fault was seen to put it.
     faulted: Option<ProcessState>,
@@ -66,6 +67,8 @@ struct NodeRecord {
     was_restarted: bool,
     /// `start` succeeded during the current heal, but the node stayed down.
     has_failed_to_start: bool,
+    /// The same happened although `start` had worked before, so the node is to blame.
+    has_crashed_at_start: bool,
     origin: Origin,
     /// The length of its log when it was last started.
     log_offset: u64,

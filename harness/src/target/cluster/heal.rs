@@ -43,7 +43,9 @@ pub(super) async fn one(source: &dyn Heal, name: &str, patience: Duration) -> Re
             return Err(why);
         }
 
-        tracing::info!("`{name}` is not healed yet: {why}");
+        if attempts == 1 {
+            tracing::warn!("`{name}` is not healed yet: {why}");
+        }
         sleep(backoff).await;
         backoff = (backoff * 2).min(BACKOFF_MAX);
     }
@@ -70,7 +72,7 @@ pub(super) async fn all(sources: &[&dyn Heal], patience: Duration) -> HealReport
         match outcome {
             Ok(()) => report.healed.push(format!("healed `{name}` with `{command}`")),
             Err(why) => {
-                report.unhealed.push(format!("`{name}` is not healed: {why}; heal it with `{command}`"))
+                report.unhealed.push(format!("`{name}` is not healed: {why}; heal it with `{command}`"));
             }
         }
     }

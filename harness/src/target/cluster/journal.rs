@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{ErrorKind, Read, Seek, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
@@ -96,8 +96,9 @@ fn locate(cluster: &Path) -> anyhow::Result<(PathBuf, File)> {
     Err(error).with_context(|| format!("cannot keep a journal of faults in {}", beside.display()))
 }
 
+/// Its commands may hold secrets.
 fn open_file(path: &Path) -> std::io::Result<File> {
-    OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)
+    OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(path)
 }
 
 /// FNV-1a, which is the same in every release. Only the directory is resolved: Kubernetes mounts a file as a changing link.

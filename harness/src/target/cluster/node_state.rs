@@ -70,7 +70,6 @@ impl Observation {
     pub(super) fn may_exist(&self) -> bool {
         match self {
             Self::Status(_) => true,
-            Self::StatusFailed(failure, Contact::Unreachable) => failure.kind != FailureKind::Negative,
             Self::StatusFailed(..) | Self::Endpoint(_) => !self.is_surely_down(),
         }
     }

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use growler_nemesis::cluster::{ClusterError, NodeName, Processes};
 
+use super::command_runner::Outage;
 use super::heal::{self, Heal, OpenFault};
 use super::{AWAIT_READY, Nodes, OwnCluster};
-use crate::spec::Lifecycle;
 
 /// The faults that were not healed in time.
 #[derive(Debug)]
@@ -25,6 +25,16 @@ impl OwnCluster {
     pub(crate) fn has_given_up(&self) -> bool {
         self.nodes.runner.has_given_up()
             || self.nodes.agents.get().is_some_and(|agents| agents.gave_up.lock().is_some())
+    }
+
+    /// Whether growler has stopped this node, and not yet started it again.
+    pub(crate) fn holds_down(&self, node: &str) -> bool {
+        let entries = [Outage::Kill.entry(node), Outage::Shutdown.entry(node)];
+        self.nodes
+            .healers()
+            .iter()
+            .flat_map(|healer| healer.open_faults())
+            .any(|fault| entries.contains(&fault.name))
     }
 
     /// Tries briefly to heal what is left. Returns a sentence for each fault that remains.
@@ -70,15 +80,7 @@ impl Rollback<'_> {
 #[async_trait]
 impl Heal for Rollback<'_> {
     fn open_faults(&self) -> Vec<OpenFault> {
-        let place = &self.nodes.places[self.node];
-        let Some(Lifecycle::Commands(commands)) = self.nodes.lifecycle(self.node) else { return Vec::new() };
-        if !place.upgraded().exists() {
-            return Vec::new();
-        }
-
-        let command = place.fill(&format!("({}); {}", commands.kill, commands.start)).unwrap_or_default();
-        let command = self.nodes.file.vars.secrets().redact(&command);
-        vec![OpenFault { name: format!("upgrade {}", self.node), command }]
+        Vec::from_iter(self.nodes.runner.open_upgrade(self.node))
     }
 
     async fn try_heal(&self, _: &str) -> Result<(), String> {

@@ -205,3 +205,28 @@ async fn an_upgrade_that_is_left_is_rolled_back() {
     assert!(nodes.leave_as_found().await.is_empty());
     assert!(hosts.log().ends_with("kill n2: Works, start n2: Works"), "{}", hosts.log());
 }
+
+#[tokio::test]
+async fn an_inherited_upgrade_is_rolled_back() {
+    let journal = Journal::default();
+    journal.breaks("upgrade n2", "(kill n2); start n2").unwrap();
+    let hosts = Hosts::new([Host::RUNNING; 3], 0, 0.0);
+
+    let report = nodes(&file(""), &hosts, journal).runner.heal_inherited().await;
+    assert_eq!(report.healed, ["healed `upgrade n2` with `(kill n2); start n2`"]);
+    assert_eq!((hosts.take_most_down(), hosts.now()), (1, [Host::RUNNING; 3]));
+}
+
+#[tokio::test]
+async fn a_node_that_stays_down_has_crashed_if_its_start_command_worked_before() {
+    for (before, crashes) in [(Host::DEAD, 1), (Host::RUNNING, 0)] {
+        let hosts = Hosts::new([before; 3], 0, 0.0);
+        let nodes = nodes(&file(STATUSES[1]), &hosts, Journal::default());
+        nodes.begin().await.unwrap();
+        nodes.kill("n2").await.unwrap();
+        hosts.corrupt();
+
+        nodes.start("n2").await.unwrap_err();
+        assert_eq!(nodes.finish_heals(&[]).await.unwrap().crashed.len(), crashes);
+    }
+}

@@ -8,7 +8,7 @@ use std::time::Instant;
 use async_trait::async_trait;
 use growler_nemesis::cluster::{NodeName, ProcessState};
 
-use super::{CommandRunner, InFlight, Origin, Outage};
+use super::{CommandRunner, InFlight, Origin, Outage, render};
 use crate::spec::Variables;
 use crate::target::cluster::heal::{self, Heal, HealReport, OpenFault};
 use crate::target::cluster::transport::{Contact, FailureKind};
@@ -16,21 +16,27 @@ use crate::target::cluster::transport::{Contact, FailureKind};
 /// What an entry of the journal is about.
 enum Subject<'a> {
     Node(&'a str),
+    Upgrade(&'a str),
     Custom(&'a str, &'a Variables),
     /// The file has changed, and no longer has it.
     Removed,
 }
 
+fn upgrade_entry(node: &str) -> String {
+    format!("upgrade {node}")
+}
+
 #[async_trait]
 impl Heal for CommandRunner {
     fn open_faults(&self) -> Vec<OpenFault> {
-        let entries = self.journal.broken().into_iter();
+        let entries = self.journal.broken().into_iter().filter(|(entry, _)| !self.is_own_upgrade(entry));
         entries.map(|(name, command)| OpenFault { name, command: self.redact(&command) }).collect()
     }
 
     async fn try_heal(&self, entry: &str) -> Result<(), String> {
         match self.subject(entry) {
             Subject::Node(node) => self.heal_node(node).await,
+            Subject::Upgrade(node) => self.roll_back_inherited(entry, node).await,
             Subject::Custom(name, place) => self.heal_custom(entry, name, place).await,
             Subject::Removed => {
                 let Some(command) = self.journal.command(entry) else { return Ok(()) };
@@ -47,6 +53,9 @@ impl CommandRunner {
             if self.commands(node).is_ok() && Outage::ALL.iter().any(|outage| outage.entry(node) == entry) {
                 return Subject::Node(node);
             }
+            if upgrade_entry(node) == entry {
+                return Subject::Upgrade(node);
+            }
             if let Some(name) = self.file.faults.keys().find(|name| self.custom_entry(name, node) == entry) {
                 return Subject::Custom(name, place);
             }
@@ -58,7 +67,7 @@ impl CommandRunner {
     pub(in crate::target::cluster) async fn heal_inherited(&self) -> HealReport {
         for OpenFault { name, command } in self.open_faults() {
             tracing::warn!("an earlier run left `{name}` unhealed: healing with `{command}`");
-            if let Subject::Node(node) = self.subject(&name) {
+            if let Subject::Node(node) | Subject::Upgrade(node) = self.subject(&name) {
                 self.record(node).origin = Origin::Found;
             }
         }
@@ -71,6 +80,49 @@ impl CommandRunner {
             *last += &format!(" (the journal is {})", self.journal.path.display());
         }
         report
+    }
+
+    /// Keeps an external node's upgrade in the journal, in case growler is killed.
+    pub(in crate::target::cluster) fn note_upgrade(
+        &self,
+        node: &str,
+        is_upgraded: bool,
+    ) -> Result<(), String> {
+        let Ok(commands) = self.commands(node) else { return Ok(()) };
+        if !is_upgraded {
+            return self.close(&upgrade_entry(node));
+        }
+
+        let rollback = format!("({}); {}", commands.kill, commands.start);
+        self.write_ahead(&upgrade_entry(node), &render("upgrade", &self.places[node], &rollback)?)
+    }
+
+    /// The upgrade of an external node, until it is rolled back.
+    pub(in crate::target::cluster) fn open_upgrade(&self, node: &str) -> Option<OpenFault> {
+        let name = upgrade_entry(node);
+        let command = self.redact(&self.journal.command(&name)?);
+        self.is_own_upgrade(&name).then_some(OpenFault { name, command })
+    }
+
+    /// A run rolls its own upgrades back as it made them, within `max-unavailable`.
+    fn is_own_upgrade(&self, entry: &str) -> bool {
+        matches!(self.subject(entry), Subject::Upgrade(node) if self.places[node].upgraded().exists())
+    }
+
+    async fn roll_back_inherited(&self, entry: &str, node: &str) -> Result<(), String> {
+        // One node at a time, since each goes down.
+        let _rollback = self.turn("rolling back").await;
+        let mut in_flight = self.turn(node).await;
+        let Some(command) = self.journal.command(entry) else { return Ok(()) };
+
+        self.send("start", &command, &mut in_flight.start).await?;
+        self.verify(node, &command, ProcessState::Running).await?;
+        if let Some(ready) = &self.file.nodes[node].ready {
+            self.until_ready(&self.places[node], ready).await?;
+        }
+
+        self.close_outages(node)?;
+        self.close(entry)
     }
 
     /// Starts a node: for the first time, or after a fault.
@@ -192,7 +244,7 @@ impl CommandRunner {
         // An earlier run with other variables may have meant another host than the probes do.
         let is_of_this_run = self.record(node).is_member;
         let is_same_node = is_of_this_run || self.start_command(&self.places[node])? == command;
-        if is_same_node && self.observe(node).await.shows(ProcessState::Running) {
+        if is_same_node && self.is_surely_running(node).await {
             return Ok(());
         }
 
@@ -201,10 +253,24 @@ impl CommandRunner {
         let verified = self.verify(node, command, ProcessState::Running).await;
         let stayed_down = verified.is_err() && self.observe(node).await.is_surely_down();
 
+        let is_unexplained = stayed_down && !self.has_custom_fault(node);
         let mut record = self.record(node);
+        record.has_crashed_at_start |=
+            is_unexplained && (record.was_restarted || record.origin == Origin::Started);
         record.was_restarted = verified.is_ok();
         record.has_failed_to_start |= stayed_down;
         verified
+    }
+
+    /// A probe that did not notice the kill may see only a proxy, so the endpoint must respond then.
+    async fn is_surely_running(&self, node: &str) -> bool {
+        let was_seen_dead = self.state(node) == ProcessState::Dead;
+        self.observe(node).await.shows(ProcessState::Running)
+            && (was_seen_dead || self.contact(node).await == Contact::Responds)
+    }
+
+    fn has_custom_fault(&self, node: &str) -> bool {
+        self.file.faults.keys().any(|name| self.journal.command(&self.custom_entry(name, node)).is_some())
     }
 
     async fn heal_custom(&self, entry: &str, name: &str, place: &Variables) -> Result<(), String> {
@@ -223,16 +289,14 @@ impl CommandRunner {
         }
     }
 
-    /// The nodes that ran after their restart and are dead now, although no open fault can explain that.
+    /// The nodes that went down after their restart, although no open fault can explain that.
     pub(in crate::target::cluster) async fn crashed_after_restart(&self) -> Vec<NodeName> {
         let mut crashed = Vec::new();
         for node in self.places.keys() {
-            let mut custom = self.file.faults.keys().map(|name| self.custom_entry(name, node));
-            let is_faulted =
-                self.open_entry(node).is_some() || custom.any(|entry| self.journal.command(&entry).is_some());
-            let was_restarted = self.record(node).was_restarted;
-
-            if was_restarted && !is_faulted && self.observe(node).await.is_surely_down() {
+            let is_faulted = self.open_entry(node).is_some() || self.has_custom_fault(node);
+            let should_run = self.record(node).was_restarted && !is_faulted;
+            let has_crashed_at_start = std::mem::take(&mut self.record(node).has_crashed_at_start);
+            if has_crashed_at_start || (should_run && self.observe(node).await.is_surely_down()) {
                 crashed.push(node.clone());
             }
         }

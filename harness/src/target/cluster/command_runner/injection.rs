@@ -48,7 +48,7 @@ impl CommandRunner {
         Ok(())
     }
 
-    fn write_ahead(&self, entry: &str, undo: &str) -> Result<(), String> {
+    pub(super) fn write_ahead(&self, entry: &str, undo: &str) -> Result<(), String> {
         let written = self.journal.breaks(entry, undo);
         written.map_err(|e| format!("skipped because the fault journal cannot be written: {e}"))
     }

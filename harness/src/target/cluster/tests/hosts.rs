@@ -51,6 +51,8 @@ struct World {
     /// In the order of their arrival.
     late: Vec<(Instant, String)>,
     most_down: usize,
+    /// Whether a node that is started crashes at once.
+    is_corrupt: bool,
     log: Vec<String>,
 }
 
@@ -61,7 +63,15 @@ impl World {
 
     /// The command's stdout, or None if it exits with 1.
     fn apply(&mut self, command: &str) -> Option<&'static str> {
+        if let Some((first, second)) = command.split_once("; ") {
+            self.apply(first.trim_matches(['(', ')']));
+            return self.apply(second);
+        }
+
         let (action, node) = command.split_once(' ').unwrap();
+        if action == "start" && self.is_corrupt {
+            return Some("");
+        }
         let host = self.host(node);
         match (action, host.state) {
             ("inspect" | "kill" | "pause" | "resume", Dead) | ("resume", Running) => return None,
@@ -110,6 +120,7 @@ impl Hosts {
             failure_rate,
             late: Vec::new(),
             most_down: 0,
+            is_corrupt: false,
             log: Vec::new(),
         })))
     }
@@ -127,6 +138,10 @@ impl Hosts {
 
     pub(super) fn now(&self) -> [Host; 3] {
         self.world().hosts
+    }
+
+    pub(super) fn corrupt(&self) {
+        self.world().is_corrupt = true;
     }
 
     pub(super) fn crash(&self, node: &str) {
