@@ -6,6 +6,7 @@ It observes the hosts without growler's code. No command can reach them between 
 import argparse
 import json
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -124,13 +125,22 @@ def start_growler(out: Path, seed: int) -> subprocess.Popen[bytes]:
         return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
 
+def kill_agents(growler: subprocess.Popen[bytes]) -> None:
+    """Growler must heal neither through an agent that is killed later, nor through a new one."""
+    growler.send_signal(signal.SIGSTOP)
+    script = "kill -KILL $(cat /run/sshd.pid /run/growler/*.lock)"
+    kills = [subprocess.Popen(["on", host, "sh", "-c", script]) for host in HOSTS]
+    codes = [kill.wait() for kill in kills]
+    growler.send_signal(signal.SIGCONT)
+
+    require(not any(codes), "an agent could not be killed")
+
+
 def take_control_away(death: str, growler: subprocess.Popen[bytes]) -> None:
     if death == "growler":
         growler.kill()
     elif death == "agent":
-        # Without sshd, growler cannot start another agent to do the healing.
-        for host in HOSTS:
-            on(host, "kill -KILL $(cat /run/sshd.pid) $(cat /run/growler/*.lock)")
+        kill_agents(growler)
     else:
         for hook, match in (("input", "sport 22"), ("output", "dport 22")):
             subprocess.run(["nft", drop_port("silence", hook, match)], check=True)
@@ -152,6 +162,7 @@ def check_rest_of_run(growler: subprocess.Popen[bytes], out: Path, longest_s: fl
     code = growler.wait(timeout=300)
     require(code == 0, f"growler exited with {code}")
 
+    require('"ended_ns"' in (out / "latest/history.jsonl").read_text(), "the history does not say when the fault ended")
     begin_ns, end_ns = json.loads((out / "latest/plan.json").read_text())["faults"][0]["actual"]
     recorded_s = (end_ns - begin_ns) / SECOND_NS
     require(recorded_s <= longest_s, f"the fault lasted at most {longest_s:.1f} s, but is recorded with {recorded_s:.1f} s")

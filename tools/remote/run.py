@@ -41,7 +41,7 @@ CLIENT = "/usr/bin/python3 examples/clients/etcd_client.py"
 ETCD = "--concurrency 6 --rate 60 --keys 2 --timeout 1s"
 LINEARIZABLE = f"{ETCD} --workload cas-register --time 60s --client '{CLIENT}'"
 SERIALIZABLE = f"{ETCD} --workload register --time 30s --client '{CLIENT} --serializable'"
-STORE = "--workload register --time 40s --concurrency 12 --rate 100 --keys 2 --timeout 300ms"
+STORE = "--workload register --time 60s --concurrency 12 --rate 100 --keys 2 --timeout 300ms"
 ROWS = {
     "ssh-etcd": Row("examples/clusters/ssh.toml", "partition,kill,pause,clock", LINEARIZABLE),
     "ssh-etcd-serializable": Row("examples/clusters/ssh.toml", "partition", SERIALIZABLE, "stale-read"),
