@@ -105,6 +105,12 @@ pub trait Cluster: Send + Sync {
         None
     }
 
+    /// When the node last confirmed an injection or a heal, if its faults are leases.
+    fn last_change(&self, node: &str) -> Option<std::time::Instant> {
+        let _ = node;
+        None
+    }
+
     /// The latest expiry of the node's lease, if its faults are leases. The nemesis then ends the faults that depend on it.
     fn lease_expiry(&self, node: &str) -> Option<LeaseExpiry> {
         let _ = node;

@@ -188,6 +188,9 @@ impl DoctorCommand {
                 let mark = if *works { "works" } else { "NO" };
                 super::print(&format!("{fault:<18} {mark:<6} {reason}"));
             }
+            if file.has_agents() && nodes.len() > 1 {
+                super::print(&format!("{:<18} faults and `start` on {}", "not tried", nodes[1..].join(", ")));
+            }
             troubles.iter().for_each(|trouble| super::print(&format!("LEFT BEHIND: {trouble}")));
         }
         Ok(match trials.iter().any(|trial| trial.works) {

@@ -75,7 +75,7 @@ impl Run {
         let nemesis = self.new_nemesis(plan, scene).observed_by(bursts).controlling(surges);
         let in_force = nemesis.in_force();
         let (due, phase_end) = watch::channel(Some(warm_up_end));
-        let theirs = scene.system.is_foreign();
+        let theirs = scene.system.is_foreign() && !self.spec.target.capabilities().peer_links;
         let display =
             self.progress.follow(Arc::clone(&load), self.clock, phase_end, in_force.clone(), theirs);
         let monitor = tokio::spawn(scene.probes.clone().monitor(in_force, control.early_end().clone()));

@@ -235,8 +235,12 @@ impl OwnCluster {
         Arc::clone(&self.nodes.excuses)
     }
 
-    /// The failures that disk faults have excused, a note for each node.
+    /// The failures that disk faults have excused, or that only an agent saw, a note for each node.
     pub(crate) fn excused(&self) -> Vec<String> {
+        if let Some(agents) = self.nodes.agents.get() {
+            return agents.take_exits();
+        }
+
         let Nodes { file, excuses, processes, .. } = &*self.nodes;
         let exits = processes.unexpected_exits();
         file.nodes.iter().filter_map(|(name, node)| excuses.summary(name, &exits, &node.alarms)).collect()
@@ -402,6 +406,10 @@ impl Cluster for Nodes {
 
     fn custom_faults(&self) -> Option<&dyn CustomFaults> {
         (!self.file.faults.is_empty()).then_some(self)
+    }
+
+    fn last_change(&self, node: &str) -> Option<std::time::Instant> {
+        self.agents.get()?.last_change(node)
     }
 
     fn lease_expiry(&self, node: &str) -> Option<LeaseExpiry> {

@@ -247,6 +247,7 @@ async fn a_crash_is_seen_and_no_heal_hides_it() {
 
     kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
     eventually("the crash is seen", || node.state() == ProcessState::Dead);
+    assert!(node.status().unexplained_exit.is_some());
 
     assert!(node.stop(false, START.to_owned()).await.is_err());
     node.close().await;
@@ -350,4 +351,51 @@ fn a_wrong_file_is_rejected_before_any_agent_starts() {
         assert_eq!(code(output.status), 254, "{text}");
         assert!(stderr(&output).contains(message), "{}", stderr(&output));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_is_restarted_although_pid_fails_while_it_is_down() {
+    let host = Host::new();
+    host.start(PATIENCE).await.close().await;
+    let mut config = host.config(PATIENCE);
+    config.spec.pid = "cat pid".to_owned();
+    let node = RemoteNode::connect(config).await.unwrap();
+
+    node.stop(false, START.to_owned()).await.unwrap();
+    fs::remove_file(host.path("pid")).unwrap();
+    node.heal(Effect::Down).await.unwrap();
+    eventually("the node runs", || host.runs());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_heal_completes_a_slow_shutdown() {
+    let host = Host::new();
+    let mut config = host.config(PATIENCE);
+    config.spec.shutdown = Some("true".to_owned());
+    config.spec.shutdown_timeout = Duration::from_millis(10);
+    let node = RemoteNode::connect(config).await.unwrap();
+    node.start().await.unwrap();
+    let draining = node.status().pid;
+
+    assert!(node.stop(true, START.to_owned()).await.is_err());
+    node.heal(Effect::Down).await.unwrap();
+    assert_ne!(node.status().pid, draining);
+    assert_eq!(node.status().unexplained_exit, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn staying_down_is_a_crash_only_if_start_has_worked_before() {
+    let host = Host::new();
+    let node = RemoteNode::connect(host.config(PATIENCE)).await.unwrap();
+    let dies = "echo $$ >pid";
+
+    node.select_start(dies.to_owned(), false);
+    assert!(node.start().await.is_err() && node.take_stayed_down());
+
+    node.select_start(START.to_owned(), false);
+    node.start().await.unwrap();
+    node.stop(false, START.to_owned()).await.unwrap();
+    node.select_start(dies.to_owned(), false);
+    node.heal(Effect::Down).await.unwrap();
+    assert_eq!(node.state(), ProcessState::Dead);
 }

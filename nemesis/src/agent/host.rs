@@ -45,6 +45,7 @@ impl Host {
         Status {
             pid: self.service.pid(),
             is_down: self.service.is_down(),
+            unexplained_exit: self.service.unexplained_exit(),
             addresses: self.service.addresses(),
             ssh_port: self.ssh_port,
             counters: self.firewall.counters(),
@@ -56,10 +57,14 @@ impl Host {
             Request::Stop { is_graceful, restart } => return self.service.stop(is_graceful, restart).await,
             Request::Start { command, is_upgrade } => return self.service.start(&command, is_upgrade).await,
             Request::ReadClock => return Ok(Response::Clock { offset_ns: self.clock.offset_ns().await? }),
-            Request::Look => _ = self.service.find().await?,
-            Request::Check(Facility::Signals) => self.service.check_signals()?,
+            Request::Look => _ = self.service.find_unpaused().await?,
+            Request::Check(Facility::Signals) => {
+                self.service.check_signals().and(self.service.check_identity())?
+            }
             Request::Check(Facility::Firewall) => self.firewall.check().await?,
-            Request::Check(Facility::Clocks) => self.clock.check().await?,
+            Request::Check(Facility::Clocks) => {
+                self.clock.check().await.and(self.service.check_identity())?
+            }
             Request::Retire => self.journal.update(|entries| entries.restart = None)?,
             Request::Pause => self.service.pause().await?,
             Request::Filter(filter) => self.firewall.set(filter).await?,

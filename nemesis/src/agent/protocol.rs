@@ -117,6 +117,8 @@ pub struct Status {
     pub pid: Option<u32>,
     /// Whether the node is known to be down. With neither this nor a process, its state is unknown.
     pub is_down: bool,
+    /// The latest main process that ended without a fault.
+    pub unexplained_exit: Option<u32>,
     /// The addresses in its network namespace.
     pub addresses: BTreeSet<IpAddr>,
     /// The port of the SSH server that started the agent, if one did.
@@ -169,6 +171,8 @@ pub(super) enum Response {
     Done,
     /// The node was in the wanted state already.
     Unchanged,
+    /// `start` succeeded, but no process appeared: the command is wrong, or the node crashed.
+    StayedDown,
     /// Whether a graceful stop by signal needed SIGKILL.
     Stopped {
         was_killed: Option<bool>,
@@ -176,6 +180,18 @@ pub(super) enum Response {
     Clock {
         offset_ns: i64,
     },
+}
+
+impl Response {
+    /// Whether a start has made a new process.
+    pub(super) fn into_started(self) -> Result<bool, String> {
+        match self {
+            Self::StayedDown => {
+                Err("`start` succeeded, but `pid` names no live process; check both".to_owned())
+            }
+            response => Ok(response == Self::Done),
+        }
+    }
 }
 
 /// What an agent found when it took its node's lock.

@@ -45,6 +45,10 @@ struct State {
     process: ProcessState,
     /// Whether this run has started the node. Only then is its death a crash: others may stop their own nodes.
     was_started: bool,
+    /// Whether `start` has succeeded without effect, since this was last taken.
+    stayed_down: bool,
+    /// When an agent last confirmed a change.
+    changed: Option<Instant>,
     /// The command of the next start, and whether that runs the other version.
     start: (String, bool),
 }
@@ -67,6 +71,8 @@ impl RemoteNode {
             counters: Counters::new(),
             process: ProcessState::Running,
             was_started: false,
+            stayed_down: false,
+            changed: None,
             start: (config.spec.start.clone(), false),
         };
 
@@ -114,11 +120,35 @@ impl RemoteNode {
         origin.is_some_and(|origin| *origin == Origin::EarlierSession || state.session.end().is_some())
     }
 
+    /// Whether it has a session now.
+    #[must_use]
+    pub fn is_connected(&self) -> bool {
+        self.shared.session().end().is_none()
+    }
+
     /// The latest end of a lease.
     #[must_use]
     pub fn expiry(&self) -> Option<LeaseExpiry> {
         let state = self.shared.state.lock();
         state.session.end().map(|end| LeaseExpiry::new(end.at, None)).or(state.expiry)
+    }
+
+    /// When an agent last confirmed an injection or a heal.
+    #[must_use]
+    pub fn last_change(&self) -> Option<Instant> {
+        self.shared.state.lock().changed
+    }
+
+    /// Whether this run has started the node.
+    #[must_use]
+    pub fn was_started(&self) -> bool {
+        self.shared.state.lock().was_started
+    }
+
+    /// Whether `start` has succeeded without effect since the last call.
+    #[must_use]
+    pub fn take_stayed_down(&self) -> bool {
+        std::mem::take(&mut self.shared.state.lock().stayed_down)
     }
 
     /// Asks whether the node is down. An error means that its state is unknown.
@@ -178,7 +208,8 @@ impl RemoteNode {
         };
 
         let mut state = self.shared.state.lock();
-        state.was_started |= response == Response::Done;
+        state.stayed_down |= response == Response::StayedDown;
+        state.was_started |= response.into_started()?;
         if state.process == ProcessState::Dead {
             state.process = ProcessState::Running;
         }
@@ -221,6 +252,7 @@ impl RemoteNode {
 
         let mut state = self.shared.state.lock();
         state.effects.remove(&effect);
+        state.changed = Some(Instant::now());
         if effect == Effect::Paused && state.process == ProcessState::Stopped {
             state.process = ProcessState::Running;
         }
@@ -247,7 +279,10 @@ impl RemoteNode {
             state.effects.insert(effect, Origin::LatestSession);
             session
         };
-        session.call(request).await
+
+        let response = session.call(request).await?;
+        self.shared.state.lock().changed = Some(Instant::now());
+        Ok(response)
     }
 }
 

@@ -33,24 +33,31 @@ impl<'a> Leases<'a> {
         };
         event["lease_expired_ns"] = json!(expired_ns);
 
-        let heals: Option<Vec<u64>> = self.expiries().map(|expiry| self.healed_ns(expiry)).collect();
-        let Some(mut ended_ns) = heals.into_iter().flatten().max() else { return };
-        // The driver healed the other nodes once it had noticed.
-        if self.expiries().count() < self.nodes.len() {
-            ended_ns = ended_ns.max(expired_ns);
-        }
+        let heals: Option<Vec<u64>> = self.nodes.iter().map(|node| self.healed_ns(node)).collect();
+        let Some(ended_ns) = heals.into_iter().flatten().max() else { return };
 
         event["ended_ns"] = json!(ended_ns);
         fault.actual = fault.actual.map(|[begun_ns, _]| [begun_ns.min(ended_ns), ended_ns]);
     }
 
     fn expiries(&self) -> impl Iterator<Item = LeaseExpiry> {
-        let latest = self.nodes.iter().filter_map(|node| self.stage.cluster().lease_expiry(node));
-        latest.filter(|expiry| self.run_time(expiry.expired) >= self.since_ns)
+        self.nodes.iter().filter_map(|node| self.expiry(node))
     }
 
-    fn healed_ns(&self, expiry: LeaseExpiry) -> Option<u64> {
-        Some(self.run_time(expiry.healed?)).filter(|healed_ns| *healed_ns >= self.since_ns)
+    fn expiry(&self, node: &str) -> Option<LeaseExpiry> {
+        self.stage
+            .cluster()
+            .lease_expiry(node)
+            .filter(|expiry| self.run_time(expiry.expired) >= self.since_ns)
+    }
+
+    /// A node that kept its lease was healed by the driver, at the latest with its last change.
+    fn healed_ns(&self, node: &str) -> Option<u64> {
+        let healed = match self.expiry(node) {
+            Some(expiry) => expiry.healed,
+            None => self.stage.cluster().last_change(node),
+        };
+        Some(self.run_time(healed?)).filter(|healed_ns| *healed_ns >= self.since_ns)
     }
 
     fn run_time(&self, moment: Instant) -> u64 {

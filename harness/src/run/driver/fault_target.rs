@@ -94,6 +94,10 @@ impl<C: Injector> Cluster for WithClients<C> {
         self.cluster.custom_faults()
     }
 
+    fn last_change(&self, node: &str) -> Option<std::time::Instant> {
+        self.cluster.last_change(node)
+    }
+
     fn lease_expiry(&self, node: &str) -> Option<LeaseExpiry> {
         self.cluster.lease_expiry(node)
     }

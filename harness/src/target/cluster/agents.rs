@@ -15,6 +15,7 @@ use futures_util::future::join_all;
 use growler_nemesis::ProxyNetwork;
 use growler_nemesis::cluster::{ClusterError, LeaseExpiry, NodeName};
 use growler_nemesis::internal::{AgentConfig, ConnectError, Effect, Facility, NodeSpec, RemoteNode};
+use growler_results::test_file::command_line;
 use parking_lot::Mutex;
 
 use super::error;
@@ -34,6 +35,7 @@ pub(super) struct Agents {
 struct AgentNode {
     remote: RemoteNode,
     config: AgentConfig,
+    endpoint: String,
     record: Mutex<processes::Record>,
 }
 
@@ -56,8 +58,11 @@ impl Attempt {
         let mut failures = BTreeMap::new();
         for (config, outcome) in configs.into_iter().zip(outcomes) {
             let name = config.spec.name.clone();
+            let endpoint = places[&name].fill(&file.nodes[&name].endpoint)?;
             match outcome {
-                Ok(remote) => _ = nodes.insert(name, AgentNode { remote, config, record: Mutex::default() }),
+                Ok(remote) => {
+                    _ = nodes.insert(name, AgentNode { remote, config, endpoint, record: Mutex::default() })
+                }
                 Err(e) => _ = failures.insert(name, e),
             }
         }
@@ -149,6 +154,10 @@ impl Agents {
         join_all(self.nodes.values().map(|node| node.remote.close())).await;
     }
 
+    pub(super) fn last_change(&self, node: &str) -> Option<Instant> {
+        self.nodes.get(node)?.remote.last_change()
+    }
+
     pub(super) fn expiry(&self, node: &str) -> Option<LeaseExpiry> {
         self.nodes.get(node)?.remote.expiry()
     }
@@ -215,7 +224,14 @@ fn fault_name(effect: Effect, node: &str) -> String {
 #[async_trait]
 impl Heal for Agents {
     fn open_faults(&self) -> Vec<OpenFault> {
-        let command = format!("growler clean --cluster {}", self.file.path.display());
+        let mut words =
+            vec!["clean".to_owned(), "--cluster".to_owned(), self.file.path.display().to_string()];
+        // They may select the hosts, or their journals.
+        for (name, value) in self.file.vars.texts() {
+            words.extend(["--var".to_owned(), format!("{name}={}", self.redact(&value))]);
+        }
+
+        let command = command_line(&words);
         let effects = self.effects().into_iter();
         effects
             .map(|(node, effect)| OpenFault { name: fault_name(effect, node), command: command.clone() })
@@ -225,6 +241,16 @@ impl Heal for Agents {
     async fn try_heal(&self, name: &str) -> Result<(), String> {
         let open = self.effects().into_iter().find(|(node, effect)| fault_name(*effect, node) == name);
         let Some((node, effect)) = open else { return Ok(()) };
-        self.nodes[node].remote.heal(effect).await.map_err(|why| self.redact(&why))
+        let node = &self.nodes[node];
+        let Err(why) = node.remote.heal(effect).await else { return Ok(()) };
+
+        let why = self.redact(&why);
+        if node.remote.is_connected() {
+            return Err(why);
+        }
+        let endpoint = if node.responds().await { ", and the endpoint responds" } else { "" };
+        Err(format!(
+            "the host should have healed it when the lease ended{endpoint}, but growler could not confirm that: {why}"
+        ))
     }
 }

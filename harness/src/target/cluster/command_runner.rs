@@ -62,6 +62,8 @@ struct NodeRecord {
     is_away: bool,
     /// It was started again, and `ready` has not succeeded since.
     is_starting: bool,
+    /// Its agent says so.
+    is_down: bool,
     /// A heal started it, and saw it run.
     was_restarted: bool,
     /// `start` succeeded during the current heal, but the node stayed down.

@@ -144,10 +144,13 @@ pub(super) fn private_file() -> OpenOptions {
     options
 }
 
-/// Names a node's files and table. Two clusters on one host may both have an `n1`, but not with the same `pid`.
+/// Names a node's files and table. Two clusters on one host may both have an `n1`, and two Compose projects even the same
+/// `pid`. So the working directory counts too, by its inode, which a rename does not change.
 pub(super) fn key(spec: &NodeSpec) -> String {
+    let directory = fs::metadata(".").map_or(0, |directory| directory.ino());
+
     // FNV-1a: the standard library's hash may change between builds.
-    let bytes = spec.name.bytes().chain([0]).chain(spec.pid.bytes());
+    let bytes = spec.name.bytes().chain([0]).chain(spec.pid.bytes()).chain(directory.to_le_bytes());
     let hash = bytes.fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
 
     let name: String = spec.name.chars().filter(char::is_ascii_alphanumeric).take(32).collect();

@@ -38,6 +38,13 @@ impl Process {
         String::from_utf8_lossy(&status).lines().any(|line| line.starts_with("State:\tT"))
     }
 
+    /// True also if its files cannot be read.
+    pub(super) fn may_have_socket(self) -> bool {
+        let Ok(files) = fs::read_dir(format!("/proc/{}/fd", self.pid)) else { return true };
+        let mut targets = files.flatten().map(|file| fs::read_link(file.path()).ok());
+        targets.any(|target| target.is_none_or(|target| target.to_string_lossy().starts_with("socket:")))
+    }
+
     /// Does nothing if it has ended. Without a signal, only tests the permission.
     pub(crate) fn signal(self, signal: impl Into<Option<Signal>>) -> Result<(), String> {
         if !self.is_alive() {

@@ -41,6 +41,12 @@ struct Seen {
     shares_network: bool,
     /// A lock on the process's directory in `/proc`. It excludes a run whose file describes this node in other words.
     claim: Option<File>,
+    /// The main process that was last asked to stop.
+    stopped: Option<Process>,
+    /// The latest one that ended without that.
+    unexplained_exit: Option<u32>,
+    /// Whether `start` has been seen to work. Until then, a node that stays down may only show a wrong command.
+    has_started: bool,
 }
 
 pub(crate) struct Service {
@@ -67,6 +73,10 @@ impl Service {
         self.seen.lock().is_down
     }
 
+    pub(super) fn unexplained_exit(&self) -> Option<u32> {
+        self.seen.lock().unexplained_exit
+    }
+
     pub(super) fn addresses(&self) -> BTreeSet<IpAddr> {
         self.seen.lock().addresses.clone()
     }
@@ -87,9 +97,8 @@ impl Service {
     /// The first lookup. Returns whether the node may exist, be it as a stopped container.
     pub(crate) async fn discover(&self) -> Result<bool, ConnectError> {
         let Ok(output) = self.run(&self.spec.pid).await else { return Ok(true) };
-        if let Ok(lookup) = parse_lookup(&self.spec.pid, &output) {
-            self.remember(lookup)?;
-        }
+        let Ok(lookup) = parse_lookup(&self.spec.pid, &output) else { return Ok(true) };
+        self.remember(lookup)?;
         Ok(!output.stdout.is_empty())
     }
 
@@ -124,6 +133,10 @@ impl Service {
 
     fn remember(&self, lookup: Lookup) -> Result<(), ConnectError> {
         let mut seen = self.seen.lock();
+        if let Some(ended) = seen.main.take().filter(|ended| Some(*ended) != seen.stopped) {
+            seen.unexplained_exit = Some(ended.pid);
+        }
+
         let Lookup::Alive(main) = lookup else {
             seen.is_down = true;
             return Ok(());
@@ -160,12 +173,30 @@ impl Service {
         main.signal(None)
     }
 
-    pub(super) async fn pause(&self) -> Result<(), String> {
-        let main = self.find().await?.ok_or("it is down")?;
-        self.check_signals()?;
-        if main.is_stopped() && !self.journal.entries().paused.contains(&main) {
-            return Err("somebody else has paused it".to_owned());
+    /// A stale pid file may name a stranger. A server has at least a socket.
+    pub(super) fn check_identity(&self) -> Result<(), String> {
+        match self.main() {
+            Some(main) if !main.tree().into_iter().any(Process::may_have_socket) => Err(format!(
+                "`pid` names process {}, which has no socket and so is not the node; correct `pid`",
+                main.pid
+            )),
+            _ => Ok(()),
         }
+    }
+
+    /// Like [`Service::find`], but fails for a node that somebody else has paused.
+    pub(super) async fn find_unpaused(&self) -> Result<Option<Process>, String> {
+        match self.find().await? {
+            Some(main) if main.is_stopped() && !self.journal.entries().paused.contains(&main) => Err(
+                format!("somebody else has paused it; resume it with `kill -CONT {}` on its host", main.pid),
+            ),
+            found => Ok(found),
+        }
+    }
+
+    pub(super) async fn pause(&self) -> Result<(), String> {
+        let main = self.find_unpaused().await?.ok_or("it is down")?;
+        self.check_signals()?;
 
         self.freeze(main)?;
         let has_settled = await_condition(self.spec.deadline, || main.is_stopped() || !main.is_alive()).await;
@@ -210,6 +241,7 @@ impl Service {
         };
         self.check_signals()?;
 
+        self.seen.lock().stopped = Some(main);
         let tree = main.tree();
         self.journal.update(|entries| {
             entries.restart = restart;
@@ -220,7 +252,7 @@ impl Service {
         let command = if is_graceful { &self.spec.shutdown } else { &self.spec.kill };
         let mut was_killed = None;
         match command {
-            Some(command) => self.stop_with(command, main).await?,
+            Some(command) => self.stop_with(command, main, is_graceful).await?,
             None if is_graceful => was_killed = Some(!self.terminate(main, &tree).await?),
             // Frozen first, so that none escapes by losing its parent, or reacts to another's death.
             None => self.kill(&self.freeze(main)?).await?,
@@ -235,15 +267,17 @@ impl Service {
         Ok(Response::Stopped { was_killed })
     }
 
-    async fn stop_with(&self, command: &str, main: Process) -> Result<(), String> {
-        let outcome = self.run(command).await?.success(command);
-        if outcome.is_ok() && await_exit(&[main], self.spec.deadline).await {
-            return Ok(());
+    async fn stop_with(&self, command: &str, main: Process, is_graceful: bool) -> Result<(), String> {
+        if let Err(why) = self.run(command).await?.success(command) {
+            // The heal has no stop to complete. After a success it has, or the node could exit later.
+            self.journal.update(|entries| entries.stopping.clear())?;
+            return Err(why);
         }
 
-        // The command is over and had no effect, so the heal has no stop to complete.
-        self.journal.update(|entries| entries.stopping.clear())?;
-        outcome?;
+        let limit = if is_graceful { self.spec.shutdown_timeout } else { self.spec.deadline };
+        if await_exit(&[main], limit).await {
+            return Ok(());
+        }
         Err(format!("`{command}` succeeded, but process {} is still there", main.pid))
     }
 
@@ -269,17 +303,24 @@ impl Service {
     pub(super) async fn start(&self, command: &str, is_upgrade: bool) -> Result<Response, String> {
         self.complete_interrupted().await?;
 
-        let response = match self.look_up().await? {
+        let before = match self.look_up().await {
+            // `pid` may fail just because the node is dead, which is no reason to skip its heal.
+            Err(_) if self.journal.entries().restart.is_some() => Lookup::Absent,
+            lookup => lookup?,
+        };
+        let response = match before {
             Lookup::Alive(_) => Response::Unchanged,
             before => {
                 self.journal.update(|entries| entries.is_upgraded = is_upgrade)?;
                 let launched = self.launch(command, before).await;
                 self.journal.update(|entries| entries.starting = None)?;
-                launched.map(|()| Response::Done)?
+                launched?
             }
         };
 
-        self.journal.update(|entries| entries.restart = None)?;
+        if response != Response::StayedDown {
+            self.journal.update(|entries| entries.restart = None)?;
+        }
         Ok(response)
     }
 
@@ -303,32 +344,38 @@ impl Service {
         })
     }
 
-    async fn launch(&self, command: &str, before: Lookup) -> Result<(), String> {
+    async fn launch(&self, command: &str, before: Lookup) -> Result<Response, String> {
         let job = Job::spawn(command, &self.journal.directory)?;
         self.journal.update(|entries| entries.starting = job.pid().and_then(Process::find))?;
         job.wait(self.spec.deadline).await?.success(command)?;
 
         let began = Instant::now();
-        let mut previous = before;
+        let mut previous = Ok(before);
         while began.elapsed() < self.spec.deadline {
-            let lookup = self.look_up().await?;
-            let has_settled = lookup != before && lookup == previous && began.elapsed() >= LAG;
+            let lookup = self.look_up().await;
+            let has_settled = lookup != Ok(before) && lookup == previous && began.elapsed() >= LAG;
             match lookup {
-                Lookup::Alive(_) => return Ok(()),
-                Lookup::Stale(_) if has_settled => return Ok(()),
-                // The manager had not noticed the kill yet, and so had nothing to start.
-                Lookup::Absent if has_settled => break,
-                Lookup::Stale(_) | Lookup::Absent => previous = lookup,
+                Ok(Lookup::Alive(_)) => {
+                    self.seen.lock().has_started = true;
+                    return Ok(Response::Done);
+                }
+                Ok(Lookup::Stale(_)) if has_settled => break,
+                Ok(Lookup::Absent) if has_settled => {
+                    return Err(format!("`{command}` ran before the node's manager had noticed its death"));
+                }
+                _ => previous = lookup,
             }
             sleep(POLL).await;
         }
-        Err(format!("`{command}` succeeded, but `{}` names no live process", self.spec.pid))
+
+        let has_crashed = previous.is_ok() && self.seen.lock().has_started;
+        Ok(if has_crashed { Response::Done } else { Response::StayedDown })
     }
 
     /// Starts the node, if a fault holds it down.
     pub(super) async fn restart(&self) -> Result<(), String> {
         let Some(command) = self.journal.entries().restart else { return Ok(()) };
-        self.start(&command, false).await.map(drop)
+        self.start(&command, false).await?.into_started().map(drop)
     }
 
     /// Restarts the node with its own version, if it runs the other.
@@ -339,7 +386,7 @@ impl Service {
 
         self.complete_interrupted().await?;
         self.stop(false, Some(self.spec.start.clone())).await?;
-        self.start(&self.spec.start, false).await.map(drop)
+        self.start(&self.spec.start, false).await?.into_started().map(drop)
     }
 }
 

@@ -15,6 +15,8 @@ use crate::target::cluster::command_runner::CommandRunner;
 use crate::target::cluster::heal::{self, Heal, OpenFault};
 use crate::target::endpoints::resolve;
 
+const WRONG_PID: &str = "its endpoint still responds, so `pid` does not name its process";
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 const POLL: Duration = Duration::from_millis(50);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -27,6 +29,28 @@ pub(super) struct Record {
     was_down: bool,
     /// It was asked to leave the cluster, and may exit by itself.
     is_leaving: bool,
+    /// A fault has silenced its endpoint, so `pid` names the right process.
+    is_identified: bool,
+    /// The latest process whose exit was reported.
+    reported_exit: Option<u32>,
+}
+
+impl AgentNode {
+    /// A forwarded port or a gateway may be there for a dead node, so only the node's own response counts.
+    pub(super) async fn responds(&self) -> bool {
+        let request = crate::target::probe_client::direct().get(&self.endpoint).timeout(RESPONSE_TIMEOUT);
+        request.send().await.is_ok_and(|response| !matches!(response.status().as_u16(), 502..=504))
+    }
+
+    /// Checks that the first kill or pause has hit the process behind the endpoint.
+    async fn confirm_outage(&self) -> Result<(), String> {
+        let is_identified = self.record.lock().is_identified;
+        if !is_identified && self.responds().await {
+            return Err(WRONG_PID.to_owned());
+        }
+        self.record.lock().is_identified = true;
+        Ok(())
+    }
 }
 
 impl Agents {
@@ -54,11 +78,13 @@ impl Agents {
         let failed = |why: String| self.error(if is_graceful { "shutdown" } else { "kill" }, name, &why);
         let restart = self.start_command(place, false).map_err(failed)?;
 
-        runner.reserve_outage(name).await.map_err(failed)?;
+        self.reserve_outage(runner, name).await.map_err(failed)?;
         let killed = match node.remote.stop(is_graceful, restart).await {
             Err(_) if node.record.lock().is_leaving && node.remote.status().is_down => None,
             stopped => stopped.map_err(failed)?,
         };
+
+        node.confirm_outage().await.map_err(failed)?;
 
         let signal = killed.map(|_| self.file.nodes[name].shutdown_signal.as_str());
         Ok(Shutdown { signal, exit_code: None, killed })
@@ -74,6 +100,7 @@ impl Agents {
         let node = self.node(name)?;
         let addresses = node.remote.status().addresses;
 
+        runner.note_starting(name);
         let started = self.try_start(node, place).await;
         // If it is still down, it now counts like a node that failed by itself.
         if !node.remote.effects().contains(&Effect::Paused) {
@@ -94,13 +121,19 @@ impl Agents {
         let is_first = !node.record.lock().has_run;
         if node.remote.effects().contains(&Effect::Down) {
             self.undo(&place.own.node, Effect::Down).await?;
+            // A retry must not hide what may have been a crash.
+            if node.remote.take_stayed_down() {
+                return Err(
+                    "`start` succeeded, but the node stayed down until it was started again".to_owned()
+                );
+            }
         } else if is_first {
             self.start_first(node, place).await?;
         } else {
             return Ok(());
         }
 
-        let listens = timeout(self.file.deadline, self.await_listener(node, place)).await;
+        let listens = timeout(self.file.deadline, Self::await_listener(node)).await;
         if is_first && listens != Ok(true) {
             let why =
                 if listens.is_ok() { "it exited before it listened" } else { "its endpoint does not listen" };
@@ -114,29 +147,54 @@ impl Agents {
             return Ok(());
         }
 
-        // A forwarded port may accept connections for a dead node, so only a response counts.
-        let endpoint = self.endpoint(place);
-        if crate::target::probe_client::direct().get(&endpoint).timeout(CONNECT_TIMEOUT).send().await.is_ok()
-        {
+        if node.responds().await {
             return Err(format!(
                 "its endpoint responds, but `{}` names no live process",
                 node.config.spec.pid
             ));
         }
 
-        node.record.lock().was_down = true;
-        node.remote.start().await
+        let started = node.remote.start().await;
+        // Not if the command failed, or a supervisor was faster.
+        if node.remote.take_stayed_down() || node.remote.was_started() {
+            node.record.lock().was_down = true;
+            if !self.file.nodes[&place.own.node].is_spare {
+                tracing::warn!(
+                    "{} was down, so growler started it; it stops it at the end, unless growler is killed",
+                    place.own.node
+                );
+            }
+        }
+        started
     }
 
-    fn endpoint(&self, place: &Variables) -> String {
-        place.fill(&self.file.nodes[&place.own.node].endpoint).unwrap_or_default()
+    /// The runner sees only endpoints, and one may accept connections for a dead node.
+    async fn reserve_outage(&self, runner: &CommandRunner, target: &str) -> Result<(), String> {
+        for (name, node) in &self.nodes {
+            runner.note_down(name, node.remote.status().is_down);
+        }
+        runner.reserve_outage(target).await
+    }
+
+    /// A note for each node whose process has ended without a fault since the last call.
+    pub(in crate::target::cluster) fn take_exits(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        for (name, node) in &self.nodes {
+            let Some(pid) = node.remote.status().unexplained_exit else { continue };
+            let mut record = node.record.lock();
+            if record.has_run && !record.is_leaving && record.reported_exit.replace(pid) != Some(pid) {
+                notes.push(format!(
+                    "process {pid} of {name} ended without a fault: it crashed, or somebody else stopped it"
+                ));
+            }
+        }
+        notes
     }
 
     /// Waits until the node's endpoint accepts a connection. False if the node dies first.
-    async fn await_listener(&self, node: &AgentNode, place: &Variables) -> bool {
-        let endpoint = self.endpoint(place);
+    async fn await_listener(node: &AgentNode) -> bool {
         while node.remote.state() != ProcessState::Dead {
-            if let Ok(address) = resolve(&endpoint).await
+            if let Ok(address) = resolve(&node.endpoint).await
                 && let Ok(Ok(_)) = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await
             {
                 return true;
@@ -158,8 +216,9 @@ impl Agents {
         node: &str,
     ) -> Result<(), ClusterError> {
         let remote = &self.node(node)?.remote;
-        runner.reserve_outage(node).await.map_err(|why| self.error("pause", node, &why))?;
-        remote.pause().await.map_err(|why| self.error("pause", node, &why))
+        self.reserve_outage(runner, node).await.map_err(|why| self.error("pause", node, &why))?;
+        remote.pause().await.map_err(|why| self.error("pause", node, &why))?;
+        self.nodes[node].confirm_outage().await.map_err(|why| self.error("pause", node, &why))
     }
 
     pub(in crate::target::cluster) async fn resume(
@@ -239,6 +298,9 @@ impl Heal for Starts<'_> {
     async fn try_heal(&self, name: &str) -> Result<(), String> {
         let Some((_, node)) = self.nodes().find(|(node, _)| Self::name(node) == name) else { return Ok(()) };
         node.remote.remove().await.map_err(|why| self.0.redact(&why))?;
+        if node.responds().await {
+            return Err(WRONG_PID.to_owned());
+        }
         node.record.lock().was_down = false;
         Ok(())
     }

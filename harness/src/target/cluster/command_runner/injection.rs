@@ -91,10 +91,24 @@ impl CommandRunner {
             return false;
         }
 
+        if self.record(node).is_down {
+            return true;
+        }
+
         match settings.ready.as_ref().filter(|_| self.record(node).is_starting) {
             Some(ready) => self.holds("ready", &self.places[node], ready).await.is_err(),
             None => !self.observe(node).await.is_available(),
         }
+    }
+
+    /// An agent starts the node. It counts as unavailable until it is `ready`.
+    pub(in crate::target::cluster) fn note_starting(&self, node: &str) {
+        self.record(node).is_starting = true;
+    }
+
+    /// What the node's agent knows.
+    pub(in crate::target::cluster) fn note_down(&self, node: &str, is_down: bool) {
+        self.record(node).is_down = is_down;
     }
 
     /// The node runs, and no fault holds it.
