@@ -133,10 +133,11 @@ impl RemoteNode {
         state.session.end().map(|end| LeaseExpiry::new(end.at, None)).or(state.expiry)
     }
 
-    /// When an agent last confirmed an injection or a heal.
+    /// When an agent last confirmed an injection or a heal. None while an expired effect awaits that.
     #[must_use]
     pub fn last_change(&self) -> Option<Instant> {
-        self.shared.state.lock().changed
+        let is_unconfirmed = self.effects().into_iter().any(|effect| self.has_expired(effect));
+        self.shared.state.lock().changed.filter(|_| !is_unconfirmed)
     }
 
     /// Whether this run has started the node.

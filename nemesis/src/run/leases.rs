@@ -51,13 +51,11 @@ impl<'a> Leases<'a> {
             .filter(|expiry| self.run_time(expiry.expired) >= self.since_ns)
     }
 
-    /// A node that kept its lease was healed by the driver, at the latest with its last change.
+    /// A node that did not heal by itself was healed by the driver, at the latest with its last change.
     fn healed_ns(&self, node: &str) -> Option<u64> {
-        let healed = match self.expiry(node) {
-            Some(expiry) => expiry.healed,
-            None => self.stage.cluster().last_change(node),
-        };
-        Some(self.run_time(healed?)).filter(|healed_ns| *healed_ns >= self.since_ns)
+        let by_host = self.expiry(node).and_then(|expiry| expiry.healed);
+        let moments = by_host.into_iter().chain(self.stage.cluster().last_change(node));
+        moments.map(|moment| self.run_time(moment)).find(|healed_ns| *healed_ns >= self.since_ns)
     }
 
     fn run_time(&self, moment: Instant) -> u64 {

@@ -1,12 +1,14 @@
 //! The processes of nodes with agents. The command runner keeps the count for `max-unavailable`.
 
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
+use futures_util::FutureExt;
 use growler_nemesis::cluster::{ClusterError, NodeName, ProcessState, Shutdown};
 use growler_nemesis::internal::Effect;
 use tokio::net::TcpStream;
+use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::{AgentNode, Agents};
@@ -15,7 +17,7 @@ use crate::target::cluster::command_runner::CommandRunner;
 use crate::target::cluster::heal::{self, Heal, OpenFault};
 use crate::target::endpoints::resolve;
 
-const WRONG_PID: &str = "its endpoint still responds, so `pid` does not name its process";
+const WRONG_PID: &str = "its endpoint kept responding, so `pid` does not name its process";
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 const POLL: Duration = Duration::from_millis(50);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -29,27 +31,37 @@ pub(super) struct Record {
     was_down: bool,
     /// It was asked to leave the cluster, and may exit by itself.
     is_leaving: bool,
-    /// A fault has silenced its endpoint, so `pid` names the right process.
-    is_identified: bool,
+    /// When its outage began, and whether the endpoint responded during it.
+    probe: Option<(Instant, JoinHandle<bool>)>,
     /// The latest process whose exit was reported.
     reported_exit: Option<u32>,
 }
 
 impl AgentNode {
     /// A forwarded port or a gateway may be there for a dead node, so only the node's own response counts.
-    pub(super) async fn responds(&self) -> bool {
+    pub(super) fn responds(&self) -> impl Future<Output = bool> + use<> {
         let request = crate::target::probe_client::direct().get(&self.endpoint).timeout(RESPONSE_TIMEOUT);
-        request.send().await.is_ok_and(|response| !matches!(response.status().as_u16(), 502..=504))
+        async { request.send().await.is_ok_and(|response| !matches!(response.status().as_u16(), 502..=504)) }
     }
 
-    /// Checks that the first kill or pause has hit the process behind the endpoint.
-    async fn confirm_outage(&self) -> Result<(), String> {
-        let is_identified = self.record.lock().is_identified;
-        if !is_identified && self.responds().await {
-            return Err(WRONG_PID.to_owned());
+    /// Tests that a kill or pause has silenced the endpoint. Waiting for that would make the fault's recorded start late.
+    fn probe_outage(&self) {
+        self.record.lock().probe = Some((Instant::now(), tokio::spawn(self.responds())));
+    }
+
+    /// Runs the heal of an outage, and then fails if the outage has missed the node.
+    async fn end_outage(&self, heal: impl Future<Output = Result<(), String>>) -> Result<(), String> {
+        let probe = self.record.lock().probe.take();
+        let missed = probe.and_then(|(began, probe)| probe.now_or_never()?.ok()?.then_some(began));
+        heal.await?;
+
+        match missed {
+            // The end of a lease would explain the response.
+            Some(began) if self.remote.expiry().is_none_or(|expiry| expiry.expired < began) => {
+                Err(WRONG_PID.to_owned())
+            }
+            _ => Ok(()),
         }
-        self.record.lock().is_identified = true;
-        Ok(())
     }
 }
 
@@ -84,7 +96,7 @@ impl Agents {
             stopped => stopped.map_err(failed)?,
         };
 
-        node.confirm_outage().await.map_err(failed)?;
+        node.probe_outage();
 
         let signal = killed.map(|_| self.file.nodes[name].shutdown_signal.as_str());
         Ok(Shutdown { signal, exit_code: None, killed })
@@ -101,7 +113,7 @@ impl Agents {
         let addresses = node.remote.status().addresses;
 
         runner.note_starting(name);
-        let started = self.try_start(node, place).await;
+        let started = node.end_outage(self.try_start(node, place)).await;
         // If it is still down, it now counts like a node that failed by itself.
         if !node.remote.effects().contains(&Effect::Paused) {
             runner.end_outage(name);
@@ -218,7 +230,8 @@ impl Agents {
         let remote = &self.node(node)?.remote;
         self.reserve_outage(runner, node).await.map_err(|why| self.error("pause", node, &why))?;
         remote.pause().await.map_err(|why| self.error("pause", node, &why))?;
-        self.nodes[node].confirm_outage().await.map_err(|why| self.error("pause", node, &why))
+        self.nodes[node].probe_outage();
+        Ok(())
     }
 
     pub(in crate::target::cluster) async fn resume(
@@ -226,7 +239,7 @@ impl Agents {
         runner: &CommandRunner,
         node: &str,
     ) -> Result<(), ClusterError> {
-        let resumed = self.undo(node, Effect::Paused).await;
+        let resumed = self.node(node)?.end_outage(self.undo(node, Effect::Paused)).await;
         runner.end_outage(node);
         resumed.map_err(|why| self.error("resume", node, &why))
     }
