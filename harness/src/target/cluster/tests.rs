@@ -197,8 +197,9 @@ async fn an_upgrade_that_is_left_is_rolled_back() {
     let shared = tempfile::tempdir().unwrap();
     let hosts = Hosts::new([Host::RUNNING; 3], 0, 0.0);
     let mut nodes = nodes(&file(""), &hosts, Journal::default());
-    Arc::get_mut(&mut nodes).unwrap().places.get_mut("n2").unwrap().shared =
-        shared.path().display().to_string();
+    let own = Arc::get_mut(&mut nodes).unwrap();
+    own.places.get_mut("n2").unwrap().shared = shared.path().display().to_string();
+    own.runner = CommandRunner::new(&own.file, &own.places, Journal::default(), hosts.clone());
     nodes.begin().await.unwrap();
     nodes.upgrade("n2", true).unwrap();
 
