@@ -100,7 +100,7 @@ async fn run(settings: &Settings, reporter: &Arc<Reporter>) -> Result<Verdict, C
     let carried = options.carried_keys.into();
     let session = tokio::select! {
         session = Session::start(spec, carried, options.outage_after, reporter.clone(), interrupt.clone()) => session?,
-        () = interrupt.wait() => return Ok(Verdict::Interrupted),
+        () = interrupt.wait(), if spec.target.can_abandon_start() => return Ok(Verdict::Interrupted),
     };
     let (queue, queued) = mpsc::channel(1);
     let verdicts = Verdicts::new(settings, Arc::clone(reporter), interrupt.clone());

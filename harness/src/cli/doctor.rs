@@ -140,10 +140,11 @@ impl DoctorCommand {
         let logs = std::env::temp_dir().join(format!("growler-doctor-{}", std::process::id()));
         let cluster = tokio::select! {
             cluster = OwnCluster::start(file, &logs, possible, 0) => cluster.environment()?,
-            () = interrupt.wait() => return Ok(Verdict::Interrupted),
+            () = interrupt.wait(), if file.can_abandon_start() => return Ok(Verdict::Interrupted),
         };
         let nodes: Vec<_> = file.nodes.keys().cloned().collect();
-        let leaders = cluster.leaders(file.deadline).await;
+        let patience = if interrupt.requested() { Duration::ZERO } else { file.deadline };
+        let leaders = cluster.leaders(patience).await;
         let trying = async {
             // A program with its own client never runs the file's.
             let client = match file.client.as_ref().filter(|_| crate::linked::INSTALLED.get().is_none()) {
@@ -153,8 +154,9 @@ impl DoctorCommand {
             (client.map(ClientTrial::from), cluster.try_out().await)
         };
         let (client, trials) = tokio::select! {
-            tried = trying => tried,
+            biased;
             () = interrupt.wait() => (None, Vec::new()),
+            tried = trying => tried,
         };
         let troubles = cluster.shut_down().await;
         let failed = |trial: &Trial| trial.was_tried && !trial.works;

@@ -31,7 +31,7 @@ impl Run {
         let began = self.begin_phase(SET_UP, "starting the system under test");
         let system = tokio::select! {
             system = System::start(&self.spec, logs) => system,
-            () = self.interrupt.wait() => return self.end_phase(SET_UP, began),
+            () = self.interrupt.wait(), if self.spec.target.can_abandon_start() => return self.end_phase(SET_UP, began),
         };
         let system = match system {
             Ok(system) => system,

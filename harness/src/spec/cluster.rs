@@ -314,6 +314,11 @@ impl ClusterFile {
         are_ours(&self.nodes)
     }
 
+    /// Whether Ctrl-C may cut the start short. Otherwise it must finish, so that growler knows what to stop and tear down.
+    pub(crate) fn can_abandon_start(&self) -> bool {
+        self.is_ours() && self.tear_down.is_none()
+    }
+
     /// Whether tests use the file's `client`, or that of this program.
     pub(crate) fn has_user_client(&self) -> bool {
         self.client.is_some() || crate::linked::INSTALLED.get().is_some()

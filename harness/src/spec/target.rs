@@ -90,6 +90,10 @@ impl Target {
         }
     }
 
+    pub(crate) fn can_abandon_start(&self) -> bool {
+        self.cluster().is_none_or(ClusterFile::can_abandon_start)
+    }
+
     pub(crate) fn cluster(&self) -> Option<&ClusterFile> {
         match self {
             Self::Cluster(file) => Some(file),

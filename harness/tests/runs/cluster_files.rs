@@ -4,11 +4,12 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::runs::namespaces::is_skipped;
-use crate::support::{TestRun, code, growler, json, latest, stderr, stdout};
+use crate::support::{Running, TestRun, code, eventually, growler, json, latest, stderr, stdout};
 
 const CLIENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/file_client.py");
 
@@ -216,6 +217,21 @@ fn a_failed_after_start_ends_the_run() {
     let said = cluster.test(4, "--faults none");
     assert!(said.contains("after-start: ") && said.contains("no quorum"), "{said}");
     assert!(cluster.path("done").exists());
+}
+
+#[test]
+fn an_interrupted_set_up_is_torn_down() {
+    for command in ["test", "doctor"] {
+        let cluster = Cluster::new("", "set-up = 'touch begun; sleep 2'\ntear-down = 'touch done'");
+        let mut command = growler(&[command, "--cluster", "c.toml"]);
+        command.current_dir(&cluster.0).env("TMPDIR", cluster.0.path());
+        let running = Running::of(command);
+
+        eventually("set-up has begun", || cluster.path("begun").exists());
+        running.signal(Signal::SIGINT);
+        let (_, said) = running.wait();
+        assert!(cluster.path("done").exists(), "{said:?}");
+    }
 }
 
 const MARK: &str = "[faults.mark]\nbegin = 'echo {{ node }} >>begun; touch {{ port.client }}'\n\
