@@ -59,11 +59,11 @@ impl Host {
             Request::ReadClock => return Ok(Response::Clock { offset_ns: self.clock.offset_ns().await? }),
             Request::Look => _ = self.service.find_unpaused().await?,
             Request::Check(Facility::Signals) => {
-                self.service.check_signals().and(self.service.check_identity())?
+                self.service.check_signals().and(self.service.check_identity())?;
             }
             Request::Check(Facility::Firewall) => self.firewall.check().await?,
             Request::Check(Facility::Clocks) => {
-                self.clock.check().await.and(self.service.check_identity())?
+                self.clock.check().await.and(self.service.check_identity())?;
             }
             Request::Retire => self.journal.update(|entries| entries.restart = None)?,
             Request::Pause => self.service.pause().await?,
