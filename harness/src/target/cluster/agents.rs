@@ -61,7 +61,7 @@ impl Attempt {
             let endpoint = places[&name].fill(&file.nodes[&name].endpoint)?;
             match outcome {
                 Ok(remote) => {
-                    _ = nodes.insert(name, AgentNode { remote, config, endpoint, record: Mutex::default() })
+                    nodes.insert(name, AgentNode { remote, config, endpoint, record: Mutex::default() });
                 }
                 Err(e) => _ = failures.insert(name, e),
             }
