@@ -30,6 +30,7 @@ pub use clock::{Clock, HostClock, Mono, WallNanos};
 pub use clock_page::{ClockPage, ClockPageError};
 pub use disk::{Disk, DiskFile, DiskLock, OpenMode};
 pub use host_disk::HostDisk;
+pub(crate) use host_disk::is_read_only;
 pub(crate) use http_timer::HttpTimer;
 pub use manual_clock::ManualClock;
 pub use net::{BoxStream, Listener, Net, Stream, TokioNet};

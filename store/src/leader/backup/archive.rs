@@ -3,6 +3,7 @@
 //! ```text
 //! SERIES.manifest                    one backup, or one table's continuous backup
 //! SERIES.origin                      an early manifest, which names the table if the current one is damaged
+//! SERIES.lock, SERIES.restore.lock   empty files to lock
 //! data/SERIES.NUMBER.log             a segment: the changes between two cuts
 //! data/SERIES.NUMBER.NONCE.PART      a part of a snapshot that precedes the segment NUMBER
 //! ```
@@ -22,7 +23,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use self::manifest::{FORMAT_1_TAIL, Manifest, Segment, is_series, segment_name};
-use crate::world::{Disk, OpenMode, World};
+use crate::world::{Disk, DiskLock, OpenMode, World, is_read_only};
 
 /// The beginning of every file, with the format's version. The checksum follows, then postcard.
 const MAGIC: &[u8] = b"growler-archive 2\n";
@@ -37,8 +38,12 @@ const ORIGIN: &str = "origin";
 /// No file that the store writes is larger.
 const MAX_FILE: u64 = 1 << 30;
 
-/// How often, and with what pauses, a writer tries to take a series' lock.
-const LOCKING: (u32, Duration) = (100, Duration::from_millis(10));
+const RESTORE_LOCK: &str = "restore.lock";
+/// The pause between two attempts to take a lock.
+const LOCK_PAUSE: Duration = Duration::from_millis(10);
+const WRITE_LOCK_ATTEMPTS: u32 = 100;
+/// More, since its holders wait for the catalogue.
+const RESTORE_LOCK_ATTEMPTS: u32 = 300;
 
 /// A file of the archive cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -57,6 +62,14 @@ pub(crate) struct Unreadable {
     /// An early manifest of it, if there is one.
     pub(crate) origin: Option<Manifest>,
     pub(crate) error: ArchiveError,
+}
+
+/// Orders the start of a restore and the deletion of its files, which the catalogue and the archive cannot do alone.
+///
+/// A restore holds it from its last look at the manifest until its table is in the catalogue. A deletion holds it from its
+/// search for such tables until the manifest has changed. So the later of the two sees the earlier.
+pub(crate) struct RestoreLock {
+    _held: Option<Box<dyn DiskLock>>,
 }
 
 /// One node's access to the archive.
@@ -145,17 +158,32 @@ impl Archive {
         job: impl FnOnce(&dyn Disk) -> Result<T, ArchiveError> + Send + 'static,
     ) -> Result<T, ArchiveError> {
         let path = PathBuf::from(format!("{series}.lock"));
-        for _ in 0..LOCKING.0 {
-            let taken = path.clone();
+        let lock = self.lock(&path, WRITE_LOCK_ATTEMPTS).await?;
+        self.blocking(move |disk| (job(disk), lock).0).await
+    }
+
+    async fn lock(&self, path: &Path, attempts: u32) -> Result<Box<dyn DiskLock>, ArchiveError> {
+        for _ in 0..attempts {
+            let taken = path.to_owned();
             match self.blocking(move |disk| Ok(disk.lock(&taken))).await? {
-                Ok(lock) => return self.blocking(move |disk| (job(disk), lock).0).await,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                    self.world.clock.sleep(LOCKING.1).await;
+                    self.world.clock.sleep(LOCK_PAUSE).await;
                 }
-                Err(error) => return Err(failed(&path)(error)),
+                outcome => return outcome.map_err(failed(path)),
             }
         }
-        Err(failed(&path)(io::Error::other("another node holds the lock")))
+        Err(failed(path)(io::Error::other("another node holds the lock")))
+    }
+
+    /// Takes a series' [`RestoreLock`].
+    pub(crate) async fn lock_restores(&self, series: &str) -> Result<RestoreLock, ArchiveError> {
+        let path = manifest_path(series).with_extension(RESTORE_LOCK);
+        let held = match self.lock(&path, RESTORE_LOCK_ATTEMPTS).await {
+            // Nothing can be deleted from a read-only archive, and it must still restore.
+            Err(ArchiveError::Io(_, error)) if is_read_only(&error) => None,
+            outcome => if_present(outcome)?,
+        };
+        Ok(RestoreLock { _held: held })
     }
 
     /// Stores a manifest, with the segment that it adds, if it is the next revision. Returns it if so.
@@ -210,6 +238,7 @@ impl Archive {
             remove(disk, &path)?;
             remove(disk, &path.with_extension(ORIGIN))?;
             remove(disk, &path.with_extension("lock"))?;
+            remove(disk, &path.with_extension(RESTORE_LOCK))?;
             disk.sync_dir(Path::new("")).map_err(failed(&path))
         });
         if_present(removed.await)?;

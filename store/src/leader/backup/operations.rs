@@ -3,12 +3,12 @@
 use async_trait::async_trait;
 
 use super::archiver::{Archiver, HEARTBEAT};
-use super::recovery::{in_gap, not_found};
+use super::recovery::{in_gap, not_enabled, not_found};
 use crate::api::BackendError;
 use crate::api::backend::StoreError;
 use crate::api::exception::Exception;
 use crate::api::features::{Backup, BackupType, Backups, Recovery, Source, Target};
-use crate::item::archiving::{Archiving, Restored, Restoring};
+use crate::item::archiving::{Archiving, Restored, Restoring, Selection};
 use crate::item::definition::TableDefinition;
 use crate::leader::backup::archive::ArchiveError;
 use crate::leader::backup::archive::manifest::{Kind, Manifest, is_series};
@@ -44,6 +44,10 @@ fn backup_of(manifest: &Manifest) -> Option<Backup> {
     })
 }
 
+fn backup_not_found(id: &str) -> StoreError {
+    Exception::BackupNotFound.error(format!("Backup not found: {id}"))
+}
+
 impl Archiver {
     async fn source(&self, table: &str) -> Result<Table, StoreError> {
         match self.tables.find(table).await? {
@@ -56,7 +60,37 @@ impl Archiver {
     async fn find_backup(&self, id: &str) -> Result<(Manifest, Backup), StoreError> {
         let manifest = if is_series(id) { self.archive.manifest(id).await? } else { None };
         let found = manifest.and_then(|manifest| backup_of(&manifest).map(|backup| (manifest, backup)));
-        found.ok_or_else(|| Exception::BackupNotFound.error(format!("Backup not found: {id}")))
+        found.ok_or_else(|| backup_not_found(id))
+    }
+
+    /// Reads the manifest of a restore's series again, since another request may have deleted it.
+    async fn reread(&self, source: Source<'_>, series: &str) -> Result<Manifest, StoreError> {
+        self.archive.manifest(series).await?.ok_or_else(|| match source {
+            Source::Backup(id) => backup_not_found(id),
+            Source::Table(table, _) => not_enabled(table),
+        })
+    }
+
+    /// Creates the table of a restore, if the selected files are still there. From then on the table protects them.
+    async fn start_restore(
+        &self,
+        source: Source<'_>,
+        mut table: TableDefinition,
+        selection: Selection,
+    ) -> Result<(), StoreError> {
+        let _lock = self.archive.lock_restores(&selection.series).await?;
+        let manifest = self.reread(source, &selection.series).await?;
+        if !manifest.snapshots.contains(&selection.snapshot) {
+            return Err(unavailable("the snapshot to restore has just expired").into());
+        }
+
+        table.settings.restoring = Some(Restoring { selection, attempt: 0 });
+        match self.tables.create(table).await {
+            Err(BackendError::TableInUse(name)) => {
+                Err(Exception::TableAlreadyExists.error(format!("Table already exists: {name}")))
+            }
+            other => Ok(other.map(drop)?),
+        }
     }
 
     /// Begins a series and takes its first cut. `add` names it in the table.
@@ -103,10 +137,13 @@ impl Backups for Archiver {
 
     async fn delete(&self, id: &str) -> Result<Backup, StoreError> {
         let (_, backup) = self.find_backup(id).await?;
-        let (is_written, is_read) = self.users_of(id).await?;
-        if is_read || (is_written && backup.size.is_none()) {
-            return Err(Exception::BackupInUse.error(format!("Backup {id} is being created or restored")));
+        if backup.size.is_none() && self.is_written(id).await? {
+            return Err(Exception::BackupInUse.error(format!("Backup {id} is being created")));
         }
+
+        let Some(_lock) = self.exclude_restores(id).await? else {
+            return Err(Exception::BackupInUse.error(format!("Backup {id} is being restored")));
+        };
         self.archive.remove(id).await.map_err(|error| BackendError::Unknown(error.to_string()))?;
         Ok(backup)
     }
@@ -140,7 +177,8 @@ impl Backups for Archiver {
             (None, None) => Ok(()),
             (None, Some(days)) => self.start(&entry, Kind::Continuous { days }, set).await.map(drop),
             (Some(series), _) => {
-                if days.is_none() && self.users_of(series).await?.1 {
+                let lock = if days.is_none() { self.exclude_restores(series).await? } else { None };
+                if days.is_none() && lock.is_none() {
                     return Err(Exception::ContinuousBackupsUnavailable
                         .error("A restore of this table is in progress"));
                 }
@@ -180,6 +218,10 @@ impl Backups for Archiver {
         let mut table = TableDefinition::of(&manifest.schema)?;
         target(&mut table)?;
         let selected = select(&self.archive, &manifest, point).await;
+        if selected.is_err() {
+            // Files that went with their series are no damage.
+            self.reread(source, &manifest.series).await?;
+        }
         if let (Err(error), Source::Table(..)) = (&selected, source) {
             self.repair(&manifest, at_ms, error).await;
         }
@@ -188,12 +230,6 @@ impl Backups for Archiver {
         };
         let backup = matches!(source, Source::Backup(_)).then_some(manifest.series);
         table.settings.restored = Some(Restored { table: manifest.schema.name, backup, at_ms });
-        table.settings.restoring = Some(Restoring { selection, attempt: 0 });
-        match self.tables.create(table).await {
-            Err(BackendError::TableInUse(name)) => {
-                Err(Exception::TableAlreadyExists.error(format!("Table already exists: {name}")))
-            }
-            other => Ok(other.map(drop)?),
-        }
+        self.start_restore(source, table, selection).await
     }
 }

@@ -18,6 +18,11 @@ pub(super) fn not_found(table: &str) -> StoreError {
     Exception::TableNotFound.error(format!("Table not found: {table}"))
 }
 
+pub(super) fn not_enabled(table: &str) -> StoreError {
+    let why = format!("Point in time recovery is not enabled for table '{table}'");
+    Exception::PointInTimeRecoveryUnavailable.error(why)
+}
+
 /// Rejects a time in a gap, which has no end if no snapshot follows it.
 pub(super) fn in_gap(at_ms: u64, (from, to): (u64, Option<u64>)) -> StoreError {
     let to = to.map_or_else(|| String::from("its end"), |to| to.to_string());
@@ -60,10 +65,7 @@ impl Archiver {
                 Ok(own) => return self.own_series_at(entry, own, at_ms).await,
                 Err(error) => Some(interrupted(&error).into()),
             },
-            (Some(_), None) => {
-                let why = format!("Point in time recovery is not enabled for table '{table}'");
-                Some(Exception::PointInTimeRecoveryUnavailable.error(why))
-            }
+            (Some(_), None) => Some(not_enabled(table)),
             (None, _) => None,
         };
         match (rejection, at_ms) {
@@ -117,7 +119,7 @@ impl Archiver {
         if is_recent
             && !manifest.is_final
             && !matches!(error, ArchiveError::Io(..))
-            && matches!(self.users_of(&manifest.series).await, Ok((true, _)))
+            && matches!(self.is_written(&manifest.series).await, Ok(true))
             && let Ok(Some(stored)) = self.archive.manifest(&manifest.series).await
             && stored.snapshots == manifest.snapshots
             && let Ok(Some(_)) = self.archive.commit(stored.wanting_snapshot(), None).await

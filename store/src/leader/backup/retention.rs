@@ -1,28 +1,46 @@
 //! Deletes what the archive no longer needs.
 
+use super::archive::RestoreLock;
 use super::archive::manifest::{DAY_MS, Kind, Manifest};
 use super::archiver::Archiver;
 use crate::api::BackendError;
 use crate::leader::protocol::table::Table;
 
 impl Archiver {
-    /// Whether a table of this cluster writes to a series, and whether one is being restored from it.
-    pub(crate) async fn users_of(&self, series: &str) -> Result<(bool, bool), BackendError> {
+    /// Whether a table of this cluster writes to a series.
+    pub(super) async fn is_written(&self, series: &str) -> Result<bool, BackendError> {
         let tables = self.tables.all().await?;
-        let all = || tables.values().map(Table::settings);
-        let reads = all()
-            .filter_map(|settings| settings.restoring.as_ref())
-            .any(|restoring| restoring.selection.series == series);
-        Ok((all().any(|settings| settings.archiving.series().any(|known| known == series)), reads))
+        Ok(tables.values().any(|table| table.settings().archiving.series().any(|known| known == series)))
+    }
+
+    /// Keeps restores from a series from starting, so that its files can be deleted. None if one has started.
+    pub(super) async fn exclude_restores(&self, series: &str) -> Result<Option<RestoreLock>, BackendError> {
+        let lock = self.archive.lock_restores(series).await?;
+
+        let tables = self.tables.all().await?;
+        let mut restores = tables.values().filter_map(|table| table.settings().restoring.as_ref());
+        let is_read = restores.any(|restoring| restoring.selection.series == series);
+        Ok((!is_read).then_some(lock))
+    }
+
+    async fn remove_if_unused(&self, series: &str) -> Result<(), BackendError> {
+        if !self.is_written(series).await?
+            && let Some(_lock) = self.exclude_restores(series).await?
+        {
+            self.archive.remove(series).await?;
+        }
+        Ok(())
     }
 
     /// Deletes the snapshots and segments that no time within the retention needs.
     pub(super) async fn trim(&self, mut manifest: Manifest) -> Result<(), BackendError> {
         let earliest = manifest.earliest_ms(self.router.wall_ms());
         let expired = manifest.snapshots.iter().skip(1).take_while(|next| next.since_ms <= earliest).count();
-        if expired == 0 || self.users_of(&manifest.series).await?.1 {
+        if expired == 0 {
             return Ok(());
         }
+
+        let Some(_lock) = self.exclude_restores(&manifest.series).await? else { return Ok(()) };
         manifest.snapshots.drain(..expired);
         let kept = format!("{:010}", manifest.snapshots[0].first);
         if let Some(manifest) = self.archive.commit(manifest, None).await? {
@@ -41,14 +59,14 @@ impl Archiver {
             };
             let has_expired =
                 manifest.latest_ms.max(manifest.created_ms) + days * DAY_MS < self.router.wall_ms();
-            if has_expired && self.users_of(&manifest.series).await? == (false, false) {
-                self.archive.remove(&manifest.series).await?;
+            if has_expired {
+                self.remove_if_unused(&manifest.series).await?;
             }
         }
         Ok(())
     }
 
-    /// Deletes a table's continuous series, and those that it replaced.
+    /// Deletes a table's continuous series, and those that it replaced. The caller has excluded restores from `series`.
     pub(super) async fn remove_recovery(&self, entry: &Table, series: &str) -> Result<(), BackendError> {
         self.archive.remove(series).await?;
         let (readable, unreadable) = self.archive.manifests().await?;
@@ -57,9 +75,8 @@ impl Archiver {
                 && earlier.is_recovery_of(&entry.schema.name)
                 && !earlier.is_final
                 && earlier.series.as_str() < series
-                && self.users_of(&earlier.series).await? == (false, false)
             {
-                self.archive.remove(&earlier.series).await?;
+                self.remove_if_unused(&earlier.series).await?;
             }
         }
         Ok(())

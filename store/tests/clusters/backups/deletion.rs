@@ -1,9 +1,12 @@
 //! What outlives a table: its backups, and every write that it acknowledged.
 
+use std::time::Duration;
+
 use futures_util::future::{join, join_all};
+use growler_store::world::Clock;
 use serde_json::{Value, json};
 
-use super::{available, backup, restorable, restore, to_latest, to_time, with_recovery};
+use super::{available, backup, recovery, restorable, restore, restored, to_latest, to_time, with_recovery};
 use crate::clusters::cluster::regions::{Regions, put, values};
 
 fn things() -> Value {
@@ -117,10 +120,54 @@ async fn a_deleted_table_stays_restorable_when_its_name_is_used_again() {
 
     // The newest table of a name is the last one created, whatever the clock said.
     store.clocks["a1"].jump(-60_000_000_000);
-    store.ok("a1", "UpdateContinuousBackups", super::recovery(Some(1))).await;
+    store.ok("a1", "UpdateContinuousBackups", recovery(Some(1))).await;
     store.sleep(500).await;
     store.clocks["a1"].jump(-60_000_000_000);
     store.ok("a1", "DeleteTable", things()).await;
     gone(&store).await;
     assert_eq!(restore(&store, to_latest("copy")).await, values(&[("other", 2)]));
+}
+
+/// Sends a restore into `copy`, and through another node a deletion of its source. One must succeed, and lose nothing.
+async fn race(store: &Regions, restore: (&str, Value), deletion: (&str, Value), delay: Duration) {
+    let delete = async {
+        store.simulation.time.sleep(delay).await;
+        store.call("a2", deletion.0, deletion.1).await
+    };
+    let (response, deleted) = join(store.call("a1", restore.0, restore.1), delete).await;
+
+    if let Some(exception) = response["__type"].as_str() {
+        let is_gone = exception.contains("BackupNotFound") || exception.contains("RecoveryUnavailable");
+        assert!(is_gone && deleted["__type"].is_null(), "{response} {deleted}");
+    } else {
+        assert_eq!(restored(store, "copy").await, values(&[("old", 0)]));
+    }
+}
+
+fn delays() -> impl Iterator<Item = Duration> {
+    [0, 200, 500, 1000, 2000, 4000, 8000].into_iter().map(Duration::from_micros)
+}
+
+#[tokio::test]
+async fn a_restore_that_races_the_deletion_of_its_backup_is_rejected_or_completes() {
+    let store = with_recovery(3, 1).await;
+    for delay in delays() {
+        let arn = backup(&store).await;
+        available(&store, &arn).await;
+
+        let restore = ("RestoreTableFromBackup", json!({"BackupArn": arn, "TargetTableName": "copy"}));
+        race(&store, restore, ("DeleteBackup", json!({"BackupArn": arn})), delay).await;
+    }
+}
+
+#[tokio::test]
+async fn a_restore_that_races_the_end_of_recovery_is_rejected_or_completes() {
+    let store = with_recovery(3, 1).await;
+    for delay in delays() {
+        store.ok("a1", "UpdateContinuousBackups", recovery(Some(1))).await;
+        store.sleep(500).await;
+
+        let restore = ("RestoreTableToPointInTime", to_latest("copy"));
+        race(&store, restore, ("UpdateContinuousBackups", recovery(None)), delay).await;
+    }
 }
