@@ -23,6 +23,15 @@ pub(crate) struct ReplicaChange {
 }
 
 impl ReplicaChange {
+    /// The region in whose catalogue a request from `requester` takes effect: the first by name of that one and those that it
+    /// deletes.
+    ///
+    /// Regions that delete each other, in a pair or a longer cycle, would leave no replica. The first region of any such cycle
+    /// decides both its own request and the one against it, and so rejects one.
+    pub(crate) fn arbiter<'a>(&'a self, requester: &'a str) -> &'a str {
+        self.delete.iter().map(String::as_str).fold(requester, Ord::min)
+    }
+
     /// Changes a table. If it becomes a global table, that gets `id`.
     pub(crate) fn apply(&self, table: &mut TableDefinition, region: &str, id: u64) -> Result<(), String> {
         let mut global = match table.settings.global.clone() {
@@ -136,6 +145,27 @@ pub(crate) fn replica_of(other: &TableDefinition, region: &str) -> TableDefiniti
     table
 }
 
+/// Begins to delete replicas for another region, as its [arbiter](ReplicaChange::arbiter). Returns false if another change of
+/// the replicas came first.
+pub(crate) fn delete_for(own: &mut TableDefinition, requester: &TableDefinition, regions: &[String]) -> bool {
+    merge(own, requester);
+    let (Some(global), Some(theirs)) = (&mut own.settings.global, &requester.settings.global) else {
+        return false;
+    };
+
+    let is_current = regions.iter().chain([&theirs.region]).all(|region| {
+        global.id_of(region) == theirs.id_of(region) && global.state_of(region) == ReplicaState::Active
+    });
+    if !is_current || !global.is_settled() {
+        return false;
+    }
+
+    for region in regions {
+        global.advance(region, ReplicaState::Deleting);
+    }
+    true
+}
+
 /// Notes that a region does not have the replica `id`.
 pub(crate) fn note_absent(table: &mut TableDefinition, region: &str, id: ReplicaId) {
     let Some(global) = table.settings.global.as_mut().filter(|global| global.id_of(region) == id) else {
@@ -153,8 +183,8 @@ pub(crate) fn note_absent(table: &mut TableDefinition, region: &str, id: Replica
     }
 }
 
-/// Adds what another region knows of the same global table. If two regions have asked to delete each other's replicas, the
-/// table becomes an ordinary one instead, so that its items remain.
+/// Adds what another region knows of the same global table. A region that runs an earlier release asks no arbiter. If it
+/// and this one delete each other's replicas, the table becomes an ordinary one instead, so that its items remain.
 pub(crate) fn merge(own: &mut TableDefinition, other: &TableDefinition) {
     let (Some(global), Some(theirs)) = (&mut own.settings.global, other.settings.global.clone()) else {
         return;

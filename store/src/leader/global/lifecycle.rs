@@ -1,9 +1,9 @@
 //! Adds and removes the replicas of global tables, and keeps their definitions alike.
 //!
-//! A request changes only this region's catalogue. The catalogue's leader then announces each version of the table to the other
-//! regions, which merge it and respond with theirs. A region that is announced as new creates its table. Each region advances
-//! its own replica: to active once all others have backfilled it and its indexes have those items, and to deleted once it has
-//! sent them its last writes.
+//! A request changes only one region's catalogue, that of its [arbiter](ReplicaChange::arbiter). The catalogue's leader then
+//! announces each version of the table to the other regions, which merge it and respond with theirs. A region that is announced
+//! as new creates its table. Each region advances its own replica: to active once all others have backfilled it and its indexes
+//! have those items, and to deleted once it has sent them its last writes.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -24,7 +24,7 @@ use crate::api::features::{self, Conflict};
 use crate::item::cursor;
 use crate::item::definition::{Settings, TableDefinition};
 use crate::item::global::{GlobalTable, ReplicaState};
-use crate::item::replicas::{ReplicaChange, merge, note_absent, replica_of};
+use crate::item::replicas::{ReplicaChange, delete_for, merge, note_absent, replica_of};
 use crate::leader::background::jobs::{POLL, supervise};
 use crate::leader::protocol::command::{TableId, TableState};
 use crate::leader::protocol::map::PartitionState;
@@ -34,7 +34,7 @@ use crate::leader::protocol::table::Table;
 use crate::leader::protocol::wire::{GroupId, encode};
 use crate::leader::route::partitions::{is_drained, rows, unexpected};
 use crate::leader::route::{Router, unavailable, unreadable};
-use crate::leader::tables::Tables;
+use crate::leader::tables::{Tables, unfinished};
 
 /// This region's side of all global tables.
 pub(crate) struct GlobalTables {
@@ -68,6 +68,9 @@ impl GlobalTables {
             }
             Ok(RegionRequest::Heads(target, range)) => encoded(&self.service.heads(&target, &range).await),
             Ok(RegionRequest::IsProtected(name)) => encoded(&self.is_protected(&name).await),
+            Ok(RegionRequest::DeleteReplicas(table, regions)) => {
+                encoded(&self.arbitrate(&table, &regions).await)
+            }
             Err(error) => encoded::<()>(&Err(error)),
         }
     }
@@ -79,6 +82,51 @@ impl GlobalTables {
 
     async fn is_protected(&self, name: &str) -> Result<bool, BackendError> {
         Ok(self.tables.find(name).await?.is_some_and(|entry| entry.schema.extras.is_protected))
+    }
+
+    /// Decides another region's request to delete replicas. Returns the changed table, or none to reject the request.
+    async fn arbitrate(
+        &self,
+        requester: &TableDefinition,
+        regions: &[String],
+    ) -> Result<Option<TableDefinition>, BackendError> {
+        let name = &requester.schema.name;
+        let delete = |own: &mut TableDefinition| {
+            delete_for(own, requester, regions)
+                .then_some(())
+                .ok_or_else(|| BackendError::TableInUse(name.clone()))
+        };
+        match self.tables.alter(name, &delete).await {
+            Ok(entry) => Ok(Some(entry.definition())),
+            Err(
+                BackendError::TableInUse(_)
+                | BackendError::TableNotFound(_)
+                | BackendError::TableBeingCreated(_),
+            ) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Has another region decide a deletion of replicas.
+    async fn delete_through(
+        &self,
+        arbiter: &str,
+        entry: Table,
+        regions: &[String],
+    ) -> Result<(), StoreError> {
+        let request = RegionRequest::DeleteReplicas(Box::new(entry.definition()), regions.to_vec());
+        let response = self.regions.call::<Option<TableDefinition>>(arbiter, &request).await;
+        let Some(decided) = response.map_err(unfinished)? else {
+            // This region is behind, or the arbiter has lost its replica. Announcing the table again finds out which.
+            if let Err(error) = self.reconcile(entry.schema.name.clone()).await {
+                tracing::debug!(%error, "not every region responded to an announcement");
+            }
+            return Err(not_active(&entry.schema.name));
+        };
+
+        // The arbiter will announce it too, but the client must see its own change at once.
+        self.change(entry, |own| merge(own, &decided)).await.map_err(unfinished)?;
+        Ok(())
     }
 
     async fn hear(&self, table: &TableDefinition) -> Result<Option<Announcement>, BackendError> {
@@ -310,22 +358,31 @@ impl GlobalTables {
     }
 }
 
+fn not_active(table: &str) -> StoreError {
+    Exception::ResourceInUse.error(format!("Table {table} or one of its replicas is not ACTIVE"))
+}
+
 #[async_trait]
 impl features::GlobalTables for GlobalTables {
     async fn update_replicas(&self, table: &str, change: &ReplicaChange) -> Result<(), StoreError> {
-        let (entry, id) = (self.tables.looked_up(table).await?, self.router.clock.wall().cast_unsigned());
+        let entry = self.tables.looked_up(table).await?;
+        let id = self.router.clock.wall().cast_unsigned();
         let changed = |definition: &mut TableDefinition| {
             let Settings { global, .. } = &definition.settings;
             if !definition.settings.serves_items()
                 || global.as_ref().is_some_and(|global| !global.is_settled())
             {
-                return Err(Exception::ResourceInUse
-                    .error(format!("Table {table} or one of its replicas is not ACTIVE")));
+                return Err(not_active(table));
             }
             Ok(change.apply(definition, &self.regions.own, id).map_err(BackendError::Validation)?)
         };
         changed(&mut entry.definition())?;
         self.check(&entry, change).await?;
+
+        let arbiter = change.arbiter(&self.regions.own);
+        if arbiter != self.regions.own {
+            return self.delete_through(arbiter, entry, &change.delete).await;
+        }
         self.tables.amend(&entry, &changed).await.map(drop)
     }
 

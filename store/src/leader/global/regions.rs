@@ -37,6 +37,9 @@ pub(crate) enum RegionRequest {
     Heads(Target, KeyRange),
     /// Whether the region has a table of this name with deletion protection: `bool`.
     IsProtected(String),
+    /// The sender's replica, and the regions that it asks its arbiter to delete: `Option<TableDefinition>`, the arbiter's
+    /// replica after that, or none if it rejects the request.
+    DeleteReplicas(Box<TableDefinition>, Vec<String>),
 }
 
 /// The replica that a request is for.

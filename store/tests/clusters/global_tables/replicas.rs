@@ -1,10 +1,11 @@
 //! The creation and deletion of replicas.
 
-use futures_util::future::join;
+use futures_util::future::{join, join3};
+use growler_store::world::SimDisk;
 use serde_json::{Value, json};
 
 use super::{ALL, two_regions};
-use crate::clusters::cluster::regions::{Regions, Values, add, keyed, put, replica_updates, values};
+use crate::clusters::cluster::regions::{Regions, Values, add, keyed, number, put, replica_updates, values};
 
 fn things() -> Value {
     json!({"TableName": "things"})
@@ -248,6 +249,63 @@ async fn regions_that_delete_each_other_keep_the_items() {
     let node = if remains(&regions, "a1").await { "a1" } else { "b1" };
     assert!(remains(&regions, node).await);
     assert_eq!(regions.items(node, "things").await, values(&[("x", 1)]));
+}
+
+#[tokio::test]
+async fn opposing_deletions_among_three_regions_leave_a_replica() {
+    let deletion = |region| replica_updates("Delete", &[region], None);
+    for (by_b, operation, by_c) in [("a", "DeleteTable", things()), ("c", "UpdateTable", deletion("a"))] {
+        let regions = Regions::start(&["a", "b", "c"], 1).await;
+        regions.create(json!([])).await;
+        regions.put("a1", "x", 1).await;
+        regions.replicas("Create", &["b"], None).await;
+        regions.replicas("Create", &["c"], None).await;
+
+        join3(
+            regions.call("a1", "UpdateTable", deletion("b")),
+            regions.call("b1", "UpdateTable", deletion(by_b)),
+            regions.call("c1", operation, by_c),
+        )
+        .await;
+
+        let mut kept = Vec::new();
+        for node in ALL {
+            described(&regions, node, |table| table.is_null() || table["TableStatus"] == "ACTIVE").await;
+            kept.extend(number(&regions.call(node, "GetItem", keyed("x")).await["Item"]));
+        }
+        assert!(kept.contains(&1), "no region has the item after c's {operation}");
+    }
+}
+
+#[tokio::test]
+async fn the_last_region_by_name_dissolves_a_strong_table_and_loses_no_write() {
+    let regions = Regions::start(&["a", "b", "c"], 1).await;
+    regions.create(json!([])).await;
+    regions.replicas("Create", &["b", "c"], Some("STRONG")).await;
+
+    let deletion = async {
+        regions.sleep(100).await;
+        let response = regions.ok("c1", "UpdateTable", replica_updates("Delete", &["a", "b"], None)).await;
+        assert_eq!(response["TableDescription"]["TableStatus"], "UPDATING");
+        assert!(remains(&regions, "c1").await);
+    };
+    let (acknowledged, ()) = join(put_until_gone(&regions, "b1"), deletion).await;
+
+    let items = regions.items("c1", "things").await;
+    assert!(!acknowledged.is_empty());
+    assert_eq!(acknowledged.iter().find(|(key, value)| items.get(*key) != Some(value)), None);
+}
+
+#[tokio::test]
+async fn a_region_that_lost_its_data_is_dropped_when_its_replica_is_deleted() {
+    let mut regions = two_regions(json!([])).await;
+    regions.sleep(1000).await;
+    regions.kill("a");
+    regions.disks.insert(String::from("a1"), SimDisk::new());
+    regions.heal().await;
+
+    regions.call("b1", "UpdateTable", replica_updates("Delete", &["a"], None)).await;
+    assert!(remains(&regions, "b1").await);
 }
 
 #[tokio::test]
