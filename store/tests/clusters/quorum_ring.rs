@@ -356,6 +356,40 @@ async fn of_two_halves_that_nodes_join_only_one_removes_the_other() {
 }
 
 #[tokio::test]
+async fn two_nodes_that_are_cut_off_and_joined_become_one_cluster_again() {
+    let options = Options { n: 2, ..options(Quorum::Sloppy) };
+    let mut cluster = QuorumCluster::deployed(2, options, replacing_after("2s"), Bugs::NONE).await;
+    cluster.part(&["n1", "n3"], &["n2", "n4"]);
+    cluster.join("n3").await;
+    cluster.join("n4").await;
+    cluster.sleep(SECOND * 8).await;
+
+    for (number, node) in (0..).zip(["n1", "n2"]) {
+        put(cluster.node(node), &key(number), number).await.unwrap();
+    }
+    cluster.heal();
+
+    settled(&cluster, &["n1", "n3", "n4"]).await;
+    for node in ["n1", "n2"] {
+        let has_both = async || missing(&cluster, node, 0..2).await.is_empty().then_some(());
+        cluster.eventually("the writes of both sides", has_both).await;
+    }
+}
+
+#[tokio::test]
+async fn the_first_of_two_nodes_is_replaced_when_it_is_removed_by_name() {
+    let options = Options { n: 2, ..options(Quorum::Sloppy) };
+    let mut cluster = QuorumCluster::deployed(2, options, replacing_after("2s"), Bugs::NONE).await;
+    fill(&cluster, 20).await;
+    cluster.kill("n1");
+    cluster.join("n3").await;
+
+    remove(&cluster, "n2", "n1").await.unwrap();
+    settled(&cluster, &["n2", "n3"]).await;
+    assert_eq!(missing(&cluster, "n3", 0..20).await, [0; 0]);
+}
+
+#[tokio::test]
 async fn writes_to_a_minority_with_a_stale_ring_survive_its_removal() {
     let cluster =
         QuorumCluster::deployed(5, options(Quorum::Sloppy), replacing_after("2s"), Bugs::NONE).await;

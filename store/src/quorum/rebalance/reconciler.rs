@@ -108,19 +108,16 @@ impl Reconciler {
     }
 
     async fn remove_lost(&self, down_since: &mut BTreeMap<String, Mono>) -> Outcome {
-        let (stored, now) = (self.topology.stored(), self.node.world.clock.now());
+        let stored = self.topology.stored();
+        let now = self.node.world.clock.now();
         let roster = &stored.roster;
         let down: Vec<&String> =
             roster.live().map(|(id, _)| id).filter(|id| !self.node.cluster.is_up(id)).collect();
         // A minority must not remove the majority, nor count the time for which it is cut off.
         let has_majority = down.len() * 2 < roster.live().count();
         down_since.retain(|id, _| has_majority && down.contains(&id));
-        // Nodes that join a minority do not make it a majority: both sides could then create tables.
-        let members: Vec<_> = roster.live().filter(|(id, _)| roster.stable.members.contains(*id)).collect();
-        let missing = members.iter().filter(|(id, _)| down.contains(id)).count();
-        // The half with the least id wins a tie. Of two nodes, either can be replaced.
-        let loses_tie = members.len() > 2 && down.contains(&members[0].0);
-        let is_outvoted = missing * 2 + usize::from(loses_tie) > members.len();
+
+        let is_outvoted = is_outvoted(roster, &down);
         for id in down.into_iter().filter(|_| has_majority) {
             let is_leaving = roster.state(id) == NodeState::Leaving;
             if is_outvoted && !is_leaving {
@@ -149,4 +146,17 @@ impl Reconciler {
         roster.active_without(id) >= self.node.options.n as usize
             && held.all(|owners| owners.iter().any(is_source))
     }
+}
+
+/// Whether the nodes that are down could be the winning side of a partition. Only one side may remove the other, or they would
+/// go on as two clusters.
+fn is_outvoted(roster: &Roster, down: &[&String]) -> bool {
+    // Nodes that are joining have no vote, since each side can gain any number of them.
+    let voters: Vec<_> =
+        roster.live().map(|(id, _)| id).filter(|id| roster.stable.members.contains(*id)).collect();
+    let missing = voters.iter().filter(|id| down.contains(id)).count();
+
+    // The half with the least id wins a tie.
+    let loses_tie = voters.first().is_some_and(|first| down.contains(first));
+    missing * 2 + usize::from(loses_tie) > voters.len()
 }
