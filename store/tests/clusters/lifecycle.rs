@@ -3,7 +3,7 @@
 //! A seed draws a [`Scenario`]. For some simulated seconds, clients write ([`items`]) while owners create, change, back up,
 //! restore and delete the tables ([`tables`]), and the [`nemesis`] injects faults and changes the cluster's shape. After
 //! healing, [`recovery`] reads and restores everything that was promised. The [`oracle`] sees only the [`history`] of requests
-//! and responses.
+//! and responses. Beside the owners, [`races`] sends conflicting control-plane requests at once.
 //!
 //! `LIFECYCLE_SEEDS=1-500`, or a single number, selects other seeds. A seed repeats its scenario but not every interleaving
 //! (see "Simulation" in ARCHITECTURE.md), so list it several times to reproduce a failure: `LIFECYCLE_SEEDS=7,7,7`.
@@ -12,6 +12,7 @@ mod history;
 mod items;
 mod nemesis;
 mod oracle;
+mod races;
 mod recovery;
 mod run;
 mod scenario;
@@ -22,7 +23,7 @@ use std::collections::BTreeMap;
 use std::panic::catch_unwind;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use futures_util::future::{join3, try_join_all};
+use futures_util::future::{join4, try_join_all};
 use parking_lot::Mutex;
 
 use self::history::History;
@@ -37,7 +38,8 @@ const OWNERS: usize = 3;
 async fn simulate(scenario: Scenario) -> History {
     let run = Run::start(scenario).await;
     let owners = try_join_all((0..OWNERS).map(|owner| tables::own(&run, owner)));
-    let (owners, (), ()) = join3(owners, items::load(&run), nemesis::disturb(&run)).await;
+    let (owners, (), (), ()) =
+        join4(owners, races::contend(&run), items::load(&run), nemesis::disturb(&run)).await;
     match owners {
         Ok(_) => recovery::verify(&run).await,
         Err(violation) => run.report(violation),
@@ -91,7 +93,8 @@ fn nothing_acknowledged_is_lost() {
     eprintln!("successful steps: {successes:?}");
     assert!(failed.is_empty(), "{} of {} seeds failed: {failed:?}", failed.len(), seeds.len());
     if parse_seeds(GATE_SEEDS).iter().all(|seed| seeds.contains(seed)) {
-        let kinds = [items::kinds(), tables::kinds(), nemesis::kinds(), recovery::kinds()].concat();
+        let kinds =
+            [items::kinds(), tables::kinds(), races::kinds(), nemesis::kinds(), recovery::kinds()].concat();
         let untested: Vec<_> = kinds.iter().filter(|kind| !successes.contains_key(*kind)).collect();
         assert!(untested.is_empty(), "these steps never succeeded: {untested:?}");
     }

@@ -335,7 +335,7 @@ fn index() -> Value {
         "Projection": {"ProjectionType": "ALL"}})
 }
 
-fn definition(has_index: bool) -> Value {
+pub(super) fn definition(has_index: bool) -> Value {
     let attribute = |name, kind| json!({"AttributeName": name, "AttributeType": kind});
     let mut table = json!({"BillingMode": "PAY_PER_REQUEST", "AttributeDefinitions": [attribute("k", "S")],
         "KeySchema": [{"AttributeName": "k", "KeyType": "HASH"}]});
@@ -376,17 +376,13 @@ pub(super) async fn restore(run: &Run, mut source: Source) -> Response {
     request["TargetTableName"] = json!(target);
     let operation =
         if request["BackupArn"].is_null() { "RestoreTableToPointInTime" } else { "RestoreTableFromBackup" };
-    let is_of_user_backup = run.history.borrow().backups.iter().any(|known| known.request == source.request);
+
     let response = run.control(&table.name, &run.node_in(table.home), operation, request).await;
     if source.window.0 != NEVER && source.window.1 == NEVER {
         source.window.1 = run.now();
     }
     if response.outcome != Outcome::Fail {
-        let history = &mut *run.history.borrow_mut();
-        // A restore may fail later if its backup is deleted at the same time.
-        let is_withdrawn =
-            is_of_user_backup && history.backups.iter().all(|known| known.request != source.request);
-        history.restores.push(Restore { source, target, is_acknowledged: response.is_ok() && !is_withdrawn });
+        run.history.borrow_mut().restores.push(Restore { source, target, is_acknowledged: response.is_ok() });
     }
     response
 }
