@@ -2,6 +2,7 @@
 
 mod folder;
 mod openraft_suite;
+mod raft_format;
 mod recovery;
 mod wal_crashes;
 mod world;
