@@ -4,7 +4,7 @@
 //! imports are read from the text, `super::…` and `crate::…` alike; tests may import what they like.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use petgraph::algo::tarjan_scc;
 use petgraph::graphmap::DiGraphMap;
@@ -12,28 +12,36 @@ use petgraph::graphmap::DiGraphMap;
 /// A module, by the names on the way to it from the crate's root.
 type Module = Vec<String>;
 
-/// The modules of a crate, and the paths that each of them names.
-fn modules(source: &Path) -> BTreeMap<Module, BTreeSet<Module>> {
+const CRATES: [&str; 6] = ["checker", "workloads", "nemesis", "results", "store", "harness"];
+
+/// The text of each module of a crate that has a file, except for its root and its tests.
+fn sources(name: &str) -> BTreeMap<Module, String> {
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name).join("src");
     let mut found = BTreeMap::new();
-    let mut folders = vec![source.to_owned()];
+    let mut folders = vec![source.clone()];
     while let Some(folder) = folders.pop() {
         for entry in std::fs::read_dir(&folder).unwrap() {
             let path = entry.unwrap().path();
             if path.is_dir() {
                 folders.push(path);
             } else if path.extension().is_some_and(|end| end == "rs") {
-                let module = module_of(path.strip_prefix(source).unwrap());
-                // `compat` is re-exported at old paths by the very modules that it wraps.
-                if !module.iter().any(|name| name == "tests")
-                    && !matches!(module[0].as_str(), "lib" | "main" | "compat" | "deprecated")
+                let module = module_of(path.strip_prefix(&source).unwrap());
+                if !module.iter().any(|name| name == "tests") && !matches!(module[0].as_str(), "lib" | "main")
                 {
-                    let named = named(&std::fs::read_to_string(&path).unwrap(), &module);
-                    found.insert(module, named);
+                    found.insert(module, std::fs::read_to_string(&path).unwrap());
                 }
             }
         }
     }
     found
+}
+
+/// The modules of a crate, and the paths that each of them names. `compat` has files for every layer, so it is left to
+/// [`file_cycles`].
+fn modules(name: &str) -> BTreeMap<Module, BTreeSet<Module>> {
+    let mut sources = sources(name);
+    sources.retain(|module, _| !matches!(module[0].as_str(), "compat" | "deprecated"));
+    sources.iter().map(|(module, text)| (module.clone(), named(text, module))).collect()
 }
 
 fn module_of(file: &Path) -> Module {
@@ -105,7 +113,12 @@ fn circles(modules: &BTreeMap<Module, BTreeSet<Module>>) -> Vec<Vec<String>> {
             }
         }
     }
-    let circles = tarjan_scc(&graph).into_iter().filter(|circle| circle.len() > 1);
+    components(&graph)
+}
+
+/// The sets of modules that reach each other.
+fn components(graph: &DiGraphMap<&[String], ()>) -> Vec<Vec<String>> {
+    let circles = tarjan_scc(graph).into_iter().filter(|circle| circle.len() > 1);
     let names = |circle: Vec<&[String]>| {
         let mut names: Vec<_> = circle.iter().map(|module| module.join("/")).collect();
         names.sort();
@@ -116,14 +129,110 @@ fn circles(modules: &BTreeMap<Module, BTreeSet<Module>>) -> Vec<Vec<String>> {
 
 #[test]
 fn no_modules_import_each_other_in_a_circle() {
-    let root: PathBuf = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned();
     let mut found = Vec::new();
-    for room in ["checker", "workloads", "nemesis", "results", "store", "harness"] {
-        let modules = modules(&root.join(room).join("src"));
+    for room in CRATES {
+        let modules = modules(room);
         assert!(modules.len() > 10 && modules.values().any(|named| !named.is_empty()), "{room} was not read");
         found.extend(circles(&modules).into_iter().map(|circle| format!("{room}: {}", circle.join(" ↔ "))));
     }
     assert!(found.is_empty(), "move what both need to a place of its own:\n{}", found.join("\n"));
+}
+
+/// The paths that a file uses, and those that it only passes on.
+struct Imports {
+    used: BTreeSet<Module>,
+    exported: BTreeSet<Module>,
+}
+
+impl Imports {
+    fn of(text: &str, module: &Module) -> Self {
+        let mut code = String::new();
+        let mut exported = BTreeSet::new();
+        let text = text.replace("\npub(crate) use ", "\npub use ").replace("\npub(super) use ", "\npub use ");
+        let mut rest = text.as_str();
+        while let Some((before, after)) = rest.split_once("\npub use ") {
+            let (tree, after) = after.split_once(';').unwrap();
+            code.push_str(before);
+            match tree.strip_prefix("crate::") {
+                Some(tree) => follow(tree, Module::new(), &mut exported),
+                None => follow(tree, module.clone(), &mut exported),
+            }
+            rest = after;
+        }
+        code.push_str(rest);
+
+        Self { used: named(&code, module), exported }
+    }
+}
+
+/// The last file on a path.
+fn file_of<'a>(files: &'a BTreeMap<Module, Imports>, path: &[String]) -> Option<&'a Module> {
+    (1..=path.len()).rev().find_map(|length| files.get_key_value(&path[..length])).map(|(file, _)| file)
+}
+
+/// The file that defines what a path names, behind any re-exports.
+fn defining_file<'a>(files: &'a BTreeMap<Module, Imports>, path: &[String]) -> Option<&'a Module> {
+    let file = file_of(files, path)?;
+    let Some((name, rest)) = path[file.len()..].split_first() else { return Some(file) };
+
+    match files[file].exported.iter().find(|origin| origin.last() == Some(name)) {
+        // A path that leads to no other file is in another crate.
+        Some(origin) if file_of(files, origin) != Some(file) => {
+            defining_file(files, &[origin, rest].concat())
+        }
+        _ => Some(file),
+    }
+}
+
+/// A file's own text, and that of each of its inline modules other than tests.
+fn split_inline(module: &Module, text: &str) -> BTreeMap<Module, String> {
+    let mut parts = BTreeMap::<Module, String>::new();
+    let mut current = module.clone();
+    for line in text.lines() {
+        if let Some(name) = inline_module(line) {
+            current.push(name.to_owned());
+        }
+        parts.entry(current.clone()).or_default().extend(["\n", line]);
+        if line == "}" {
+            current.truncate(module.len());
+        }
+    }
+    parts.retain(|part, _| !part.iter().any(|name| name == "tests"));
+    parts
+}
+
+/// The name of the module that a line opens at the top level of a file.
+fn inline_module(line: &str) -> Option<&str> {
+    let (visibility, name) = line.strip_suffix(" {")?.split_once("mod ")?;
+    ["", "pub ", "pub(crate) ", "pub(super) "].contains(&visibility).then_some(name)
+}
+
+/// The cycles among single files. [`circles`] misses those through `compat`, and those through what a folder's own file
+/// re-exports. That file may share its own items with the folder: its `self::` imports do not count.
+fn file_cycles(sources: &BTreeMap<Module, String>) -> Vec<Vec<String>> {
+    let mut files = BTreeMap::new();
+    for (module, text) in sources.iter().flat_map(|(module, text)| split_inline(module, text)) {
+        let imports = Imports::of(&text, &module);
+        files.insert(module, imports);
+    }
+
+    let mut graph: DiGraphMap<&[String], ()> = DiGraphMap::new();
+    for (file, imports) in &files {
+        for imported in imports.used.iter().filter_map(|path| defining_file(&files, path)) {
+            graph.add_edge(file, imported, ());
+        }
+    }
+    components(&graph)
+}
+
+#[test]
+fn no_files_import_each_other_in_a_cycle() {
+    let mut found = Vec::new();
+    for name in CRATES {
+        found
+            .extend(file_cycles(&sources(name)).iter().map(|cycle| format!("{name}: {}", cycle.join(" ↔ "))));
+    }
+    assert!(found.is_empty(), "move what both need to a file of its own:\n{}", found.join("\n"));
 }
 
 /// What evidence is made of, and nothing that looks for it.
@@ -137,7 +246,7 @@ fn is_for_checks(path: &Module) -> bool {
 
 #[test]
 fn what_judges_the_evidence_shares_no_code_with_what_finds_it() {
-    let modules = modules(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../checker/src"));
+    let modules = modules("checker");
     let (judges, others): (Vec<_>, Vec<_>) = modules.iter().partition(|(module, _)| module[0] == "evidence");
     assert!(judges.len() > 10 && others.len() > 10, "{} judge evidence", judges.len());
     for (module, named) in judges {
@@ -165,4 +274,28 @@ fn a_circle_is_found_through_others_and_through_folders() {
         (module("x/e"), [module("x/b/C")].into()),
     ]);
     assert_eq!(circles(&modules), [["h", "x"]]);
+}
+
+fn cycles_among(files: &[(&str, &str)]) -> Vec<Vec<String>> {
+    file_cycles(&files.iter().map(|(path, text)| (module_of(Path::new(path)), (*text).to_owned())).collect())
+}
+
+#[test]
+fn a_cycle_is_found_through_compat_unless_an_old_name_is_only_passed_on() {
+    let compat = ("compat/table", "use crate::table::Table;");
+    assert_eq!(
+        cycles_among(&[compat, ("table", "use crate::compat::table::Old;")]),
+        [["compat/table", "table"]]
+    );
+    assert!(cycles_among(&[compat, ("table", "pub use crate::compat::table::Old;")]).is_empty());
+}
+
+#[test]
+fn a_cycle_is_found_through_the_exports_of_a_folder() {
+    let files = [
+        ("fault", "pub(crate) use self::effects::Effects;\nmod kinds {\n    pub use super::kill::KIND;\n}"),
+        ("fault/kill", "use super::Effects;"),
+        ("fault/effects", "use super::kinds;"),
+    ];
+    assert_eq!(cycles_among(&files), [["fault/effects", "fault/kill", "fault/kinds"]]);
 }

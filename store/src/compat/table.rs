@@ -6,19 +6,15 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
 
-use serde::de::{DeserializeOwned, Error as _};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::api::BackendError;
 use crate::item::archiving::Archiving;
 use crate::item::definition::{Settings, TableDefinition};
 use crate::item::throughput::{OnDemand, OnDemandLimits};
 use crate::item::{Extras, KeyAttribute, KeyType, TableSchema};
-use crate::leader::protocol::command::{TableEntry, TableId};
-use crate::leader::protocol::table::{Entries, Table};
-use crate::leader::state_machine::state::GroupState;
 
 /// By index name. The table's own limits are under the empty name.
 const LIMITS: &str = "";
@@ -109,20 +105,6 @@ impl TableDefinition {
     }
 }
 
-impl Serialize for Table {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.stored().serialize(serializer)
-    }
-}
-
-impl<'de> Deserialize<'de> for Table {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // Postcard's errors drop the message.
-        let table = Self::new(TableEntry::deserialize(deserializer)?);
-        table.inspect_err(|error| tracing::error!("{error}")).map_err(D::Error::custom)
-    }
-}
-
 impl KeyAttribute {
     /// The key that consists of `parts`, if there are any.
     pub(crate) fn of_parts(parts: &[Self]) -> Option<Self> {
@@ -141,18 +123,6 @@ impl KeyAttribute {
             return Cow::Owned(parts);
         }
         Cow::Borrowed(std::slice::from_ref(self))
-    }
-}
-
-pub(super) fn entries(tables: &Entries) -> Arc<BTreeMap<TableId, TableEntry>> {
-    Arc::new(tables.iter().map(|(id, table)| (*id, table.stored().clone())).collect())
-}
-
-impl GroupState {
-    /// The tables by number.
-    #[must_use]
-    pub fn tables(&self) -> Arc<BTreeMap<TableId, TableEntry>> {
-        entries(&self.entries())
     }
 }
 
@@ -175,8 +145,9 @@ impl Extras {
 mod tests {
     use super::*;
     use crate::item::Billing;
-    use crate::leader::protocol::command::TableState;
+    use crate::leader::protocol::command::{TableEntry, TableState};
     use crate::leader::protocol::row_format::{decode, encode};
+    use crate::leader::protocol::table::Table;
 
     fn stored(tags: &[(&str, &str)]) -> TableSchema {
         let tags = tags.iter().map(|&(key, text)| (key.to_owned(), text.to_owned())).collect();

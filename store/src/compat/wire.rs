@@ -1,4 +1,4 @@
-//! The released operations and outcomes, which `wire::Request::Forward` carries.
+//! The released operations and outcomes, which `wire::Request::Forward` carries, and the released form of a group's tables.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use crate::item::{Item, PrimaryKey};
 use crate::leader::protocol::command::{Command, Reply, TableEntry, TableId};
 use crate::leader::protocol::operation as own;
+use crate::leader::protocol::table::Entries;
 use crate::leader::protocol::wire::{Look, RangeRead, Refusal, Seen};
+use crate::leader::state_machine::state::GroupState;
 use crate::mutation::Throttled;
 use crate::record::{ShardPart, ShardRead};
 
@@ -73,7 +75,7 @@ pub(crate) fn outcome(outcome: own::Outcome) -> Result<Outcome, Refusal> {
         own::Outcome::Item(item) => Outcome::Item(item),
         own::Outcome::Page(items, is_full) => Outcome::Page(items, is_full),
         own::Outcome::NoSuchTable => Outcome::NoSuchTable,
-        own::Outcome::Tables(tables) => Outcome::Tables(super::table::entries(&tables)),
+        own::Outcome::Tables(tables) => Outcome::Tables(entries(&tables)),
         own::Outcome::Shard(part) => Outcome::Shard(part),
         own::Outcome::Seen(seen) => Outcome::Seen(seen),
         own::Outcome::Throttled(what) => Outcome::Throttled(what),
@@ -81,4 +83,16 @@ pub(crate) fn outcome(outcome: own::Outcome) -> Result<Outcome, Refusal> {
             Outcome::Applied(super::raft::reply(other).map_err(|error| Refusal::Unknown(error.to_string()))?)
         }
     })
+}
+
+fn entries(tables: &Entries) -> Arc<BTreeMap<TableId, TableEntry>> {
+    Arc::new(tables.iter().map(|(id, table)| (*id, table.stored().clone())).collect())
+}
+
+impl GroupState {
+    /// The tables by number.
+    #[must_use]
+    pub fn tables(&self) -> Arc<BTreeMap<TableId, TableEntry>> {
+        entries(&self.entries())
+    }
 }

@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
 use super::command::{TableEntry, TableId};
 use crate::compat::table::{DamagedSettings, user_schema};
 use crate::item::cursor::{self, Cursor};
@@ -32,6 +35,20 @@ impl Deref for Table {
 impl DerefMut for Table {
     fn deref_mut(&mut self) -> &mut TableEntry {
         &mut self.entry
+    }
+}
+
+impl Serialize for Table {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.stored().serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Table {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        // Postcard's errors drop the message.
+        let table = Self::new(TableEntry::deserialize(deserializer)?);
+        table.inspect_err(|error| tracing::error!("{error}")).map_err(D::Error::custom)
     }
 }
 
