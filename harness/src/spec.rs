@@ -43,7 +43,7 @@ pub(crate) use baseline::{API, BaselineOptions, case_plan, sweep_of};
 pub(crate) use bounds::Bounds;
 pub(crate) use client::{ClientCommand, UserClient};
 pub(crate) use cluster::{
-    Addresses, ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Member, Node, Variables, Vars, needs,
+    Addresses, ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Member, Node, Variables, needs,
 };
 pub(crate) use custom::{CUSTOM, PROPOSE};
 pub(crate) use growler_results::secrets::redacted;
@@ -149,7 +149,10 @@ impl TestSpec {
 
     /// The secrets that a client may know: those in these commands and URLs, the environment and the cluster file's variables.
     pub(crate) fn secrets<'t>(&self, texts: impl Iterator<Item = &'t str>) -> Secrets {
-        self.target.cluster().into_iter().fold(Secrets::of(texts), |secrets, file| secrets.with(&file.vars))
+        self.target
+            .cluster()
+            .into_iter()
+            .fold(Secrets::of(texts), |secrets, file| secrets.with(&file.vars.secrets()))
     }
 
     /// The name of the test: the first level of the folder of runs.

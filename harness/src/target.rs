@@ -29,6 +29,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use growler_nemesis::cluster::Cluster;
+use growler_results::internal::masked_output;
 use growler_results::test_file::SystemUnderTest;
 use growler_results::verdict::Crash;
 use growler_workloads::dynamodb::Endpoint;
@@ -120,7 +121,7 @@ impl System {
         };
         let alarm = |(node, line, at_ns): (String, String, Option<u64>)| Crash {
             at_ns: at_ns.unwrap_or_else(|| clock.now_ns()),
-            reason: format!("its log contains `{line}`: see nodes/{node}/node.log"),
+            reason: format!("its log contains `{}`: see nodes/{node}/node.log", masked_output(&line)),
             node,
         };
         let crash = |exit: growler_nemesis::Exit| Crash {

@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
+use growler_results::internal::json_line;
 use growler_results::verdict::Verdict;
 use growler_results::visible::{self, visible};
 use serde::Serialize;
@@ -84,7 +85,7 @@ pub(crate) fn print_json(value: &impl Serialize) -> serde_json::Result<()> {
 
 /// One value of a stream of results, as a line of JSON Lines. It is never shortened.
 pub(crate) fn print_json_line(value: &impl Serialize) -> serde_json::Result<()> {
-    write_line(std::io::stdout().lock(), &visible(&serde_json::to_string(value)?));
+    write_line(std::io::stdout().lock(), &json_line(value)?);
     Ok(())
 }
 

@@ -15,6 +15,7 @@ mod compare;
 mod completions;
 mod credentials;
 mod custom_models;
+mod directories;
 mod disk_faults;
 mod durability;
 mod endpoints;

@@ -3,6 +3,7 @@
 pub(crate) mod baseline_file;
 pub(crate) mod contents;
 mod details;
+pub(crate) mod directory;
 pub mod exchanges;
 pub(crate) mod leaders;
 pub(crate) mod node_log;

@@ -5,6 +5,7 @@
 //! a prefix of the full history, and all its complete lines are valid.
 
 mod order;
+mod read_error;
 mod reader;
 mod source;
 pub(crate) mod timestamp;
@@ -13,7 +14,8 @@ mod writer;
 use std::path::{Path, PathBuf};
 
 pub use order::{Contradiction, Order};
-pub use reader::{ReadError, ReadHistory, read_history};
+pub use read_error::ReadError;
+pub use reader::{ReadHistory, read_history};
 pub(crate) use reader::{place, read_lines, reason};
 pub(crate) use source::{BOM, EVENT_BYTES_MAX, Source, TOO_LONG, skip_bom};
 pub use writer::{RecordError, Recorder, Written};

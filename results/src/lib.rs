@@ -77,11 +77,15 @@ pub mod internal {
         AppFile, AppFinding, AppFolder, Baseline, CommandResult, Coverage, DeviationRecord, ExchangeRecord,
         FindingStatus, Tally, failed_tests,
     };
-    pub use crate::baseline::{Change, Changes, Digest, Failure, Gate, Record, case_outcomes};
+    pub use crate::baseline::{Change, Changes, Digest, Failure, Gate, Record, case_outcomes, rerun_note};
     pub use crate::files::baseline_file::BaselineFile;
+    pub use crate::files::directory::ResultDirectory;
     pub use crate::files::node_log::capture_time;
     pub use crate::formats::broadcast::broadcast_as_set;
     pub use crate::repro::suite::SuiteRepro;
+    pub use crate::text::escape::{json_file, json_line};
+    pub use crate::text::redaction::known::{SecretSet, masked, masked_json, masked_output};
+    pub use crate::text::redaction::supplied::redacted_arguments;
     pub use crate::text::values;
     pub use crate::verdict::input::VerdictInput;
 }

@@ -36,12 +36,13 @@ use serde::Serialize;
 
 use crate::analysis::availability::{availability, disturbances};
 use crate::baseline::{self, Digest};
-use crate::files::contents::{Contents, ReportError, open};
+use crate::files::contents::{Contents, FaultSource, ReportError, open};
 use crate::files::run::{RunFolder, replace_file};
 use crate::files::test_file::Timings;
 use crate::series::{bucket_for, series};
+use crate::text::escape;
 use crate::text::visible::visible;
-use crate::text::words::seconds;
+use crate::text::words::{seconds, sentence_case};
 use crate::verdict::Results;
 
 /// The report's templates, by the names under which they include one another. The first is the page.
@@ -102,21 +103,19 @@ pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path)
         Some(paired) => (paired.events(), paired.operations()),
         None => (history.events(), history.operations()),
     };
-    let origin = |shifted: &bare_history::Shifted| {
-        format!(
-            "times count from the first event, at {}; the checks' sentences and tables keep the history's own",
-            seconds(shifted.origin_ns)
-        )
-    };
-    let (plan, about_faults) = bare_history::faults(events);
+
+    let origin_ns = shifted.as_ref().map_or(0, |shifted| shifted.origin_ns);
+    let (plan, about_faults) = bare_history::faults(history.events(), origin_ns);
     let contents = Contents {
         results: Some(results.clone()),
         plan,
-        notes: shifted.iter().map(origin).chain(about_faults).collect(),
+        fault_source: FaultSource::History,
+        notes: shifted.iter().map(bare_history::Shifted::note).chain(about_faults).collect(),
         events,
         operations,
         ..Contents::default()
     };
+
     let started = shifted.as_ref().and_then(bare_history::Shifted::started);
     let page = render(&contents, &file.to_string_lossy(), started)?;
     Ok(replace_file(to, page.as_bytes())?)
@@ -196,8 +195,10 @@ pub(crate) fn render_template(
     let mut environment = Environment::new();
     environment
         .set_syntax(SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).build().map_err(failed)?);
+    environment.set_formatter(escape::html);
     environment.add_filter("visible", |text: &str| visible(text).into_owned());
     environment.add_filter("seconds", seconds);
+    environment.add_filter("sentence_case", sentence_case);
     for (name, source) in templates {
         environment.add_template(name, source).map_err(failed)?;
     }

@@ -2,6 +2,8 @@
 
 use std::io;
 
+pub(crate) mod escape;
+pub(crate) mod redaction;
 pub mod secrets;
 pub mod values;
 pub mod visible;

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod api_findings;
+mod bare_history;
 mod baseline;
 mod cause;
 mod comparison;
@@ -22,6 +23,7 @@ mod ranges;
 mod report;
 mod run_folder;
 mod runs_index;
+mod secrets;
 mod sequential_objectives;
 mod spellings;
 mod suite;

@@ -5,12 +5,13 @@
 
 mod completions;
 mod objectives;
+mod suite;
 
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use clap::Args;
 use growler_checker::finding::Note;
 use growler_checker::history::{Event, History, Operation, has_only_completions, with_invocations};
@@ -23,7 +24,7 @@ use growler_checker::verdict::{Check, CheckResult, Validity};
 use growler_checker::{Evaluation, Options, dynamodb};
 use growler_results::formats::{self, Format};
 use growler_results::history::Order;
-use growler_results::internal::{VerdictInput, broadcast_as_set};
+use growler_results::internal::{AppFolder, ResultDirectory, VerdictInput, broadcast_as_set};
 use growler_results::objective::{Assessment, Objective};
 use growler_results::schema::Versioned;
 use growler_results::verdict::{Expectations, FailureReason, OpCounts, Results, Verdict};
@@ -45,7 +46,7 @@ const LATE: &str = "the check ran out of time; raise --time-limit";
 /// Options of `growler check`.
 #[derive(Debug, Args)]
 pub(crate) struct CheckCommand {
-    /// A run directory or a history file in any supported format, plain or zstd-compressed
+    /// The directory of a run, a suite or an audit, or a history file in any supported format, plain or zstd-compressed
     #[arg(value_name = "HISTORY")]
     history: PathBuf,
 
@@ -127,44 +128,76 @@ struct Prepared {
 
 impl CheckCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
+        self.check_options().usage()?;
+        if let Some(directory) = ResultDirectory::suite(&self.history) {
+            return suite::check(&directory, &self.history, self.json);
+        }
+
         suit_pages_to(&self.history);
-        check_anomalies(&self.allow, &self.expect).usage()?;
-        let is_built_in = |name: &&String| matches!(linked::model_of(name, None), Ok(None));
-        self.model.iter().filter(is_built_in).try_for_each(|name| What::Models.check(name)).usage()?;
-        self.promise.iter().try_for_each(|name| What::Promises.check(name)).usage()?;
         // First, so that a run of a newer release is reported as such.
         let run = RecordedRun::of(&self.history).usage()?;
         // Work that exceeds a limit goes on until the process ends.
-        let (command, run): &'static (Self, Option<RecordedRun>) = Box::leak(Box::new((self, run)));
-        let run = run.as_ref();
-        let memory = MemoryLimit::watch(command.memory_limit);
+        let command: &'static Self = Box::leak(Box::new(self));
+        let run: Option<&'static RecordedRun> = run.map(|run| &*Box::leak(Box::new(run)));
+        let results = command.results(run)?;
+
+        if command.json {
+            super::print_json(&Versioned::new(&results)).internal()?;
+        } else {
+            super::results::print(&results, command.checked_as(&results, run.is_some()));
+        }
+        Ok(results.verdict)
+    }
+
+    fn check_options(&self) -> anyhow::Result<()> {
+        check_anomalies(&self.allow, &self.expect)?;
+        if let Some(model) = &self.model
+            && matches!(linked::model_of(model, None), Ok(None))
+        {
+            What::Models.check(model)?;
+        }
+        self.promise.iter().try_for_each(|name| What::Promises.check(name))?;
+
+        let path = self.history.display();
+        ensure!(
+            !matches!(AppFolder::open(&self.history), Ok(Some(_))),
+            "{path} is the test of an application, which has no history"
+        );
+
+        let Some(page) = &self.page else { return Ok(()) };
+        ensure!(
+            ResultDirectory::suite(&self.history).is_none(),
+            "{path} is a suite or an audit: omit --page, or pass one of its runs"
+        );
+        super::inspect::destination::check_page("--page", page)
+    }
+
+    /// Reads and checks the history, decides the verdict, and writes the page.
+    fn results(&'static self, run: Option<&'static RecordedRun>) -> Result<Results, CommandError> {
+        let memory = MemoryLimit::watch(self.memory_limit);
         let mut assessment = Assessment::default();
-        let (history, mut input) = match memory.run(move || command.prepare(run)) {
+        let (history, mut input) = match memory.run(move || self.prepare(run)) {
             Ok(prepared) => {
                 let mut prepared = prepared?;
                 assessment = std::mem::take(&mut prepared.assessment);
-                (Some(prepared.checks.history), command.check(prepared, run.is_some(), memory)?)
+                (Some(prepared.checks.history), self.check(prepared, run.is_some(), memory)?)
             }
             Err(why) => (None, unread(run, &why)),
         };
-        if let Some(why) = command.model_command.as_ref().and_then(ModelCommand::failure) {
+        if let Some(why) = self.model_command.as_ref().and_then(ModelCommand::failure) {
             return Err(anyhow::anyhow!(why)).environment();
         }
-        if let Some((name, check)) = run.and_then(|run| Some(run.test.placement.as_ref()?.report())) {
-            input.add_check(name, check);
+
+        if let Some(run) = run {
+            self.add_recorded(run, &mut input);
         }
-        input.run_notes = run.map(RecordedRun::notes).unwrap_or_default();
-        input.expectations = command.expectations(run.map(|run| &run.test));
-        // A baseline records what was found under the run's own models.
-        let keeps_models = command.model.is_none() && command.promise.is_none();
-        input.baseline = run.filter(|_| keeps_models).and_then(|run| run.test.baseline.clone());
-        input
-            .inconclusive
-            .extend(run.and_then(|run| baseline::unfinished_case(&run.test, &input.evaluation)));
+        input.expectations = self.expectations(run.map(|run| &run.test));
+        // A check that ran out of memory may have missed what was expected.
         let is_undecided = input.evaluation.reports.values().any(|report| report.valid == Validity::Unknown);
         if is_undecided && (history.is_none() || memory.reason().is_some()) {
             input.expectations.relax();
         }
+
         let evaluation = run.map(|_| input.evaluation.clone());
         let mut results = assessment.decide(input, &growler_checker::anomaly::admits);
         if history.is_none() {
@@ -174,13 +207,24 @@ impl CheckCommand {
             results.rerun = baseline::rerun_command(&run.test, &results, &evaluation);
             results = results.of_run(run.folder.path().display().to_string(), run.test.seed);
         }
-        command.write_page(history, &mut results, memory)?;
-        if command.json {
-            super::print_json(&Versioned::new(&results)).internal()?;
-        } else {
-            super::results::print(&results, command.checked_as(&results, run.is_some()));
+
+        self.write_page(history, &mut results, memory)?;
+        Ok(results)
+    }
+
+    /// Adds what a run's files say beyond its history.
+    fn add_recorded(&self, run: &RecordedRun, input: &mut VerdictInput) {
+        if let Some(placement) = &run.test.placement {
+            let (name, check) = placement.report();
+            input.add_check(name, check);
         }
-        Ok(results.verdict)
+        input.run_notes = run.notes();
+
+        // A baseline records what was found under the run's own models.
+        if self.model.is_none() && self.promise.is_none() {
+            input.baseline.clone_from(&run.test.baseline);
+        }
+        input.inconclusive.extend(baseline::unfinished_case(&run.test, &input.evaluation));
     }
 
     /// The models that the history was checked against, and which of them were not given.

@@ -1,7 +1,7 @@
 //! Commands that list, compare, convert or report on recorded runs.
 
 pub(crate) mod compare;
-mod destination;
+pub(super) mod destination;
 pub(crate) mod export;
 pub(crate) mod report;
 pub(crate) mod repro;

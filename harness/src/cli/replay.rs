@@ -2,7 +2,7 @@
 
 use anyhow::anyhow;
 use clap::{Args, value_parser};
-use growler_results::internal::{AppFile, AppFolder};
+use growler_results::internal::{AppFile, AppFolder, redacted_arguments};
 use growler_results::schema::Versioned;
 use growler_results::test_file::command_line;
 use growler_results::verdict::Verdict;
@@ -123,7 +123,11 @@ impl ReplayCommand {
         let replay = Replay::of(file, self.finding, source.anomaly.as_deref(), &source.overrides).usage()?;
         let (set_up, command) = (&replay.application.set_up, &replay.application.command);
         let set_up = set_up.as_ref().map(|script| format!("{script}; then "));
-        let commands = format!("{}{}", set_up.as_deref().unwrap_or_default(), redacted(&command.join(" ")));
+        let commands = format!(
+            "{}{}",
+            set_up.as_deref().unwrap_or_default(),
+            redacted(&redacted_arguments(command).join(" "))
+        );
         if self.dry_run && !source.json {
             print(&commands);
             return Ok(Vec::new());

@@ -4,7 +4,7 @@ use growler_checker::finding::Finding;
 use growler_checker::internal::CheckStatus;
 use growler_checker::sensitivity::is_judged;
 use growler_checker::verdict::CheckResult;
-use growler_results::internal::Digest;
+use growler_results::internal::{Digest, rerun_note};
 use growler_results::objective::{self, Status};
 use growler_results::performance::headlines;
 use growler_results::verdict::{PLACES_MIN, Results, Verdict, by_kind, failure_lines, on_keys, within};
@@ -26,7 +26,7 @@ pub(crate) fn lines(results: &Results, checked_as: Option<String>, verbose: bool
     let mut lines: Vec<String> =
         Digest::of(results.baseline.as_slice()).iter().flat_map(Digest::lines).collect();
     lines.extend(if results.baseline.is_some() { new_findings(results) } else { findings(results) });
-    lines.extend(results.rerun.iter().map(|command| format!("  rerun one case: {command}")));
+    lines.extend(results.rerun.iter().map(|command| format!("  {}", rerun_note(command))));
     lines.extend(results.other_reasons().iter().map(|reason| format!("  {reason}")));
     lines.extend(results.notes.iter().map(|note| format!("  note: {note}")));
     lines.extend(checked_as);

@@ -47,7 +47,8 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
         format!("checked against: {}", spec.promise),
     ];
     lines.extend(spec.client.as_ref().map(|client| {
-        let shown = |command| redacted(&spec.secrets(std::iter::empty()).redact(command));
+        let secrets = spec.target.cluster().map(|file| file.vars.secrets()).unwrap_or_default();
+        let shown = |command| redacted(&spec.secrets(std::iter::empty()).redact(&secrets.redact(command)));
         format!("client: {}", client.command().map_or("this program's".to_owned(), shown))
     }));
     match &spec.target {

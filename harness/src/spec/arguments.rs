@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use clap::{Arg, ArgAction, Args, Command, FromArgMatches, ValueHint};
+use growler_results::internal::masked;
 use growler_results::internal::values::with_decimal_points;
 use growler_results::secrets::{REDACTED, is_secret, redacted};
 use growler_results::test_file::{TestFile, without_output};
@@ -66,7 +67,7 @@ pub(crate) fn stored_text(option: &str, text: &str) -> String {
     let kinds = TestOptions::definition(option).and_then(Arg::get_value_names).unwrap_or_default();
     // Elsewhere `NAME=VALUE` is no secret, whatever the name: `--set token-window=1m`.
     let may_assign_secrets = kinds.iter().any(|kind| matches!(kind.as_str(), "COMMAND" | "URL"));
-    if may_assign_secrets { redacted(text) } else { without_secrets(text) }
+    if may_assign_secrets { redacted(text) } else { without_secrets(&masked(text)) }
 }
 
 /// A variable's value without its secrets.

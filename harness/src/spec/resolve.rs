@@ -58,6 +58,8 @@ impl TestSpec {
 }
 
 fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<TestSpec> {
+    // The library does not pass through `main`.
+    super::Secrets::register_environment();
     check_values(options)?;
     check_cases(options)?;
     let mut file =

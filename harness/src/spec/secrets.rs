@@ -1,85 +1,75 @@
-//! Finds the secrets in a client's command, endpoints and environment, and keeps them out of what a run stores.
+//! Collects the secrets in commands, endpoints, variables and the environment, and registers them for all reports.
 
-use growler_results::secrets::{REDACTED, is_secret, values};
+use std::path::Path;
 
-use super::Vars;
+use growler_results::internal::SecretSet;
+use growler_results::secrets::is_secret;
 
-/// Shorter values in the environment are taken for switches.
-const SHORTEST_VARIABLE: usize = 6;
-
-fn passwords(text: &str) -> impl Iterator<Item = &str> {
-    text.split("://").skip(1).filter_map(|rest| Some(rest.rsplit_once('@')?.0.split_once(':')?.1))
-}
-
-fn percent_decoded(text: &str) -> String {
-    let mut url = reqwest::Url::parse("x:").expect("it is a URL");
-    url.set_query(Some(&text.replace('+', "%2B").replace('&', "%26").replace('=', "%3D")));
-    url.query_pairs().map(|(name, _)| name).collect()
-}
-
-/// The secrets that a client knows, and may repeat in its errors and log.
+/// The secrets that a program knows, and may repeat in its errors and log.
 #[derive(Default)]
-pub(crate) struct Secrets(Vec<String>);
+pub(crate) struct Secrets {
+    set: SecretSet,
+    /// Whether the texts to redact quote commands that a template has filled with them.
+    fills_templates: bool,
+}
 
 impl Secrets {
-    /// Finds those in these commands and URLs, and in the environment.
+    /// Registers those in the environment, which every child process inherits.
+    pub(crate) fn register_environment() {
+        in_environment().register();
+    }
+
+    /// Those in these commands and URLs, and in the environment.
     pub(crate) fn of<'t>(texts: impl Iterator<Item = &'t str>) -> Self {
-        let mut all = Vec::new();
-        for text in texts {
-            all.extend(values(text).into_iter().map(|value| text[value].to_owned()));
-            all.extend(passwords(text).flat_map(|password| [password.to_owned(), percent_decoded(password)]));
-        }
-        for (name, value) in std::env::vars_os() {
-            let value = value.to_string_lossy();
-            all.extend(passwords(&value).map(str::to_owned));
-            if is_secret(&name.to_string_lossy()) && value.len() >= SHORTEST_VARIABLE {
-                all.push(value.into_owned());
-            }
-        }
-        Self::sorted(all)
+        let mut set = in_environment();
+        texts.for_each(|text| set.add_line(text));
+        set.register();
+        Self { set, fills_templates: false }
     }
 
-    /// Adds those among a cluster file's variables.
-    pub(crate) fn with(self, vars: &Vars) -> Self {
-        let mut all = self.0;
-        for (name, value) in vars.texts() {
-            all.extend(values(&value).into_iter().map(|secret| value[secret].to_owned()));
-            all.extend(
-                passwords(&value).flat_map(|password| [password.to_owned(), percent_decoded(password)]),
-            );
-            // A count or a switch, such as `num_tokens`, would be replaced wherever its digits occur.
-            if is_secret(&name) && (vars.is_text(&name) || value.len() >= SHORTEST_VARIABLE) {
-                all.push(value);
-            }
-        }
-        Self::sorted(all)
+    /// The secrets of a cluster file's variables, for the commands of that file.
+    pub(super) fn of_templates(set: SecretSet) -> Self {
+        Self { set, fills_templates: true }
     }
 
-    /// These, and more.
+    /// Adds others.
+    pub(crate) fn with(mut self, others: &Self) -> Self {
+        self.set.add_all(&others.set);
+        self
+    }
+
+    /// Adds those among a program's arguments.
+    pub(crate) fn with_arguments(mut self, arguments: &[String]) -> Self {
+        self.set.add_arguments(arguments);
+        self.set.register();
+        self
+    }
+
+    /// These, and more that are not registered.
     pub(crate) fn and(&self, more: impl Iterator<Item = String>) -> Self {
-        Self::sorted(self.0.iter().cloned().chain(more).collect())
-    }
-
-    fn sorted(mut all: Vec<String>) -> Self {
-        all.retain(|secret| !secret.is_empty());
-        // One may contain another.
-        all.sort_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
-        all.dedup();
-        Self(all)
+        let mut set = self.set.clone();
+        more.for_each(|secret| set.add(&secret));
+        Self { set, ..*self }
     }
 
     pub(crate) fn redact(&self, text: &str) -> String {
-        self.0.iter().fold(text.to_owned(), |text, secret| text.replace(secret, REDACTED))
+        if self.fills_templates { self.set.redact_filled(text) } else { self.set.redact(text) }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_password_is_found_in_either_spelling() {
-        let secrets = Secrets::of(["redis://:p%40ss+1@h:1", "c --secret hunter2"].into_iter());
-        assert_eq!(secrets.redact("p%40ss+1 p@ss+1 hunter2 h"), "REDACTED REDACTED REDACTED h");
+fn in_environment() -> SecretSet {
+    let mut set = SecretSet::default();
+    for (name, value) in std::env::vars_os() {
+        let text = value.to_string_lossy();
+        set.add_urls(&text);
+        if is_secret(&name.to_string_lossy()) && !is_place(value.as_ref()) {
+            set.add(&text);
+        }
     }
+    set
+}
+
+/// Whether a value only says where secrets are, as that of `SECRETS_DIR` does.
+fn is_place(value: &Path) -> bool {
+    value.is_absolute() && value.exists()
 }

@@ -101,6 +101,18 @@ fn a_program_that_relies_only_on_the_documentation_passes_every_deviation() {
 }
 
 #[test]
+fn a_stored_command_loses_its_whole_password_and_nothing_else() {
+    let Some(project) = Project::new() else { return };
+    let mut command = project.growler(&["app", "--", "echo", "pytest", "--password", "Q7&m 'Zx81"]);
+    let output = command.env("DATABASE_URL", "postgres://test:test@localhost/shop").output().unwrap();
+    assert_eq!(code(output.status), 3, "{}", stderr(&output));
+
+    let file = read(&project.results().join("app.json"));
+    assert_eq!(file["command"], json!(["echo", "pytest", "--password", "REDACTED"]));
+    assert_eq!(file["baseline"]["result"]["output"], json!(["pytest --password REDACTED"]));
+}
+
+#[test]
 fn a_finding_names_its_request_and_test_and_replays() {
     let Some(project) = Project::new() else { return };
     let options = ["--deviations", "ambiguous-write", "--junit", "report.xml"];

@@ -168,7 +168,7 @@ fn a_secret_variable_that_the_client_prints_is_not_stored() {
         let cluster = Cluster::new("", VARS);
         let printing = "client = \"echo denied {{ vars.db_password }} >&2; exit; ";
         fs::write(cluster.path("c.toml"), cluster.read("c.toml").replace("client = \"", printing)).unwrap();
-        let options = "--cluster c.toml --faults none --var db_password=hunter2";
+        let options = "--cluster c.toml --faults none --var db_password=hunter22";
         let said = cluster.growler(4, &format!("test {options} --workload {workload}"));
         assert!(said.contains("denied REDACTED") && !said.contains("hunter2"), "{said}");
         assert_eq!(files_with(&cluster.path("runs"), "hunter2"), [] as [PathBuf; 0]);

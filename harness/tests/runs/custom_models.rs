@@ -150,7 +150,7 @@ fn a_model_that_misbehaves_gives_an_error_and_no_verdict() {
     for ((command, why), read) in valid_and_not.chain([(&hanging, "2")]) {
         let history = writes_then_reads(&place, &["1", "2"], read);
         let mut check = growler(&["check", &history, "--model-command", command]);
-        let output = check.env("MODEL_PASSWORD", "hunter2").output().unwrap();
+        let output = check.env("MODEL_PASSWORD", "hunter22").output().unwrap();
         let said = stdout(&output) + &stderr(&output);
         assert!(code(output.status) == 4 && said.contains(why), "{command}: {said}");
         assert!(!said.contains("nonlinearizable") && !said.contains("hunter2"), "{command}: {said}");

@@ -10,10 +10,12 @@ use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
 use super::file::{AppFile, AppFinding, DeviationRecord, FindingStatus};
 use crate::files::contents::ReportError;
+use crate::files::directory::ResultDirectory;
 use crate::files::run::{RunError, RunFolder, create_folder, read_json, replace_file};
 use crate::render::junit::{self, failed, skipped, verdict_status};
-use crate::render::summary::{append_to, code_block, escaped};
+use crate::render::summary::append_to;
 use crate::report::{STYLE, render_template};
+use crate::text::escape::{code_block, escaped};
 use crate::text::visible::visible;
 use crate::text::words::moment;
 use crate::verdict::Verdict;
@@ -38,13 +40,15 @@ impl AppFolder {
     /// # Errors
     /// Those of [`read_json`].
     pub fn open(path: &Path) -> Result<Option<(Self, AppFile)>, RunError> {
-        let directory = if path.is_file() { path.parent().unwrap_or(path) } else { path };
-        let (folder, json) = (Self(crate::files::run::real(directory)), directory.join("app.json"));
+        let Some(directory) = ResultDirectory::app(path) else { return Ok(None) };
+        let json = directory.join("app.json");
         let file: Option<AppFile> = if json.is_file() { read_json(&json)? } else { None };
+        let Some(mut file) = file else { return Ok(None) };
+
         // It may have been moved.
-        Ok(file
-            .map(|file| AppFile { directory: folder.0.display().to_string(), ..file })
-            .map(|file| (folder, file)))
+        let folder = Self(crate::files::run::real(&directory));
+        file.directory = folder.0.display().to_string();
+        Ok(Some((folder, file)))
     }
 
     /// The directory.

@@ -229,7 +229,7 @@ impl Audit {
         ];
         let rest: Vec<_> = rest.into_iter().flatten().collect();
         lines.extend((!rest.is_empty()).then(|| format!("only in the report: {}", rest.join(", "))));
-        lines.extend(self.rerun.iter().map(|command| format!("rerun one case: {command}")));
+        lines.extend(self.rerun.as_deref().map(baseline::rerun_note));
         lines.extend(self.left_behind.values().flatten().cloned());
         lines.iter().map(|line| visible(line).to_string()).collect()
     }

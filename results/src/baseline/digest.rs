@@ -16,6 +16,15 @@ const URGENT_MAX: usize = 5;
 const OTHERS_MAX: usize = 2;
 const ENTRY_CHARS_MAX: usize = 236;
 
+/// How the note with the command that reruns one case begins.
+pub(crate) const RERUN: &str = "rerun one case: ";
+
+/// That note.
+#[must_use]
+pub fn rerun_note(command: &str) -> String {
+    format!("{RERUN}{command}")
+}
+
 /// What differs from a baseline, the most urgent first.
 #[derive(Debug, Serialize)]
 pub struct Digest {

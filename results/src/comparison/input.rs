@@ -7,6 +7,7 @@ use super::file::{Kind, Side};
 use crate::analysis::performance::{self, BusyTime, Performance};
 use crate::audit::{Asked, Audit};
 use crate::files::contents::{ReportError, results_of};
+use crate::files::directory::ResultDirectory;
 use crate::files::run::{RunError, RunFolder, read_json, real};
 use crate::files::test_file::TestFile;
 use crate::suite::{self, SuiteFile};
@@ -112,9 +113,9 @@ impl Input {
     }
 
     fn of_path(path: &Path) -> Result<Self, InputError> {
-        let named = real(path);
-        let directory = if named.is_file() { real(named.parent().unwrap_or(&named)) } else { named };
-        if let Some(suite) = read_json::<SuiteFile>(&directory.join("suite.json"))? {
+        if let Some(directory) = ResultDirectory::suite(&real(path))
+            && let Some(suite) = read_json::<SuiteFile>(&directory.join("suite.json"))?
+        {
             return Self::of_suite(&directory, suite);
         }
         let folder = RunFolder::open(path).map_err(|error| match error {

@@ -20,6 +20,7 @@ use crate::files::test_file::{Phase, Recovery, TestFile};
 use crate::history::{ReadError, ReadHistory, read_history};
 use crate::plan::{FaultEntry, PlanFile};
 use crate::proof::shown_proof;
+use crate::text::secrets::REDACTED;
 use crate::verdict::{Crash, Results, RunEnd};
 
 /// Why a report cannot be written.
@@ -44,10 +45,21 @@ pub enum ReportError {
     },
 }
 
+/// Where a report's faults come from.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) enum FaultSource {
+    /// `plan.json`, which has all of them.
+    #[default]
+    Plan,
+    /// The nemesis' events in a bare history, which may be incomplete.
+    History,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Contents<'h> {
     pub(crate) test: Option<TestFile>,
     pub(crate) plan: Option<PlanFile>,
+    pub(crate) fault_source: FaultSource,
     pub(crate) results: Option<Results>,
     pub(crate) exchanges: Option<ExchangesFile>,
     /// Ordered by start.
@@ -119,9 +131,9 @@ impl<'h> Contents<'h> {
         self.plan.iter().flat_map(|plan| &plan.faults)
     }
 
-    /// Whether a time without faults had none. The faults of a bare history, which have no outcomes, may be incomplete.
+    /// Whether a time without faults had none.
     pub(crate) fn knows_all_faults(&self) -> bool {
-        self.plan.is_some() && self.faults().all(|fault| fault.actual.is_none() || fault.outcome.is_some())
+        self.plan.is_some() && self.fault_source == FaultSource::Plan
     }
 
     pub(crate) fn phases(&self) -> &[Phase] {
@@ -191,7 +203,19 @@ pub(crate) fn open<T>(
         warnings.push(format!("no operations are shown because the history is invalid: {why}"));
         History::default()
     });
-    show(&Contents::read(run, &history, warnings)?)
+
+    let mut contents = Contents::read(run, &history, warnings)?;
+    if contents.test.as_ref().is_some_and(had_secret_variable) {
+        contents.logs.nodes.iter_mut().for_each(|log| log.is_withheld = true);
+    }
+    show(&contents)
+}
+
+/// Whether the nodes may have been given a secret whose value was not stored.
+fn had_secret_variable(test: &TestFile) -> bool {
+    let is_marked = test.options.get("var").is_some_and(|vars| vars.to_string().contains(REDACTED));
+    // A URL shows no trace of its password.
+    is_marked || test.values_of("redacted").iter().any(|name| name.starts_with("var."))
 }
 
 /// The results of a run, which must exist.

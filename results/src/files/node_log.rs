@@ -9,6 +9,7 @@ use std::sync::OnceLock;
 
 use crate::files::run_file;
 use crate::history::timestamp;
+use crate::text::redaction::known::masked_output;
 use crate::text::secrets::redacted;
 use crate::text::visible::visible;
 use crate::text::words::{clipped, displayed};
@@ -33,6 +34,8 @@ pub(crate) struct Log {
     pub(crate) path: PathBuf,
     pub(crate) size: u64,
     directory: PathBuf,
+    /// Whether it may hold a secret that this process does not know.
+    pub(super) is_withheld: bool,
     times_bytes_max: u64,
     times: OnceLock<io::Result<Times>>,
 }
@@ -76,6 +79,7 @@ fn find(
                 path,
                 size: metadata.len(),
                 directory: directory.to_owned(),
+                is_withheld: false,
                 times_bytes_max: 0,
                 times: OnceLock::new(),
             }),
@@ -101,6 +105,12 @@ impl Log {
         if range.is_empty() {
             return Ok(Vec::new());
         }
+        if self.is_withheld {
+            return Err(io::Error::other(
+                "it may hold a secret variable, which only the run itself could redact",
+            ));
+        }
+
         // The preceding byte shows whether the range starts at a line's beginning.
         let from = range.start.saturating_sub(1);
         let to = range.end.saturating_add(LINE_BYTES_MAX as u64).min(self.size);
@@ -162,11 +172,11 @@ impl Line {
 
     /// The line, redacted, shortened and escaped.
     pub(crate) fn text(&self) -> String {
-        let text = match self.raw.split_once("://") {
+        let raw = masked_output(&if self.is_cut { format!("{}…", self.raw) } else { self.raw.clone() });
+        let text = match raw.split_once("://") {
             // The `@` that marks a password may be in the part that was cut off.
             Some((before, _)) if self.is_cut => format!("{}://…", redacted(before)),
-            None if self.is_cut => format!("{}…", redacted(&self.raw)),
-            _ => redacted(&self.raw),
+            _ => redacted(&raw),
         };
         displayed(&text.replace('\t', "    "), LINE_CHARS_MAX)
     }

@@ -22,6 +22,7 @@ use serde::de::DeserializeOwned;
 
 use crate::files::schema::{SCHEMA, Versioned, too_new};
 use crate::text::advice;
+use crate::text::escape::json_file;
 use crate::text::values::is_name_character;
 use crate::verdict::Verdict;
 
@@ -234,10 +235,9 @@ impl RunFolder {
     /// # Errors
     /// [`RunError::Io`] when it cannot be written. The old file is then unchanged.
     pub fn write_json<T: Serialize>(&self, path: &Path, value: &T) -> Result<(), RunError> {
-        let mut bytes = serde_json::to_vec_pretty(&Versioned::new(value))
+        let json = json_file(&Versioned::new(value))
             .map_err(|e| RunError::Malformed { path: path.to_owned(), reason: e.to_string() })?;
-        bytes.push(b'\n');
-        self.write_bytes(path, &bytes)
+        self.write_bytes(path, json.as_bytes())
     }
 
     /// Replaces a file with `bytes`.

@@ -15,6 +15,7 @@ pub use super::outside_cpu::{BusyPeriod, OutsideCpu};
 use crate::baseline::Gate;
 use crate::history::timestamp;
 use crate::series::percentile;
+use crate::text::redaction::known::masked;
 use crate::text::secrets::redacted;
 use crate::verdict::figures::Metric;
 use crate::verdict::{Expectations, FinalPlacement, RunEnd};
@@ -408,6 +409,7 @@ fn shell_line(program: &str, arguments: &[String]) -> String {
 
 /// Quotes a word for a POSIX shell, if necessary.
 pub(crate) fn shell_quoted(word: &str) -> String {
+    let word = &*masked(word);
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_=+./:,@%".contains(c);
     if !word.is_empty() && word.chars().all(plain) {
         word.to_owned()

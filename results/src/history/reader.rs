@@ -11,13 +11,14 @@ mod blocks;
 mod parse;
 
 use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::thread;
 
 use blocks::End;
 use growler_checker::history::Event;
 use parse::Pipeline;
 
+use super::read_error::ReadError;
 use super::source::{Source, skip_bom};
 use crate::history::timestamp;
 
@@ -28,18 +29,6 @@ pub struct ReadHistory {
     pub events: Vec<Event>,
     /// Problems that were tolerated, as sentences.
     pub warnings: Vec<String>,
-}
-
-/// Why a history cannot be read.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{}{}: {reason}", file.display(), line.map(|n| format!(":{n}")).unwrap_or_default())]
-pub struct ReadError {
-    /// The file.
-    pub file: PathBuf,
-    /// The line, from 1. `None` if no single line is at fault.
-    pub line: Option<u64>,
-    /// What is wrong, and what to do.
-    pub reason: String,
 }
 
 /// Reads the history at `path`, which may be a run directory.

@@ -13,10 +13,11 @@ use growler_checker::finding::Severity;
 use growler_checker::verdict::{CheckResult, Validity};
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
-use crate::baseline::Digest;
+use crate::baseline::{Digest, rerun_note};
 use crate::files::contents::{ReportError, results_of};
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
+use crate::text::escape::xml_text;
 use crate::text::visible::visible;
 use crate::verdict::figures::{CHECK, Evaluation, Status};
 use crate::verdict::{Expectations, Results, Verdict, total_of};
@@ -35,53 +36,74 @@ pub fn write(run: &RunFolder) -> Result<(), ReportError> {
     Ok(run.write_bytes(&run.junit_xml(), xml.as_bytes())?)
 }
 
-/// Renders the file. Characters that are invalid in XML are left out.
+/// Renders the file. Characters that are invalid in XML are escaped.
 ///
 /// # Errors
 /// [`ReportError::Render`] on a defect of the XML writer.
 pub fn render(results: &Results, test: &TestFile) -> Result<String, ReportError> {
     let subject = if test.workload.is_empty() { "history" } else { &test.workload };
-    let mut suite = TestSuite::new(if test.name.is_empty() { subject } else { &test.name });
+    let mut suite = TestSuite::new(xml_text(if test.name.is_empty() { subject } else { &test.name }));
     for (name, value) in properties(results, test) {
         suite.add_property(Property::new(name, visible(&value).as_ref()));
     }
-    suite.add_test_cases(baseline_case(results, subject));
+
     let expectations = test.expectations();
-    let cut_short = results.applies(Verdict::Interrupted);
-    let mut has_failure = false;
-    for (name, check) in results.checks.iter().filter(|(name, _)| *name != CHECK) {
-        let status = match not_done(name, check, cut_short) {
-            Some(why) => skipped(why),
-            None => status(results, name, check, &expectations),
-        };
-        has_failure |= matches!(status, TestCaseStatus::NonSuccess { .. });
-        let mut case = TestCase::new(format!("{name} × {subject}"), status);
-        case.set_classname(format!("growler.{subject}"));
-        if check.valid == Validity::Invalid && matches!(case.status, TestCaseStatus::Success { .. }) {
-            case.set_system_out(format!("allowed or expected:\n{}", text(&explanations(results, check))));
-        }
-        suite.add_test_case(case);
-    }
-    for evaluation in &results.objectives {
-        let status = objective_status(evaluation, &expectations);
-        has_failure |= matches!(status, TestCaseStatus::NonSuccess { kind: NonSuccessKind::Failure, .. });
-        let mut case = TestCase::new(format!("{} × {subject}", visible(&evaluation.objective)), status);
-        case.set_classname(format!("growler.{subject}"));
-        case.set_system_out(format!("{}: {}", evaluation.status.name(), visible(&evaluation.explanation)));
-        suite.add_test_case(case);
-    }
-    let mut whole = TestCase::new(format!("run × {subject}"), whole_status(results, has_failure));
-    whole.set_classname(format!("growler.{subject}"));
+    let checks = check_cases(results, subject, &expectations);
+    let objectives: Vec<_> =
+        results.objectives.iter().map(|one| objective_case(one, subject, &expectations)).collect();
+    let has_failure = checks.iter().any(|case| problem(case).is_some())
+        || objectives.iter().any(|case| problem(case) == Some(NonSuccessKind::Failure));
+    suite.add_test_cases(baseline_case(results, subject).into_iter().chain(checks).chain(objectives));
+
+    let mut whole = new_case("run", subject, whole_status(results, has_failure));
     if let Some(end_ns) = test.timings.phases.iter().map(|phase| phase.end_ns).max() {
         whole.set_time(Duration::from_nanos(end_ns));
         suite.set_time(Duration::from_nanos(end_ns));
     }
     suite.add_test_case(whole);
     if !test.timings.started.is_empty() {
-        suite.extra.insert("timestamp".into(), test.timings.started.as_str().into());
+        suite.extra.insert("timestamp".into(), xml_text(&test.timings.started));
     }
 
     xml("growler", suite)
+}
+
+fn new_case(name: &str, subject: &str, status: TestCaseStatus) -> TestCase {
+    let mut case = TestCase::new(xml_text(&format!("{} × {subject}", visible(name))), status);
+    case.set_classname(xml_text(&format!("growler.{subject}")));
+    case
+}
+
+fn problem(case: &TestCase) -> Option<NonSuccessKind> {
+    match case.status {
+        TestCaseStatus::NonSuccess { kind, .. } => Some(kind),
+        _ => None,
+    }
+}
+
+/// A case for each check but that of the objectives, which have their own.
+fn check_cases(results: &Results, subject: &str, expectations: &Expectations) -> Vec<TestCase> {
+    let cut_short = results.applies(Verdict::Interrupted);
+    let mut cases = Vec::new();
+    for (name, check) in results.checks.iter().filter(|(name, _)| *name != CHECK) {
+        let status = match not_done(name, check, cut_short) {
+            Some(why) => skipped(why),
+            None => status(results, name, check, expectations),
+        };
+
+        let mut case = new_case(name, subject, status);
+        if check.valid == Validity::Invalid && matches!(case.status, TestCaseStatus::Success { .. }) {
+            case.set_system_out(format!("allowed or expected:\n{}", text(&explanations(results, check))));
+        }
+        cases.push(case);
+    }
+    cases
+}
+
+fn objective_case(evaluation: &Evaluation, subject: &str, expectations: &Expectations) -> TestCase {
+    let mut case = new_case(&evaluation.objective, subject, objective_status(evaluation, expectations));
+    case.set_system_out(format!("{}: {}", evaluation.status.name(), visible(&evaluation.explanation)));
+    case
 }
 
 /// The first case of a run with a baseline. It fails if something new fails the run.
@@ -89,10 +111,9 @@ fn baseline_case(results: &Results, subject: &str) -> Option<TestCase> {
     let changes = results.baseline.as_ref()?;
     let digest = Digest::of(results.baseline.as_slice())?;
     let mut lines = digest.lines();
-    lines.extend(results.rerun.iter().map(|command| format!("rerun one case: {command}")));
+    lines.extend(results.rerun.as_deref().map(rerun_note));
 
-    let mut case = TestCase::new(format!("baseline × {subject}"), TestCaseStatus::success());
-    case.set_classname(format!("growler.{subject}"));
+    let mut case = new_case("baseline", subject, TestCaseStatus::success());
     if changes.is_worse() && results.verdict == Verdict::Violation {
         case.status = failed(NonSuccessKind::Failure, "new", &digest.headline, &lines);
     } else {
@@ -135,7 +156,7 @@ fn not_done<'c>(name: &str, check: &'c CheckResult, cut_short: bool) -> Option<&
 
 pub(crate) fn skipped(why: &str) -> TestCaseStatus {
     let mut status = TestCaseStatus::skipped();
-    status.set_message(why);
+    status.set_message(xml_text(why));
     status
 }
 
@@ -192,7 +213,7 @@ pub(crate) fn failed(
     lines: &[String],
 ) -> TestCaseStatus {
     let mut status = TestCaseStatus::non_success(kind);
-    status.set_type(type_name).set_message(visible(message).as_ref()).set_description(text(lines));
+    status.set_type(xml_text(type_name)).set_message(visible(message).as_ref()).set_description(text(lines));
     status
 }
 

@@ -17,7 +17,7 @@ use crate::files::contents::{Contents, ReportError, open, results_of};
 use crate::files::run::{RunError, RunFolder};
 use crate::files::test_file::check_line;
 use crate::narrative::{fault_sentence, tell};
-use crate::text::visible::visible;
+use crate::text::escape::{code_block, escaped};
 use crate::text::words::{clip, count, counted, join_and, share};
 use crate::verdict::figures::{CHECK, Status};
 use crate::verdict::{Results, Verdict, by_kind, failure_lines, on_keys, total_of, within};
@@ -235,32 +235,4 @@ fn counterexample(text: &mut String, contents: &Contents<'_>, results: &Results,
     let faults: Vec<_> = story.faults.iter().map(|f| escaped(&fault_sentence(f, end_ns))).collect();
     let faults = if faults.is_empty() { "nothing".to_owned() } else { faults.join("; ") };
     let _ = writeln!(text, "\nActive faults: {faults}.");
-}
-
-/// Escapes text for Markdown and HTML, on one line.
-pub(crate) fn escaped(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for c in visible(text).chars() {
-        match c {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '|' => out.push_str("&#124;"),
-            '@' => out.push_str("&#64;"),
-            '\\' | '`' | '*' | '_' | '[' | ']' | '#' | '!' | '~' | '$' => {
-                out.push('\\');
-                out.push(c);
-            }
-            c => out.push(c),
-        }
-    }
-    // Web addresses would become links.
-    out.replace("://", "&#58;//").replace("www.", "www&#46;")
-}
-
-/// A code block whose fence is longer than any run of backticks in it.
-pub(crate) fn code_block(language: &str, text: &str) -> String {
-    let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
-    let fence = "`".repeat(longest.max(2) + 1);
-    format!("{fence}{language}\n{text}\n{fence}\n")
 }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::history::{Event, Number};
+use growler_checker::history::{Event, Number, Process};
 use growler_checker::internal::{self, Fault};
 use serde_json::Value;
 
 use crate::plan::{FaultEntry, PlanFile};
-use crate::text::words::{clipped, join_and, unquoted};
+use crate::text::words::{clipped, join_and, seconds, unquoted};
 
 /// The most names of unknown faults in a note.
 const NAMES_MAX: usize = 8;
@@ -26,17 +26,26 @@ pub(super) struct Shifted {
 
 impl Shifted {
     pub(super) fn of(events: &[Event]) -> Option<Self> {
-        let times = || events.iter().map(|event| event.time);
-        let (origin_ns, end_ns) = times().min().zip(times().max())?;
+        // The nemesis' events may lack times although the clients' have them.
+        let timed = events.iter().filter(|event| event.time > 0 || event.process != Process::Nemesis);
+        let origin_ns = timed.map(|event| event.time).min()?;
+        let end_ns = events.iter().map(|event| event.time).max()?;
         if origin_ns < HOUR_NS.max(end_ns - origin_ns) {
             return None;
         }
         let shift = |event: &Event| Event {
-            time: event.time - origin_ns,
+            time: event.time.saturating_sub(origin_ns),
             intended: event.intended.and_then(|due| Number::new(due.get().saturating_sub(origin_ns))),
             ..event.clone()
         };
         Some(Self { events: events.iter().map(shift).collect(), origin_ns })
+    }
+
+    pub(super) fn note(&self) -> String {
+        let origin = seconds(self.origin_ns);
+        format!(
+            "times count from the first event, at {origin}; the checks' sentences and tables keep the history's own"
+        )
     }
 
     /// The time of day of the first event, if the times count from 1970.
@@ -48,15 +57,15 @@ impl Shifted {
 }
 
 /// The faults according to the nemesis' events, which are no evidence that they took effect, and a note about the events that
-/// are not drawn.
-pub(super) fn faults(events: &[Event]) -> (Option<PlanFile>, Option<String>) {
+/// are not drawn. Their times count from `origin_ns`.
+pub(super) fn faults(events: &[Event], origin_ns: u64) -> (Option<PlanFile>, Option<String>) {
     let (known, unknown): (Vec<_>, Vec<_>) =
         internal::faults(events).into_iter().partition(|fault| fault.has_known_period);
-    if !have_times(&known, events) {
+    if !have_times(&known, events, origin_ns) {
         return (None, Some("the nemesis' events have no times, so no faults are shown".to_owned()));
     }
 
-    let faults: Vec<FaultEntry> = known.iter().map(|fault| entry(fault, events)).collect();
+    let faults: Vec<FaultEntry> = known.iter().map(|fault| entry(fault, events, origin_ns)).collect();
     let unknown: BTreeSet<_> = unknown.iter().map(|fault| clipped(fault.kind)).collect();
     let names: Vec<_> = unknown.into_iter().take(NAMES_MAX).collect();
     let note = format!(
@@ -69,14 +78,23 @@ pub(super) fn faults(events: &[Event]) -> (Option<PlanFile>, Option<String>) {
     )
 }
 
-/// A time of 0 is missing, unless it is that of the history's first events.
-fn have_times(faults: &[Fault<'_>], events: &[Event]) -> bool {
-    let first_timed = events.iter().position(|event| event.time > 0).unwrap_or(0);
-    let mut positions = faults.iter().flat_map(|fault| [Some(fault.begun), fault.healed]).flatten();
-    positions.all(|position| position < first_timed || events[position].time > 0)
+/// Whether the faults' events have times of their own. A reader gives an event without one 0, or the previous event's time.
+fn have_times(faults: &[Fault<'_>], events: &[Event], origin_ns: u64) -> bool {
+    let positions: Vec<usize> =
+        faults.iter().flat_map(|fault| [Some(fault.begun), fault.healed]).flatten().collect();
+
+    // Only the first events of a history that counts from 0 can be at 0.
+    let first_timed = events.iter().position(|event| event.time > 0).filter(|_| origin_ns == 0).unwrap_or(0);
+    let has_missing = positions.iter().any(|&at| at >= first_timed && events[at].time == 0);
+
+    // Some may tie with the previous event by chance, but not all, unless the history begins with them.
+    let are_inherited = positions.iter().all(|&at| events[at].time == events[at.saturating_sub(1)].time);
+    let are_first = positions.iter().all(|&at| events[at].time == events[0].time);
+    !has_missing && (are_first || !are_inherited)
 }
 
-fn entry(fault: &Fault<'_>, events: &[Event]) -> FaultEntry {
+fn entry(fault: &Fault<'_>, events: &[Event], origin_ns: u64) -> FaultEntry {
+    let time_at = |position: usize| events[position].time.saturating_sub(origin_ns);
     let f = fault.kind;
     let targets = fault.value.get("targets").and_then(Value::as_array);
     FaultEntry {
@@ -84,7 +102,7 @@ fn entry(fault: &Fault<'_>, events: &[Event]) -> FaultEntry {
         targets: targets.into_iter().flatten().map(unquoted).collect(),
         detail: Value::Null,
         planned: None,
-        actual: Some((events[fault.begun].time, fault.healed.map(|healed| events[healed].time))),
+        actual: Some((time_at(fault.begun), fault.healed.map(time_at))),
         outcome: None,
         reason: None,
         evidence: Value::Null,
@@ -93,7 +111,7 @@ fn entry(fault: &Fault<'_>, events: &[Event]) -> FaultEntry {
 
 #[cfg(test)]
 mod tests {
-    use growler_checker::history::{EventType, Process};
+    use growler_checker::history::EventType;
 
     use super::*;
 
@@ -103,7 +121,7 @@ mod tests {
             time,
             ..Event::new(Process::Nemesis, EventType::Info, f, Value::Null)
         };
-        let (plan, note) = faults(&names.split(' ').zip(1..).map(event).collect::<Vec<_>>());
+        let (plan, note) = faults(&names.split(' ').zip(1..).map(event).collect::<Vec<_>>(), 0);
         let all = plan
             .iter()
             .flat_map(|plan| &plan.faults)
@@ -120,7 +138,7 @@ mod tests {
             for (event, time) in events.iter_mut().zip(times) {
                 event.time = time;
             }
-            assert_eq!(faults(&events).0.is_some(), is_shown, "{times:?}");
+            assert_eq!(faults(&events, 0).0.is_some(), is_shown, "{times:?}");
         }
     }
 

@@ -165,14 +165,16 @@ pub(super) fn findings(
 ) -> Findings {
     let mut seen = BTreeSet::new();
     let all = listed.iter().zip(1..).map(|(&(check, anomaly), number)| {
-        let mut finding = brief(contents, check, anomaly, number, axis);
+        let situation = Situation::of(contents, anomaly, None);
+        let mut finding = brief(contents, check, anomaly, situation.as_ref(), axis);
+        finding.number = number;
         finding.command = exchanges::command(contents, folder, number);
         if number <= PICTURED_MAX {
             let details = &contents.details(check, anomaly, number <= DETAILED_MAX);
             let subject =
                 Subject { check, anomaly, facts: contents.facts(check, anomaly), details, contents };
             if number <= DETAILED_MAX {
-                finding = detailed(finding, subject, axis, &mut seen);
+                finding = detailed(finding, subject, situation, axis, &mut seen);
             } else {
                 finding.picture = picture(subject, axis);
             }
@@ -199,16 +201,35 @@ fn counts(contents: &Contents<'_>, kind: &str) -> (usize, usize) {
     (total.unwrap_or(usize::MAX), anomalies(contents).filter(|(_, anomaly)| anomaly.kind == kind).count())
 }
 
-/// What every finding shows.
-fn brief(contents: &Contents<'_>, check: &str, anomaly: &Anomaly, number: usize, axis: Axis) -> Finding {
-    let situation = Situation::of(contents, anomaly, None);
+/// The first and the last time of the operations of a proof.
+fn proof_span(contents: &Contents<'_>, anomaly: &Anomaly) -> Option<(u64, u64)> {
     let proof = contents.proof(anomaly);
-    let times = || proof.iter().flat_map(|op| [Some(op.start_ns()), op.end_ns()]).flatten();
-    let span = times().min().zip(times().max()).or(situation.as_ref().map(|situation| situation.span));
-    let alike = anomaly.ops.is_empty().then(|| anomalies(contents)).into_iter().flatten();
-    let others = alike.filter(|(_, other)| other.ops.is_empty() && other.kind == anomaly.kind).skip(1);
+    let times = proof.iter().flat_map(|op| [Some(op.start_ns()), op.end_ns()]).flatten();
+    times.clone().min().zip(times.max())
+}
+
+/// Findings of one name without operations are shown as one. These are the explanations of all but the first.
+fn other_explanations(contents: &Contents<'_>, first: &Anomaly) -> Vec<String> {
+    if !first.ops.is_empty() {
+        return Vec::new();
+    }
+
+    let alike = anomalies(contents).filter(|(_, other)| other.ops.is_empty() && other.kind == first.kind);
+    alike.skip(1).map(|(_, other)| other.explanation.clone()).collect()
+}
+
+/// What every finding shows.
+fn brief(
+    contents: &Contents<'_>,
+    check: &str,
+    anomaly: &Anomaly,
+    situation: Option<&Situation<'_>>,
+    axis: Axis,
+) -> Finding {
+    let surroundings = situation.map(|situation| situation.span);
+    let span = proof_span(contents, anomaly).or(surroundings);
+
     Finding {
-        number,
         kind: anomaly.kind.clone(),
         key: anomaly.key.as_ref().map(|key| visible(&key.to_string()).into_owned()),
         explanation: anomaly.explanation.clone(),
@@ -217,11 +238,11 @@ fn brief(contents: &Contents<'_>, check: &str, anomaly: &Anomaly, number: usize,
             to_ns,
             place: axis.interval(from_ns, to_ns),
         }),
-        surroundings: situation.as_ref().map(|situation| axis.interval(situation.span.0, situation.span.1)),
-        situation: situation.as_ref().map(Situation::summary).unwrap_or_default(),
+        surroundings: surroundings.map(|(from_ns, to_ns)| axis.interval(from_ns, to_ns)),
+        situation: situation.map(Situation::summary).unwrap_or_default(),
         operations: shown_proof(anomaly).to_vec(),
         wrong: contents.details(check, anomaly, false).wrong,
-        others: others.map(|(_, other)| other.explanation.clone()).collect(),
+        others: other_explanations(contents, anomaly),
         title: meaning::of(&anomaly.kind).split([':', ';']).next().unwrap_or_default(),
         meaning: meaning::of(&anomaly.kind),
         forbidden: meaning::forbidden(check, contents.promise()),
@@ -235,12 +256,23 @@ fn brief(contents: &Contents<'_>, check: &str, anomaly: &Anomaly, number: usize,
 }
 
 /// Adds the diagrams, operations, logs and exchanges. `seen` holds the operations that already have a row on the page.
-fn detailed(brief: Finding, subject: Subject<'_>, axis: Axis, seen: &mut BTreeSet<u64>) -> Finding {
+fn detailed<'c>(
+    brief: Finding,
+    subject: Subject<'c>,
+    situation: Option<Situation<'c>>,
+    axis: Axis,
+    seen: &mut BTreeSet<u64>,
+) -> Finding {
     let Subject { check, anomaly, facts, contents, .. } = subject;
     let stored = contents.finding(check, anomaly);
     let story = tell(anomaly, contents.operations, contents.plan.as_ref(), axis.run_ns);
     let replicas = replicas(subject, axis.run_ns);
-    let situation = Situation::of(contents, anomaly, replicas.as_ref().map(|replicas| replicas.since_ns));
+    let situation = match &replicas {
+        // Their picture reaches back to an earlier operation.
+        Some(replicas) => Situation::of(contents, anomaly, Some(replicas.since_ns)),
+        None => situation,
+    };
+
     let needs_steps = replicas.as_ref().is_none_or(|replicas| !replicas.tells_all);
     let steps = story.iter().filter(|_| needs_steps);
     let steps = steps.flat_map(|story| story.steps.iter().map(move |step| (story, step)));

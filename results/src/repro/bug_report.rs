@@ -1,6 +1,6 @@
 //! The Markdown bug report for one finding.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::descriptor::Descriptor;
 use growler_checker::internal::IndexSort;
@@ -14,10 +14,10 @@ use crate::files::exchanges::body::layout;
 use crate::files::exchanges::{Exchange, FindingExchanges};
 use crate::files::test_file::TestFile;
 use crate::narrative::api::{ApiStory, Line};
-use crate::narrative::{fault_sentence, tell};
-use crate::render::summary::{code_block, escaped};
+use crate::narrative::{Step, fault_sentence, tell};
+use crate::text::escape::{code_block, escaped};
 use crate::text::visible::visible;
-use crate::text::words::clip;
+use crate::text::words::{clip, sentence_case};
 
 /// Exchanges beyond this are left out, so that the report fits in a GitHub issue (65,536 characters).
 const EXCHANGE_BYTES_MAX: usize = 30_000;
@@ -46,33 +46,13 @@ impl BugReport<'_> {
 
     /// The text, and whether a fault had begun by the end of the finding's operations. `no_script`: why there is none.
     pub(super) fn render(&self, contents: &Contents<'_>, no_script: Option<&str>) -> (String, bool) {
-        let (test, end_ns) = (self.test, contents.end_ns());
+        let test = self.test;
+        let end_ns = contents.end_ns();
         let story = tell(self.anomaly, contents.operations, None, end_ns);
         let (from, to) = story.as_ref().map_or((0, end_ns), |story| story.span);
-        let faults: Vec<_> = contents.faults().filter(|fault| fault.overlaps(0, to, end_ns)).collect();
-        let active = faults.iter().filter(|fault| fault.overlaps(from, to, end_ns));
-        let mut fault_lines: Vec<_> = active.map(|fault| fault_sentence(fault, end_ns)).collect();
-        if fault_lines.is_empty() {
-            fault_lines.push(match (&contents.plan, faults.last()) {
-                (None, _) => "Unknown: the run has no plan.json.".to_owned(),
-                (_, None) => "None, and none had been injected before.".to_owned(),
-                (_, Some(last)) => {
-                    format!("None. The last one before was: {}.", fault_sentence(last, end_ns))
-                }
-            });
-        }
-        let situation = Situation::of(contents, self.anomaly, None);
-        // Without a recent fault or a known leader it would only repeat the list.
-        let situation = situation.filter(|s| !(s.healed.is_empty() && s.leadership.is_empty()));
-        let summary = situation.map(|s| format!("{}.\n\n", escaped(&s.summary()))).unwrap_or_default();
-        let steps = story.iter().flat_map(|story| &story.steps).map(|step| {
-            format!(
-                "{}, operation {}: {}",
-                step.time(),
-                step.op.index,
-                clip(&step.sentence(), SENTENCE_CHARS_MAX)
-            )
-        });
+        let after_fault = contents.faults().any(|fault| fault.overlaps(0, to, end_ns));
+        let steps = story.iter().flat_map(|story| &story.steps).map(step_line);
+
         let version = test.versions.get("growler").map_or("", String::as_str);
         let origin = format!(
             "Found by growler {version} with the {} workload, on {}. Times count from {}.",
@@ -87,15 +67,26 @@ impl BugReport<'_> {
                 list(steps)
             ),
         };
+
         let sections = [
             format!("# {}\n\n{}", escaped(&self.title()), escaped(&origin)),
             evidence,
             format!("## Rule\n\n{}", self.rule()),
-            format!("## Active faults\n\n{summary}{}", list(fault_lines.into_iter())),
-            format!("## To reproduce\n\n{}", self.instructions(no_script, !faults.is_empty())),
+            format!("## Active faults\n\n{}{}", self.situation(contents), active_faults(contents, from, to)),
+            format!("## To reproduce\n\n{}", self.instructions(no_script, after_fault)),
             format!("## Requests and responses\n\n{}", self.exchanges()),
         ];
-        (sections.map(|section| format!("{}\n", section.trim_end())).join("\n"), !faults.is_empty())
+        (sections.map(|section| format!("{}\n", section.trim_end())).join("\n"), after_fault)
+    }
+
+    /// A paragraph on the faults and leaders of the finding's time.
+    fn situation(&self, contents: &Contents<'_>) -> String {
+        let Some(situation) = Situation::of(contents, self.anomaly, None) else { return String::new() };
+        // Without a recent fault or a known leader it would only repeat the list.
+        if situation.healed.is_empty() && situation.leadership.is_empty() {
+            return String::new();
+        }
+        format!("{}.\n\n", escaped(&situation.summary()))
     }
 
     fn counterexample(&self, story: &ApiStory) -> String {
@@ -128,11 +119,7 @@ impl BugReport<'_> {
     }
 
     fn observed(&self) -> String {
-        let mut sentence = format!("{}.", self.anomaly.explanation.trim().trim_end_matches('.'));
-        if let Some(first) = sentence.get_mut(..1) {
-            first.make_ascii_uppercase();
-        }
-        sentence
+        format!("{}.", sentence_case(self.anomaly.explanation.trim()).trim_end_matches('.'))
     }
 
     fn expected(&self) -> String {
@@ -208,31 +195,64 @@ impl BugReport<'_> {
             Ok(finding) => finding,
             Err(reason) => return format!("None: {reason}."),
         };
-        let mut ranked: Vec<_> = finding.exchanges.iter().enumerate().collect();
-        ranked.index_sort_by_key(|(_, exchange)| (!exchange.is_primary(), exchange.role));
-        let (mut shown, mut bytes) = (Vec::new(), 0);
-        for (at, exchange) in ranked {
-            if bytes <= EXCHANGE_BYTES_MAX {
-                let text = exchange_text(exchange);
-                bytes += text.len();
-                shown.push((at, exchange.is_primary(), text));
-            }
+
+        let shown = exchanges_that_fit(&finding.exchanges);
+        let mut text = String::new();
+        let mut others = String::new();
+        for (&at, rendered) in &shown {
+            let section = if finding.exchanges[at].is_primary() { &mut text } else { &mut others };
+            section.push_str(rendered);
         }
-        shown.sort();
-        let join = |primary| {
-            shown.iter().filter(|(_, is, _)| *is == primary).map(|(.., text)| &**text).collect::<String>()
-        };
-        let (mut text, others) = (join(true), join(false));
         if !others.is_empty() {
             text += &format!(
                 "<details><summary>Other pages and nearby writes</summary>\n\n{others}</details>\n\n"
             );
         }
+
         let omitted = finding.exchanges.len() - shown.len();
         let omitted = (omitted > 0).then(|| format!("The run's exchanges.json has {omitted} more."));
         let padding = text.contains('×').then(|| "⟨N×c⟩ stands for N times the character c.".to_owned());
         text + &list(finding.missing.iter().cloned().chain(omitted).chain(padding))
     }
+}
+
+fn step_line(step: &Step<'_>) -> String {
+    format!("{}, operation {}: {}", step.time(), step.op.index, clip(&step.sentence(), SENTENCE_CHARS_MAX))
+}
+
+/// A list of the faults that were active in a period, or else of why there are none.
+fn active_faults(contents: &Contents<'_>, from: u64, to: u64) -> String {
+    let end_ns = contents.end_ns();
+    let begun: Vec<_> = contents.faults().filter(|fault| fault.overlaps(0, to, end_ns)).collect();
+    let active = begun.iter().filter(|fault| fault.overlaps(from, to, end_ns));
+
+    let mut lines: Vec<_> = active.map(|fault| fault_sentence(fault, end_ns)).collect();
+    if lines.is_empty() {
+        lines.push(match begun.last() {
+            Some(last) => format!("None. The last one before was: {}.", fault_sentence(last, end_ns)),
+            None if contents.plan.is_none() => "Unknown: the run has no plan.json.".to_owned(),
+            None => "None, and none had been injected before.".to_owned(),
+        });
+    }
+    list(lines.into_iter())
+}
+
+/// The texts of the most important exchanges, by their positions.
+fn exchanges_that_fit(exchanges: &[Exchange]) -> BTreeMap<usize, String> {
+    let mut ranked: Vec<_> = exchanges.iter().enumerate().collect();
+    ranked.index_sort_by_key(|(_, exchange)| (!exchange.is_primary(), exchange.role));
+
+    let mut shown = BTreeMap::new();
+    let mut bytes = 0;
+    for (at, exchange) in ranked {
+        let text = exchange_text(exchange);
+        bytes += text.len();
+        shown.insert(at, text);
+        if bytes > EXCHANGE_BYTES_MAX {
+            break;
+        }
+    }
+    shown
 }
 
 /// The page of AWS's API reference for a call.

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::case::{Case, Oracle};
 use crate::files::exchanges::body::split_padding;
+use crate::text::redaction::known::masked;
 use crate::text::words::clip;
 
 const RUNTIME: &str = include_str!("python/runtime.py");
@@ -184,7 +185,7 @@ impl Printer<'_> {
 /// A Python string literal in printable ASCII.
 fn quoted(text: &str) -> String {
     let mut literal = String::from('"');
-    for c in text.chars() {
+    for c in masked(text).chars() {
         let _ = match c {
             '"' | '\\' => write!(literal, "\\{c}"),
             ' '..='~' => write!(literal, "{c}"),

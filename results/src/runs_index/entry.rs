@@ -7,10 +7,11 @@ use jiff::Timestamp;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub use super::discovery::Kind;
-use super::discovery::{search, start_in_name};
+use super::discovery::search;
 use crate::app::{AppFile, FindingStatus};
 use crate::audit::Audit;
+pub use crate::files::directory::Kind;
+use crate::files::directory::start_in_name;
 use crate::files::run::{RunError, read_json};
 use crate::files::test_file::TestFile;
 use crate::plan::{FaultOutcome, PlanFile, TOLD};

@@ -14,6 +14,7 @@ use serde_json::Value;
 use super::count::{Ending, count};
 use super::figure::Figure;
 use crate::files::schema::Versioned;
+use crate::text::escape::json_file;
 use crate::text::words::{grouped, unquoted};
 use crate::verdict::{OpCounts, Verdict};
 
@@ -235,7 +236,7 @@ impl SuiteFile {
     /// # Errors
     /// None in practice: only a map with keys that are not strings would cause one.
     pub fn to_json(&self) -> Result<String, serde_json::Error> {
-        serde_json::to_string_pretty(&Versioned::new(self)).map(|json| json + "\n")
+        json_file(&Versioned::new(self))
     }
 }
 

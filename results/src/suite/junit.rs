@@ -12,15 +12,16 @@ use super::file::{Row, Run, SuiteFile};
 use crate::files::contents::ReportError;
 use crate::files::test_file::rerun_line;
 use crate::render::junit::{skipped, text, verdict_status, xml};
+use crate::text::escape::xml_text;
 use crate::text::visible::visible;
 use crate::verdict::Verdict;
 
-/// Renders the file. Characters that are invalid in XML are left out.
+/// Renders the file. Characters that are invalid in XML are escaped.
 ///
 /// # Errors
 /// [`ReportError::Render`] on a defect of the XML writer.
 pub fn render(suite: &SuiteFile) -> Result<String, ReportError> {
-    let mut cases = TestSuite::new(suite.title());
+    let mut cases = TestSuite::new(xml_text(&suite.title()));
     let verdict = suite.verdict.map_or("none", Verdict::name);
     for (name, value) in [("verdict", verdict), ("again", rerun_line(&suite.command).as_str())] {
         cases.add_property(Property::new(name, visible(value).as_ref()));
@@ -49,19 +50,19 @@ fn whole(suite: &SuiteFile, verdict: Verdict, why: &str) -> TestCase {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
     status.set_type(verdict.name()).set_message(visible(why).as_ref());
     let mut case = TestCase::new("suite", status);
-    case.set_classname(format!("growler.{}", suite.name));
+    case.set_classname(xml_text(&format!("growler.{}", suite.name)));
     case
 }
 
 fn case(suite: &SuiteFile, row: &Row, run: &Run) -> TestCase {
     let mut case = TestCase::new(format!("{}, seed {}", visible(&row.name), run.seed), status(run));
-    case.set_classname(format!("growler.{}", suite.name));
+    case.set_classname(xml_text(&format!("growler.{}", suite.name)));
     if let Some(took) = run.took_ms {
         case.set_time(Duration::from_millis(took));
     }
     for (name, value) in [("run", &run.run), ("log", &run.log)] {
         if let Some(value) = value {
-            case.add_property(Property::new(name, value));
+            case.add_property(Property::new(name, xml_text(value)));
         }
     }
     let is_excused = run.verdict != run.counts_as && run.counts_as == Some(Verdict::Pass);

@@ -7,8 +7,9 @@ use std::fmt::Write as _;
 
 use super::file::SuiteFile;
 use super::table;
+use crate::baseline::RERUN;
 use crate::files::test_file::rerun_line;
-use crate::render::summary::{code_block, escaped};
+use crate::text::escape::{code_block, escaped};
 use crate::verdict::Verdict;
 
 const ROWS_MAX: usize = 300;
@@ -39,29 +40,55 @@ pub(crate) fn with_table(
     for reason in reasons {
         let _ = writeln!(text, "- {}", escaped(reason));
     }
-    line(&mut text, names);
-    text.push_str(&"|---".repeat(names.len()));
-    text.push_str("|\n");
-    let own: Vec<_> = suite.own_rows().collect();
-    let is_red = |at: usize| own.get(at).is_none_or(|row| row.verdict != Some(Verdict::Pass));
-    let (red, green): (Vec<usize>, Vec<usize>) = (0..rows.len()).partition(|at| is_red(*at));
-    let told = red.into_iter().chain(green).take(ROWS_MAX);
-    told.for_each(|at| line(&mut text, &rows[at]));
-    if let Some(untold @ 1..) = rows.len().checked_sub(ROWS_MAX) {
-        let _ = writeln!(text, "\nand {untold} more rows in the suite's index.html");
-    }
-    let notes: Vec<String> = suite.note_lines().collect();
-    if !notes.is_empty() {
-        text.push_str("\n### Notes\n\n");
-    }
-    for note in notes.iter().take(NOTES_MAX) {
-        let _ = writeln!(text, "- {}", escaped(note));
-    }
-    if let Some(more @ 1..) = notes.len().checked_sub(NOTES_MAX) {
-        let _ = writeln!(text, "- and {more} more in the suite's index.html");
-    }
+
+    write_table(&mut text, suite, names, rows);
+    write_notes(&mut text, suite);
+
     text.push_str("\n### Run it again\n\n");
     text + &code_block("sh", &rerun_line(&suite.command))
+}
+
+fn write_table(text: &mut String, suite: &SuiteFile, names: &[String], rows: &[Vec<String>]) {
+    line(text, names);
+    text.push_str(&"|---".repeat(names.len()));
+    text.push_str("|\n");
+
+    let verdicts: Vec<_> = suite.own_rows().map(|row| row.verdict).collect();
+    let (passed, failed): (Vec<usize>, Vec<usize>) =
+        (0..rows.len()).partition(|&at| verdicts.get(at) == Some(&Some(Verdict::Pass)));
+    for at in failed.into_iter().chain(passed).take(ROWS_MAX) {
+        line(text, &rows[at]);
+    }
+    if let Some(more @ 1..) = rows.len().checked_sub(ROWS_MAX) {
+        let _ = writeln!(text, "\nand {more} more rows in the suite's index.html");
+    }
+}
+
+fn write_notes(text: &mut String, suite: &SuiteFile) {
+    let mut items = Vec::from_iter(suite.partial_note().map(|note| format!("- {}\n", escaped(&note))));
+    for row in &suite.rows {
+        let notes = suite.notes.get(&row.name).into_iter().flatten();
+        items.extend(notes.map(|note| note_item(&row.name, note)));
+    }
+    if items.is_empty() {
+        return;
+    }
+
+    text.push_str("\n### Notes\n\n");
+    text.extend(items.iter().take(NOTES_MAX).map(String::as_str));
+    if let Some(more @ 1..) = items.len().checked_sub(NOTES_MAX) {
+        let _ = writeln!(text, "- and {more} more in the suite's index.html");
+    }
+}
+
+/// A row's note as a list item. A command gets a code block, so that it can be copied.
+fn note_item(row: &str, note: &str) -> String {
+    match note.strip_prefix(RERUN) {
+        Some(command) => {
+            format!("- {}: {}\n\n{}\n", escaped(row), RERUN.trim_end(), code_block("sh", command))
+        }
+        None => format!("- {}\n", escaped(&format!("{row}: {note}"))),
+    }
 }
 
 fn line(text: &mut String, cells: &[String]) {

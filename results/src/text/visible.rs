@@ -3,7 +3,7 @@
 //! Keys, values, names and error messages come from the system under test or from files. They could forge a line of output
 //! (`\nverdict: pass`), clear the screen, reverse the text direction, or inject a command into a CI log. So all text for
 //! users passes through [`visible`], which returns one line in which every character is visible. It uses JSON's escapes,
-//! because values are shown as JSON anyway. Files for programs (histories, `results.json`) keep the original text. JSON on
+//! because values are shown as JSON anyway. Files for programs (histories, `results.json`) are not escaped. JSON on
 //! standard output has the same value with more escapes ([`json`]).
 //!
 //! [`without_secrets`] removes what must not be shown at all.
@@ -13,10 +13,12 @@ use std::fmt::Write as _;
 
 use serde::Serialize;
 
+use super::redaction::known::{masked, masked_json};
+
 /// GitHub's older syntax for workflow commands, `##[error]…`, which takes effect anywhere in a line.
 const COMMAND: &str = "##[";
 
-/// Escapes control characters, invisible characters and CI commands, which leaves one line.
+/// Redacts registered secrets. Then escapes control characters, invisible characters and CI commands, which leaves one line.
 ///
 /// ```
 /// use growler_results::visible::visible;
@@ -24,6 +26,14 @@ const COMMAND: &str = "##[";
 /// ```
 #[must_use]
 pub fn visible(text: &str) -> Cow<'_, str> {
+    match masked(text) {
+        Cow::Borrowed(text) => one_line(text),
+        Cow::Owned(text) => Cow::Owned(one_line(&text).into_owned()),
+    }
+}
+
+/// The escaping of [`visible`], for text that is already redacted.
+pub(super) fn one_line(text: &str) -> Cow<'_, str> {
     let is_command = text.contains(COMMAND) || text.trim_start().starts_with("::");
     if !is_command && !text.contains(is_unseen) {
         return Cow::Borrowed(text);
@@ -43,7 +53,7 @@ pub fn visible(text: &str) -> Cow<'_, str> {
 /// When the value cannot be written as JSON.
 pub fn json(value: &impl Serialize) -> serde_json::Result<String> {
     // The remaining newlines are layout, not content.
-    Ok(escaped(&serde_json::to_string_pretty(value)?, |c| is_unseen(c) && c != '\n'))
+    Ok(escaped(&masked_json(serde_json::to_string_pretty(value)?), |c| is_unseen(c) && c != '\n'))
 }
 
 /// Applies JSON's escapes to the selected characters.
@@ -67,12 +77,12 @@ fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> String {
 }
 
 /// Whether a character is a control character, a line or paragraph separator, a direction mark, or has no width, so that
-/// different names could look the same.
+/// different names could look the same. XML forbids U+FFFE and U+FFFF.
 fn is_unseen(c: char) -> bool {
     c.is_control()
         || matches!(c,
             '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}'
-            | '\u{fff9}'..='\u{fffb}' | '\u{e0000}'..='\u{e007f}')
+            | '\u{fff9}'..='\u{fffb}' | '\u{fffe}' | '\u{ffff}' | '\u{e0000}'..='\u{e007f}')
 }
 
 /// Removes user names, passwords, queries and fragments from the URLs in a text.

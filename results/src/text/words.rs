@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::redaction::known::masked;
 use super::visible::visible;
 
 /// A time or duration in seconds, cut off at the millisecond like a clock's time: `12.031 s`.
@@ -80,10 +81,22 @@ pub(crate) const LABEL_CHARS_MAX: usize = 48;
 
 /// Shortens text to `chars_max` characters and an ellipsis.
 pub(crate) fn clip(text: &str, chars_max: usize) -> String {
+    // A part of a secret might not be recognized later.
+    let text = masked(text);
     match text.char_indices().nth(chars_max) {
         Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
+        None => text.into_owned(),
     }
+}
+
+/// Text with a capital first letter.
+pub(crate) fn sentence_case(text: &str) -> String {
+    // A secret would not be recognized afterwards.
+    let mut text = masked(text).into_owned();
+    if let Some(first) = text.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    text
 }
 
 /// Shortens text to the length of a label.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::Context;
-use growler_results::internal::{AppFile, AppFinding, DeviationRecord, ExchangeRecord};
+use growler_results::internal::{AppFile, AppFinding, DeviationRecord, ExchangeRecord, redacted_arguments};
 use growler_workloads::internal::{Applied, Deviation, Effect, Exchange, Shape};
 use serde_json::Value;
 
@@ -20,7 +20,7 @@ const BODY_CHARS: usize = 4_000;
 /// A file that describes only the application.
 pub(super) fn description(application: &Application, secrets: &Secrets) -> AppFile {
     let redact = |text: &String| redacted(&secrets.redact(text));
-    let command: Vec<_> = application.command.iter().map(redact).collect();
+    let command: Vec<_> = redacted_arguments(&application.command).iter().map(redact).collect();
     let set_up = application.set_up.as_ref().map(redact);
     AppFile {
         redacted: command != application.command || set_up != application.set_up,

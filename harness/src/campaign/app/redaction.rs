@@ -6,9 +6,6 @@ use serde_json::Value;
 
 use crate::spec::Secrets;
 
-/// A shorter value would be replaced in unrelated text.
-const SHORTEST: usize = 4;
-
 pub(super) fn secrets_in(exchange: &Exchange) -> Vec<String> {
     let mut found = Vec::new();
     collect(&exchange.request, false, &mut found);
@@ -18,35 +15,49 @@ pub(super) fn secrets_in(exchange: &Exchange) -> Vec<String> {
 
 fn collect(value: &Value, is_inside: bool, found: &mut Vec<String>) {
     match value {
-        Value::String(text) if is_inside && text.len() >= SHORTEST => found.push(text.clone()),
+        Value::String(text) if is_inside => found.push(text.clone()),
         Value::Array(elements) => elements.iter().for_each(|element| collect(element, is_inside, found)),
         Value::Object(members) => {
             for (name, member) in members {
                 collect(member, is_inside || (member.is_object() && is_secret(name)), found);
-                if let Some(expression) = member.as_str().filter(|_| name.ends_with("Expression")) {
-                    operands(expression, value).for_each(|operand| collect(operand, true, found));
-                }
+            }
+            for placeholder in secret_placeholders(value) {
+                collect(&value["ExpressionAttributeValues"][placeholder], true, found);
             }
         }
         _ => {}
     }
 }
 
-/// The values that directly follow a secret's name in an expression, as in `SET password = :new`.
-fn operands<'p>(expression: &'p str, parameters: &'p Value) -> impl Iterator<Item = &'p Value> {
-    let words = expression
-        .split(|c: char| !c.is_alphanumeric() && !"_#:".contains(c))
-        .filter(|word| !word.is_empty());
-    let names_secret =
-        |word: &str| is_secret(parameters["ExpressionAttributeNames"][word].as_str().unwrap_or(word));
-    let pairs = words
-        .clone()
-        .zip(words.skip(1))
-        .filter(move |(name, _)| !name.starts_with(':') && names_secret(name));
-    pairs.filter_map(|(_, next)| parameters["ExpressionAttributeValues"].get(next))
+/// The placeholders that directly follow a secret's name in a request's expressions, as in `SET password = :new`.
+fn secret_placeholders(request: &Value) -> Vec<String> {
+    let members = request.as_object().into_iter().flatten();
+    let expressions =
+        members.filter(|(name, _)| name.ends_with("Expression")).filter_map(|(_, text)| text.as_str());
+
+    let mut found = Vec::new();
+    for expression in expressions {
+        let words = expression.split(|c: char| !c.is_alphanumeric() && !"_#:".contains(c));
+        let mut follows_secret = false;
+        for word in words.filter(|word| !word.is_empty()) {
+            let is_placeholder = word.starts_with(':');
+            if is_placeholder && follows_secret {
+                found.push(word.to_owned());
+            }
+            let name = request["ExpressionAttributeNames"][word].as_str().unwrap_or(word);
+            follows_secret = !is_placeholder && is_secret(name);
+        }
+    }
+    found
 }
 
 pub(super) fn redact_json(value: &mut Value, secrets: &Secrets) {
+    for placeholder in secret_placeholders(value) {
+        if let Some(operand) = value.pointer_mut(&format!("/ExpressionAttributeValues/{placeholder}")) {
+            *operand = REDACTED.into();
+        }
+    }
+
     match value {
         Value::String(text) => *text = secrets.redact(text),
         Value::Array(elements) => elements.iter_mut().for_each(|element| redact_json(element, secrets)),

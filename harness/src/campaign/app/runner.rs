@@ -115,8 +115,8 @@ impl<'a> Runner<'a> {
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().environment()?;
         let install = if is_attached { Interrupt::leave_ctrl_c_to_children } else { Interrupt::install };
         let interrupt = runtime.block_on(async { install() }).environment()?;
-        let line = application.command.join(" ");
-        let secrets = Secrets::of([line.as_str()].into_iter().chain(application.set_up.as_deref()));
+        let secrets =
+            Secrets::of(application.set_up.as_deref().into_iter()).with_arguments(&application.command);
         let (precedent, notes) = Default::default();
         Ok(Self {
             application,

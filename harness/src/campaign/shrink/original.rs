@@ -10,6 +10,7 @@ use clap::Args;
 use growler_checker::anomaly::admits;
 use growler_checker::verdict::Anomaly;
 use growler_nemesis::{Plan, PlannedFault, TOLD};
+use growler_results::internal::ResultDirectory;
 use growler_results::run::read_json;
 use growler_results::suite::SuiteFile;
 use growler_results::verdict::Verdict;
@@ -194,13 +195,15 @@ impl Original {
 
 /// Opens a run. For a suite or an audit, the error names its failing runs.
 fn open(path: &Path) -> anyhow::Result<RunFolder> {
-    if path.join("app.json").is_file() {
+    if ResultDirectory::app(path).is_some() {
         bail!("{} is the test of an application, whose findings are minimal already", path.display());
     }
-    let Ok(Some(suite)) = read_json::<SuiteFile>(&path.join("suite.json")) else {
+    let Some(path) = ResultDirectory::suite(path) else {
         // The message already includes its cause.
         return RunFolder::open(path).map_err(|e| anyhow!("{e}"));
     };
+
+    let suite: SuiteFile = read_json(&path.join("suite.json")).ok().flatten().unwrap_or_default();
     let runs = suite.rows.iter().flat_map(|row| &row.runs);
     let failing = runs.filter(|run| run.verdict == Some(Verdict::Violation));
     let mut named: Vec<PathBuf> =

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use growler_results::audit::Audit;
+use growler_results::internal::json_file;
 use growler_results::schema::Versioned;
 use growler_results::suite::{SuiteFile, SuiteFolder, junit, page, summary};
 use growler_results::verdict::Verdict;
@@ -60,7 +61,7 @@ impl Reports {
         self.write(&self.folder.junit_xml(), junit::render(&self.suite));
         self.write_text(&self.folder.summary_md(), &self.summary());
         if let Some(audit) = &self.audit {
-            let (json, page) = (serde_json::to_string_pretty(&Versioned::new(audit)), audit.page());
+            let (json, page) = (json_file(&Versioned::new(audit)), audit.page());
             self.write(&self.folder.path().join("audit.json"), json);
             self.write(&self.folder.path().join("audit.html"), page);
         }

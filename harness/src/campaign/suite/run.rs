@@ -12,7 +12,7 @@ use std::time::Instant;
 use futures_util::future::join_all;
 use growler_checker::verdict::Validity;
 use growler_results::Results;
-use growler_results::internal::Digest;
+use growler_results::internal::{Digest, rerun_note};
 use growler_results::suite::{Measured, Row, Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 use nix::sys::signal::Signal;
@@ -319,7 +319,7 @@ fn notes_of(results: &Results) -> Vec<String> {
     if let Some(digest) = Digest::of(results.baseline.as_slice()).filter(|_| results.limitation.is_none()) {
         notes.push(digest.headline.clone());
         notes.extend(digest.details());
-        notes.extend(results.rerun.iter().map(|command| format!("rerun one case: {command}")));
+        notes.extend(results.rerun.as_deref().map(rerun_note));
     }
     notes.extend_from_slice(&results.notes);
     notes

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use clap::Args;
+use growler_results::internal::masked_json;
 use growler_results::schema::Versioned;
 use growler_results::visible::without_secrets;
 use parking_lot::Mutex;
@@ -287,7 +288,7 @@ impl Delivery {
             self.redact_strings(&mut value);
             *anomaly = serde_json::from_value(value)?;
         }
-        Ok(serde_json::to_string(&Versioned::new(&notification))? + "\n")
+        Ok(masked_json(serde_json::to_string(&Versioned::new(&notification))?) + "\n")
     }
 
     fn redact_strings(&self, value: &mut Value) {
@@ -325,7 +326,7 @@ mod tests {
             alarm_timeout: limit,
             test_alarm: false,
         };
-        let (metrics, secrets) = (Metrics::new(), Secrets::of(["client --secret hunter2"].into_iter()));
+        let (metrics, secrets) = (Metrics::new(), Secrets::of(["client --secret hunter22"].into_iter()));
         (Alarms::with(options, secrets, Arc::clone(&metrics), None), metrics)
     }
 
@@ -335,7 +336,7 @@ mod tests {
         let file = folder.path().join("alarms");
         let (alarms, metrics) = alarms(&format!("cat >> '{}'", file.display()), Duration::from_secs(60));
         for window in 0..3 {
-            alarms.fire(Alarm::new(&format!("a{window}"), "'$(exit 1)' hunter2".to_owned(), window, None));
+            alarms.fire(Alarm::new(&format!("a{window}"), "'$(exit 1)' hunter22".to_owned(), window, None));
         }
         alarms.finish();
         let text = std::fs::read_to_string(file).unwrap();

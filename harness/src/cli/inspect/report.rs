@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use growler_results::internal::AppFolder;
+use growler_results::internal::{AppFolder, ResultDirectory};
 use growler_results::run::RunFolder;
 use growler_results::suite::{SuiteFolder, page};
 use growler_results::verdict::Verdict;
@@ -24,8 +24,7 @@ impl ReportCommand {
             crate::cli::print(&folder.write_page(&file).environment()?.display().to_string());
             return Ok(Verdict::Pass);
         }
-        let folder = SuiteFolder::at(&self.run);
-        if self.run.is_dir()
+        if let Some(folder) = ResultDirectory::suite(&self.run).as_deref().map(SuiteFolder::at)
             && let Some(suite) = folder.read().usage()?
         {
             folder.write(&folder.index_html(), page::render(&suite).internal()?.as_bytes()).environment()?;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
 use clap::Args;
-use growler_results::internal::SuiteRepro;
+use growler_results::internal::{ResultDirectory, SuiteRepro};
 use growler_results::repro::Repro;
 use growler_results::run::RunFolder;
 use growler_results::suite::{SuiteFile, SuiteFolder};
@@ -31,10 +31,7 @@ pub(crate) struct ReproCommand {
 
 impl ReproCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
-        let names_suite = self.run.ends_with("audit.json") || self.run.ends_with("suite.json");
-        let folder =
-            SuiteFolder::at(&if names_suite { self.run.with_file_name(".") } else { self.run.clone() });
-        if folder.suite_json().exists()
+        if let Some(folder) = ResultDirectory::suite(&self.run).as_deref().map(SuiteFolder::at)
             && let Some(suite) = folder.read().usage()?
         {
             return self.run_on_suite(&folder, &suite);

@@ -3,13 +3,18 @@
 use std::collections::BTreeMap;
 
 use anyhow::{anyhow, bail};
+use growler_results::internal::SecretSet;
 use growler_results::internal::values::is_name_character;
+use growler_results::secrets::is_secret;
 use minijinja::context;
 use minijinja::value::Serde;
 use serde::{Deserialize, Serialize};
 
 use super::template_context::environment;
 use crate::spec::{Secrets, proposal};
+
+/// A number with fewer digits is taken for a count, such as `num_tokens`.
+const SECRET_DIGITS_MIN: usize = 6;
 
 /// A parameter keeps the type of its default, so that `{% if vars.NAME %}` is false after `--var NAME=false`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -64,6 +69,8 @@ impl Vars {
             };
             *var = var.parse_like(text).map_err(|kind| anyhow!("--var {name}: expected {kind}"))?;
         }
+
+        self.secret_set().register();
         Ok(self)
     }
 
@@ -72,12 +79,20 @@ impl Vars {
         self.0.iter().map(|(name, var)| (name.clone(), var.text())).collect()
     }
 
-    pub(crate) fn is_text(&self, name: &str) -> bool {
-        matches!(self.0.get(name), Some(Var::Text(_)))
+    fn secret_set(&self) -> SecretSet {
+        let mut set = SecretSet::default();
+        for (name, var) in &self.0 {
+            let value = var.text();
+            set.add_line(&value);
+            if is_secret(name) && (matches!(var, Var::Text(_)) || value.len() >= SECRET_DIGITS_MIN) {
+                set.add(&value);
+            }
+        }
+        set
     }
 
     pub(crate) fn secrets(&self) -> Secrets {
-        Secrets::default().with(self)
+        Secrets::of_templates(self.secret_set())
     }
 
     /// Renders the file's `client`. Without variables it is no template: older files may have braces in it.

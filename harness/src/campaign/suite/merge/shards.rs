@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use growler_results::internal::ResultDirectory;
 use growler_results::suite::{Row, Shard, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 
@@ -59,10 +60,7 @@ pub(super) fn find(roots: &[PathBuf]) -> anyhow::Result<Vec<StoredShard>> {
 
 /// The directories with a `suite.json`. A link counts if it points at one, and is not searched, so nothing can loop.
 fn suites_below(root: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let root = match root.parent() {
-        Some(parent) if root.ends_with("suite.json") => Path::new(".").join(parent),
-        _ => root.to_owned(),
-    };
+    let root = ResultDirectory::suite(root).unwrap_or_else(|| root.to_owned());
     let (mut found, mut pending) = (Vec::new(), vec![root.clone()]);
     while let Some(path) = pending.pop() {
         if path.join("suite.json").symlink_metadata().is_ok() {

@@ -23,7 +23,7 @@ pub(crate) async fn try_client(
 ) -> Result<Vec<&'static str>, String> {
     let nodes: Vec<_> = endpoints.iter().map(|node| (node.name.clone(), node.url.clone())).collect();
     let texts = nodes.iter().map(|(_, url)| url.as_str()).chain([command]);
-    let secrets = Arc::new(Secrets::of(texts).with(&file.vars));
+    let secrets = Arc::new(Secrets::of(texts).with(&file.vars.secrets()));
     let log = Arc::new(Log::new(logs.join(DIRECTORY).join("doctor.log"), secrets));
     let client = ClientCommand { command: command.to_owned(), folder: file.folder().to_owned() };
     let mut first_failure = None;

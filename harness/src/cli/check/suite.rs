@@ -1,0 +1,108 @@
+//! `growler check` of a suite or an audit: checks each of its runs again, and changes no file.
+//!
+//! Each run gets its own process, because a check keeps its history in memory until its process ends.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use anyhow::Context;
+use growler_results::run::read_json;
+use growler_results::schema::Versioned;
+use growler_results::suite::{Run, SuiteFolder, table};
+use growler_results::verdict::{Results, Verdict};
+
+use crate::error::{Blame, CommandError};
+use crate::terminal::{print_json, print_lines, print_verdict, say};
+
+/// A run's verdict and reasons, where they replace the recorded ones.
+struct Revision {
+    verdict: Verdict,
+    reasons: Vec<String>,
+}
+
+/// Checks the suite in `directory`, which the command line names as `given`.
+pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdict, CommandError> {
+    let folder = SuiteFolder::at(directory);
+    // Any JSON object reads as an empty suite, which must not pass.
+    let suite = folder.read().usage()?.filter(|suite| !suite.rows.is_empty());
+    let mut suite =
+        suite.with_context(|| format!("{} lists no runs", folder.suite_json().display())).usage()?;
+
+    let mut is_revised = false;
+    for row in 0..suite.rows.len() {
+        let name = suite.rows[row].name.clone();
+        for at in 0..suite.rows[row].runs.len() {
+            let run = &mut suite.rows[row].runs[at];
+            say(&format!("checking {name}, seed {}", run.seed));
+            // A result that stands also counts as it did: an audit's expect-file is not among its files.
+            let Some(revision) = revise(run, &folder, given).environment()? else { continue };
+
+            run.verdict = Some(revision.verdict);
+            run.reasons = revision.reasons;
+            suite.note_end(row, at);
+            is_revised = true;
+        }
+    }
+    if is_revised || suite.verdict.is_none() {
+        suite.conclude();
+    }
+
+    if json {
+        print_json(&Versioned::new(&suite)).internal()?;
+    } else {
+        print_verdict(suite.verdict);
+        print_lines(table::lines(&suite));
+    }
+    Ok(suite.verdict.unwrap_or(Verdict::Internal))
+}
+
+/// Checks a run again. None if its recorded result stands.
+fn revise(run: &Run, folder: &SuiteFolder, given: &Path) -> anyhow::Result<Option<Revision>> {
+    let has_operations = run.stats.as_ref().is_some_and(|stats| stats.ops > 0);
+    let never_began = !has_operations && matches!(run.verdict, Some(Verdict::Usage | Verdict::Environment));
+    let Some(relative) = run.run.as_ref().filter(|_| !never_began) else { return Ok(None) };
+    let Some(directory) = folder.directory(relative) else {
+        return Ok(Some(unchecked(run, Verdict::Environment, format!("{relative} is missing"))));
+    };
+
+    let mut command = Command::new(std::env::current_exe()?);
+    command.args(arguments(given, &directory)).stderr(Stdio::inherit());
+    let output = command.output().context("cannot start a check")?;
+    let Ok(results) = serde_json::from_slice::<Results>(&output.stdout) else {
+        let is_usage = output.status.code() == Some(Verdict::Usage.exit_code().into());
+        let verdict = if is_usage { Verdict::Usage } else { Verdict::Environment };
+        return Ok(Some(unchecked(run, verdict, format!("{relative} was not checked ({})", output.status))));
+    };
+
+    let recorded: Option<Results> = read_json(&directory.join("results.json")).unwrap_or_default();
+    let has_same_findings = recorded.is_some_and(|recorded| names(&recorded) == names(&results));
+    let stands = has_same_findings && run.verdict == Some(results.verdict);
+    Ok((!stands).then_some(Revision { verdict: results.verdict, reasons: results.reasons }))
+}
+
+/// A run that cannot be checked does not pass, and a violation that failed the suite stays one.
+fn unchecked(run: &Run, verdict: Verdict, why: String) -> Revision {
+    let has_failed = run.verdict == Some(Verdict::Violation) && run.counts_as == run.verdict;
+    let verdict = if has_failed { Verdict::Violation } else { verdict };
+    Revision { verdict, reasons: [vec![why], run.reasons.clone()].concat() }
+}
+
+fn names(results: &Results) -> BTreeSet<&str> {
+    results.checks.values().flat_map(|check| &check.anomalies).map(|anomaly| anomaly.kind.as_str()).collect()
+}
+
+/// This process's arguments, for one run and with `--json`.
+fn arguments(given: &Path, run: &Path) -> Vec<OsString> {
+    let mut words: Vec<OsString> = std::env::args_os().skip(1).collect();
+    words.retain(|word| word != "--json" && word != "--");
+
+    // An option's value may be the same word, as in `check set --model set`.
+    let places = (1..words.len()).filter(|&at| words[at] == given.as_os_str());
+    if let Some(at) = places.min_by_key(|&at| words[at - 1].to_string_lossy().starts_with("--")) {
+        words.remove(at);
+    }
+    words.extend(["--json".into(), "--".into(), run.into()]);
+    words
+}

@@ -1,0 +1,73 @@
+//! Every command recognises each kind of result directory, and none replaces its files.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::support::fixture::{unpack, unpack_into};
+use crate::support::{code, growler, stderr, stdout};
+
+const RUN: &str = "counter+add-not-atomic";
+
+/// Runs growler in a directory, and returns its standard output.
+#[track_caller]
+fn expect(home: &Path, line: &str, expected: i32) -> String {
+    let output = growler(&line.split(' ').collect::<Vec<_>>()).current_dir(home).output().unwrap();
+    assert_eq!(code(output.status), expected, "{line}: {}{}", stdout(&output), stderr(&output));
+    stdout(&output)
+}
+
+/// Makes `suite`, with one run that has a violation, and records these verdicts for it.
+fn write_suite(home: &Path, verdict: &str, counts_as: &str) {
+    let runs = home.join("suite/runs");
+    fs::create_dir_all(&runs).unwrap();
+    unpack_into(&runs, "7994766", "runs", &format!("./{RUN}"));
+
+    let run = json!({"seed": 1, "verdict": verdict, "counts_as": counts_as, "run": format!("runs/{RUN}")});
+    let row = json!({"name": "counter", "test": "counter", "options": {}, "judge": true, "runs": [run]});
+    let suite = json!({"verdict": counts_as, "versions": {"growler": "0.1.0"}, "seeds": [1], "rows": [row]});
+    fs::write(home.join("suite/suite.json"), suite.to_string()).unwrap();
+}
+
+#[test]
+fn a_suite_and_an_audit_are_checked_run_by_run() {
+    let directory = tempfile::tempdir().unwrap();
+    let home = directory.path();
+
+    write_suite(home, "pass", "pass");
+    let printed: Value = serde_json::from_str(&expect(home, "check suite/suite.json --json", 1)).unwrap();
+    assert_eq!(printed["rows"][0]["runs"][0]["verdict"], "violation");
+    expect(home, "check suite --page page.html", 254);
+
+    // An audit counts a known violation as a pass.
+    write_suite(home, "violation", "pass");
+    fs::write(home.join("suite/audit.json"), "{}").unwrap();
+    expect(home, "check suite", 0);
+    expect(home, "check --model bank suite", 254);
+
+    fs::remove_dir_all(home.join("suite/runs")).unwrap();
+    assert!(expect(home, "check suite", 4).contains("is missing"));
+
+    fs::write(home.join("suite/suite.json"), "{}").unwrap();
+    expect(home, "check suite", 254);
+}
+
+#[test]
+fn no_output_replaces_a_file_of_any_kind_of_directory() {
+    let directory = unpack("7994766", "app");
+    let home = directory.path();
+    write_suite(home, "violation", "violation");
+    let run = format!("suite/runs/{RUN}");
+
+    for file in ["results/app.json", "suite/suite.json", &format!("{run}/results.json")] {
+        let before = fs::read(home.join(file)).unwrap();
+        expect(home, &format!("export {run} --format perfetto --out {file}"), 254);
+        expect(home, &format!("check {run} --page {file}"), 254);
+        expect(home, &format!("compare {run} {run} --html {file}"), 254);
+        assert_eq!(fs::read(home.join(file)).unwrap(), before);
+    }
+
+    fs::write(home.join("app.json"), r#"{"name": "of another tool"}"#).unwrap();
+    expect(home, &format!("export {run} --format perfetto --out app.json"), 0);
+}

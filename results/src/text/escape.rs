@@ -1,0 +1,76 @@
+//! The way out for text: each function redacts the registered secrets, and then escapes for one format.
+//!
+//! Terminals need only [`visible()`], which does the same. Histories, the fault journal and raw logs do not come here.
+
+use std::borrow::Cow;
+
+use minijinja::{Output, State, Value};
+use quick_junit::XmlString;
+use serde::Serialize;
+
+use super::redaction::known::{masked, masked_json};
+use super::visible::{one_line, visible};
+
+/// Like [`visible()`], but line breaks stay.
+fn lines(text: &str) -> String {
+    masked(text).split('\n').map(one_line).collect::<Vec<_>>().join("\n")
+}
+
+/// Escapes text for Markdown and HTML, on one line.
+pub(crate) fn escaped(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for c in visible(text).chars() {
+        match c {
+            '&' => out.push_str("&amp;"),
+            '<' => out.push_str("&lt;"),
+            '>' => out.push_str("&gt;"),
+            '|' => out.push_str("&#124;"),
+            '@' => out.push_str("&#64;"),
+            '\\' | '`' | '*' | '_' | '[' | ']' | '#' | '!' | '~' | '$' => {
+                out.push('\\');
+                out.push(c);
+            }
+            c => out.push(c),
+        }
+    }
+    // Web addresses would become links.
+    out.replace("://", "&#58;//").replace("www.", "www&#46;")
+}
+
+/// A code block whose fence is longer than any run of backticks in it.
+pub(crate) fn code_block(language: &str, text: &str) -> String {
+    // A command must stay as it is, to be copied, and may be indented with tabs.
+    let text = masked(text).split('\t').map(lines).collect::<Vec<_>>().join("\t");
+    let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
+    let fence = "`".repeat(longest.max(2) + 1);
+    format!("{fence}{language}\n{text}\n{fence}\n")
+}
+
+/// Text without the characters that XML forbids. The writer escapes the markup.
+pub(crate) fn xml_text(text: &str) -> XmlString {
+    lines(text).into()
+}
+
+/// Writes a value of an HTML template. Safe values are growler's own markup, whose parts have passed here.
+pub(crate) fn html(out: &mut Output, state: &mut State, value: &Value) -> Result<(), minijinja::Error> {
+    match value.as_str().filter(|_| !value.is_safe()).map(masked) {
+        Some(Cow::Owned(text)) => minijinja::escape_formatter(out, state, &Value::from(text)),
+        _ => minijinja::escape_formatter(out, state, value),
+    }
+}
+
+/// The contents of a JSON file: indented, with a final newline.
+///
+/// # Errors
+/// When the value cannot be written as JSON.
+pub fn json_file(value: &impl Serialize) -> serde_json::Result<String> {
+    Ok(masked_json(serde_json::to_string_pretty(value)?) + "\n")
+}
+
+/// A line of JSON Lines for a terminal.
+///
+/// # Errors
+/// When the value cannot be written as JSON.
+pub fn json_line(value: &impl Serialize) -> serde_json::Result<String> {
+    Ok(one_line(&masked_json(serde_json::to_string(value)?)).into_owned())
+}

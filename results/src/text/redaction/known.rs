@@ -1,0 +1,179 @@
+//! The values of the secrets that growler was given.
+//!
+//! They are registered for the whole process, like the masks of a CI job, so that no writer of text can forget to ask for
+//! them: each function that escapes text for a format calls [`masked`] first.
+
+use std::borrow::Cow;
+use std::fmt;
+use std::ops::Range;
+
+use parking_lot::RwLock;
+
+use super::spelling::{CHARS_MIN, Pattern, percent_decoded, shell_decoded};
+use super::supplied::{named_values, replaced, start_in_argument, url_passwords};
+
+/// The length of `linearizable`.
+const WORD_CHARS_MAX: usize = 12;
+
+static REGISTERED: RwLock<SecretSet> = RwLock::new(SecretSet { long: Vec::new(), short: Vec::new() });
+
+/// Some secrets.
+#[derive(Clone, Default)]
+pub struct SecretSet {
+    long: Vec<Pattern>,
+    /// These are redacted only after a secret's name, and in URLs.
+    short: Vec<String>,
+}
+
+impl fmt::Debug for SecretSet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SecretSet").finish_non_exhaustive()
+    }
+}
+
+impl SecretSet {
+    /// Adds a secret.
+    pub fn add(&mut self, secret: &str) {
+        // Logs are quoted line by line.
+        for part in secret.lines().map(str::trim).chain([secret]) {
+            if part.is_empty() || self.values().any(|known| known == part) {
+                continue;
+            }
+            if part.chars().count() >= CHARS_MIN {
+                self.long.push(Pattern::new(part));
+            } else {
+                self.short.push(part.to_owned());
+            }
+        }
+    }
+
+    /// Adds the secrets of another set.
+    pub fn add_all(&mut self, others: &Self) {
+        others.values().for_each(|secret| self.add(secret));
+    }
+
+    /// Adds the passwords of the URLs in a text.
+    pub fn add_urls(&mut self, text: &str) {
+        for place in url_passwords(text) {
+            let password = &text[place];
+            self.add(password);
+            self.add(&percent_decoded(password));
+        }
+    }
+
+    /// Adds the secrets in a line of shell or a URL.
+    pub fn add_line(&mut self, line: &str) {
+        self.add_urls(line);
+        for place in named_values(line) {
+            let value = &line[place];
+            self.add(value);
+            self.add(&shell_decoded(value));
+            // It may end earlier than it seems to, as in `"password=x host=h"`.
+            self.add(value.split([' ', ';', '&', '\'', '"']).next().unwrap_or_default());
+        }
+    }
+
+    /// Adds the secrets in a program's arguments.
+    pub fn add_arguments(&mut self, arguments: &[String]) {
+        let mut previous = "";
+        for argument in arguments {
+            if let Some(start) = start_in_argument(previous, argument) {
+                self.add(&argument[start..]);
+            }
+            self.add_line(argument);
+            previous = argument;
+        }
+    }
+
+    /// Keeps these secrets out of all that this process reports from now on.
+    pub fn register(&self) {
+        REGISTERED.write().add_all(self);
+    }
+
+    /// A program's output without these secrets.
+    #[must_use]
+    pub fn redact(&self, text: &str) -> String {
+        replaced(text, self.places(text)).into_owned()
+    }
+
+    /// A command that a template has filled with these secrets. There a short one may be supplied as any word.
+    #[must_use]
+    pub fn redact_filled(&self, command: &str) -> String {
+        let mut places = self.places(command);
+        for secret in &self.short {
+            let found = command.match_indices(secret.as_str()).map(|(at, _)| at..at + secret.len());
+            places.extend(found.filter(|place| is_whole_value(command, place)));
+        }
+        replaced(command, places).into_owned()
+    }
+
+    fn values(&self) -> impl Iterator<Item = &str> {
+        self.long.iter().map(|pattern| &pattern.secret).chain(&self.short).map(String::as_str)
+    }
+
+    fn places(&self, text: &str) -> Vec<Range<usize>> {
+        let mut places: Vec<_> = self.long.iter().flat_map(|pattern| pattern.find(text)).collect();
+        for secret in self.short.iter().filter(|secret| text.contains(*secret)) {
+            let supplied = named_values(text).into_iter().chain(url_passwords(text));
+            let own = supplied.filter(|place| text[place.start..].starts_with(secret));
+            places.extend(own.map(|place| place.start..place.start + secret.len()));
+        }
+        places
+    }
+}
+
+/// Whether a part of a command is a word, or the value of a short option such as `-pVALUE`.
+fn is_whole_value(command: &str, place: &Range<usize>) -> bool {
+    let before = &command[..place.start];
+    let follows_option = matches!(before.as_bytes(), [.., b' ' | b'\'' | b'"', b'-', _]);
+    let begins = follows_option || !before.ends_with(char::is_alphanumeric);
+    begins && !command[place.end..].starts_with(char::is_alphanumeric)
+}
+
+/// Whether a secret is a word or a number such as `postgres`, which names, paths and values hold by chance. Replacing it
+/// there would break the run's files and commands, and give the secret away.
+fn is_plain_word(secret: &str) -> bool {
+    secret.len() <= WORD_CHARS_MAX
+        && (secret.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'-' | b'_'))
+            || secret.bytes().all(|byte| byte.is_ascii_digit()))
+}
+
+/// Any text without the registered secrets, except for short ones and plain words.
+#[must_use]
+pub fn masked(text: &str) -> Cow<'_, str> {
+    let registered = REGISTERED.read();
+    let distinct = registered.long.iter().filter(|pattern| !is_plain_word(&pattern.secret));
+    replaced(text, distinct.flat_map(|pattern| pattern.find(text)).collect())
+}
+
+/// A program's output without the registered secrets, plain words included.
+#[must_use]
+pub fn masked_output(text: &str) -> String {
+    REGISTERED.read().redact(text)
+}
+
+/// JSON text in which each string is [`masked`]. The layout and the order of fields stay as they are.
+#[must_use]
+pub fn masked_json(json: String) -> String {
+    if REGISTERED.read().long.is_empty() {
+        return json;
+    }
+
+    let mut kept = String::with_capacity(json.len());
+    let mut rest = json.as_str();
+    while let Some(start) = rest.find('"') {
+        let mut strings = serde_json::Deserializer::from_str(&rest[start..]).into_iter::<String>();
+        let Some(Ok(string)) = strings.next() else { break };
+        let end = start + strings.byte_offset();
+
+        match masked(&string) {
+            Cow::Borrowed(_) => kept.push_str(&rest[..end]),
+            Cow::Owned(changed) => {
+                kept.push_str(&rest[..start]);
+                kept.push_str(&serde_json::Value::from(changed).to_string());
+            }
+        }
+        rest = &rest[end..];
+    }
+    kept + rest
+}

@@ -1,0 +1,139 @@
+//! Finds a secret in text that may have escaped it.
+//!
+//! JSON, URLs, HTML and shells leave ASCII letters and digits alone, and no two encoders agree on the rest. So each other
+//! character may have any of its spellings: `a&b c` is found in `a%26b+c` and in `a\u0026b\ c`.
+
+use std::ops::Range;
+
+/// A shorter secret would match unrelated text, as `test` does in `pytest`.
+pub(super) const CHARS_MIN: usize = 8;
+
+/// JSON in JSON in JSON puts so many before a quote.
+const BACKSLASHES_MAX: usize = 7;
+
+/// A secret of at least [`CHARS_MIN`] characters.
+#[derive(Clone)]
+pub(super) struct Pattern {
+    pub(super) secret: String,
+    /// Letters and digits that every occurrence holds. They rule out most texts quickly.
+    anchor: String,
+}
+
+impl Pattern {
+    pub(super) fn new(secret: &str) -> Self {
+        let beginning: String = secret.chars().take(CHARS_MIN).collect();
+        let runs = beginning.split(|c: char| !c.is_ascii_alphanumeric());
+        let anchor = runs.max_by_key(|run| run.len()).unwrap_or_default();
+        Self { secret: secret.to_owned(), anchor: anchor.to_owned() }
+    }
+
+    /// All occurrences, which may overlap.
+    pub(super) fn find(&self, text: &str) -> Vec<Range<usize>> {
+        if text.len() < CHARS_MIN || !text.contains(&self.anchor) {
+            return Vec::new();
+        }
+
+        let starts: Vec<usize> = match self.secret.chars().next() {
+            Some(first) if first.is_ascii_alphanumeric() => {
+                text.match_indices(first).map(|(at, _)| at).collect()
+            }
+            first => text.match_indices(|c| Some(c) == first || begins_escape(c)).map(|(at, _)| at).collect(),
+        };
+        starts.into_iter().filter_map(|start| Some(start..self.end_from(text, start)?)).collect()
+    }
+
+    /// The end of the longest occurrence that begins at `start`. One that an ellipsis cuts short counts too.
+    fn end_from(&self, text: &str, start: usize) -> Option<usize> {
+        // `&amp;` may spell `&`, or be the secret's own five characters, so all readings are followed.
+        let mut ends = vec![start];
+        for (matched, c) in self.secret.chars().enumerate() {
+            let mut next = Vec::new();
+            for &end in &ends {
+                next.extend(spelling_lengths(c, &text[end..]).into_iter().map(|length| end + length));
+            }
+            if next.is_empty() {
+                return ends.into_iter().find(|&end| matched >= CHARS_MIN && text[end..].starts_with('…'));
+            }
+
+            next.sort_unstable();
+            next.dedup();
+            ends = next;
+        }
+        ends.pop()
+    }
+}
+
+fn begins_escape(c: char) -> bool {
+    matches!(c, '\\' | '%' | '&' | '+' | '\'')
+}
+
+/// The lengths of the spellings of `c` with which a text begins.
+fn spelling_lengths(c: char, text: &str) -> Vec<usize> {
+    if c.is_ascii_alphanumeric() || !text.starts_with(begins_escape) {
+        return Vec::from_iter(text.starts_with(c).then_some(c.len_utf8()));
+    }
+
+    let backslashes = text.bytes().take(BACKSLASHES_MAX).take_while(|byte| *byte == b'\\').count();
+    let mut lengths = Vec::new();
+    for spelling in spellings(c) {
+        for skipped in 0..=backslashes {
+            let length = skipped + spelling.len();
+            if text.get(skipped..length).is_some_and(|found| found.eq_ignore_ascii_case(&spelling)) {
+                lengths.push(length);
+            }
+        }
+    }
+    lengths
+}
+
+fn spellings(c: char) -> Vec<String> {
+    let code = u32::from(c);
+    let bytes: Vec<String> = c.to_string().bytes().map(|byte| format!("{byte:02x}")).collect();
+    let units: Vec<String> =
+        c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!(r"\u{unit:04x}")).collect();
+    let named: &[&str] = match c {
+        ' ' => &["+"],
+        '&' => &["&amp;"],
+        '<' => &["&lt;"],
+        '>' => &["&gt;"],
+        '"' => &["&quot;"],
+        '\'' => &["&apos;", "''", r"'\''", r"'\\''", r#"'"'"'"#],
+        '\u{8}' => &[r"\b"],
+        '\u{c}' => &[r"\f"],
+        _ => &[],
+    };
+
+    let mut all = vec![
+        c.to_string(),
+        c.escape_default().to_string(),
+        format!("%{}", bytes.join("%")),
+        format!(r"\x{}", bytes.join(r"\x")),
+        c.escape_debug().to_string(),
+        units.concat(),
+        units.join(r"\"),
+        format!("&#{code};"),
+        format!("&#x{code:x};"),
+    ];
+    all.extend(named.iter().map(|name| (*name).to_owned()));
+    all
+}
+
+/// A URL's password as its server gets it.
+pub(super) fn percent_decoded(text: &str) -> String {
+    let mut pieces = text.split('%');
+    let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
+    for piece in pieces {
+        match piece.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
+            Some(byte) => bytes.extend([byte].into_iter().chain(piece.bytes().skip(2))),
+            None => bytes.extend("%".bytes().chain(piece.bytes())),
+        }
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// The inside of a shell word as its program gets it.
+pub(super) fn shell_decoded(word: &str) -> String {
+    let joined = word.replace(r"'\''", "'").replace(r#"'"'"'"#, "'");
+    let pieces: Vec<String> = joined.split(r"\\").map(|piece| piece.replace('\\', "")).collect();
+    pieces.join(r"\")
+}
