@@ -6,6 +6,7 @@
 //! notes its blind spots.
 
 pub(crate) mod accesses;
+pub(crate) mod checks;
 pub(crate) mod final_coverage;
 pub(crate) mod impossible_values;
 mod roles;
@@ -15,14 +16,15 @@ use std::collections::BTreeMap;
 
 use roles::Role;
 use serde_json::Value;
+use summary::Pass;
 
 use crate::finding::wording::clipped;
 use crate::finding::{Note, NoteKind};
 use crate::history::{History, Operation, Outcome, REPLICA_READ, TRANSACTION};
 use crate::linearizability::modelled::VocabularyError;
 use crate::linearizability::{HistoryError, InputError};
-use crate::model::built_in;
 use crate::model::descriptor::{Descriptor, Function};
+use crate::model::{built_in, descriptor_of};
 use crate::verdict::{CheckResult, Report, Usage, Validity};
 
 /// Checks that every operation has a function and values that this model defines, under any consistency model.
@@ -63,7 +65,8 @@ pub fn account(check: &str, model: &str, history: &History<'_>, result: &mut Che
 }
 
 pub(crate) fn account_for(check: &str, model: &str, history: &History<'_>, result: &mut Report) {
-    let descriptor = built_in(model);
+    let check = checks::find(check);
+    let descriptor = descriptor_of(model);
     let (Usage { examined, context }, ignored) = count(check, descriptor, history, result.usage);
     let ignored = ignored.into_iter().map(|(rule, count)| (format!("ignored_{rule}"), count));
     let used = [("used_examined".to_owned(), examined), ("used_as_context".to_owned(), context)];
@@ -77,11 +80,13 @@ pub(crate) fn account_for(check: &str, model: &str, history: &History<'_>, resul
     if result.valid != Validity::Valid {
         return;
     }
+
+    let pass = Pass { model: descriptor, history, report: result };
     let nothing = (examined == 0).then_some("no response in this history could fail it");
-    match summary::why_unchecked(check, descriptor, history, result).or(nothing) {
+    match (check.why_unchecked)(&pass).or(nothing) {
         Some(why) => result.unchecked = Some(why.to_owned()),
         None => {
-            let spots = summary::blind_spots(check, descriptor, history, result).into_iter();
+            let spots = (check.blind_spots)(&pass).into_iter();
             result.notes.extend(spots.map(|spot| Note::new(NoteKind::BlindSpot, spot)));
         }
     }
@@ -89,8 +94,8 @@ pub(crate) fn account_for(check: &str, model: &str, history: &History<'_>, resul
 
 /// Counts the operations that a check uses, and those that it ignores by rule. `own` is the check's own count.
 fn count(
-    check: &str,
-    model: Option<&Descriptor>,
+    check: &checks::Descriptor,
+    model: &Descriptor,
     history: &History<'_>,
     own: Option<Usage>,
 ) -> (Usage, BTreeMap<&'static str, u64>) {
@@ -98,11 +103,11 @@ fn count(
         let rest = (history.operations().len() as u64).saturating_sub(usage.examined + usage.context);
         return (usage, (rest > 0).then_some(("by_model", rest)).into_iter().collect());
     }
-    let role = roles::of(check);
+
     let mut usage = Usage::default();
     let mut ignored = BTreeMap::new();
     for operation in history.operations() {
-        match role(operation, roles::access(model, operation.f())) {
+        match (check.role)(operation, roles::access(model, operation.f())) {
             Role::Examined => usage.examined += 1,
             Role::Context => usage.context += 1,
             Role::Ignored(rule) => *ignored.entry(rule).or_default() += 1,
@@ -137,8 +142,8 @@ fn check_shape(
     if let Some(expected) = model.single_key.filter(|_| operation.key() != first.key()) {
         return wrong(operation.index, expected, &serde_json::to_value(operation.key()).unwrap_or_default());
     }
-    // The checks that use such a value parse it, and report one that they do not understand.
-    if operation.invocation.value.is_text() {
+    // Its checks parse the requests, and report one that they do not understand.
+    if model.kind.is_api() {
         return Ok(());
     }
     if !(argument.fits)(operation, operation.argument()) {

@@ -41,9 +41,8 @@ pub use expression::{Action, Comparator, Condition, Operand, Path, Segment};
 pub use feature::{Feature, Features};
 pub use mismatch::{Aspect, Difference, Kind, Mismatch};
 pub use request::{
-    Attribute, Call, Change, Deadline, Flaw, Get, Index, IteratorType, KeySchema, OPERATIONS, Poll,
-    Projection, Recorded, Request, ReturnValues, Schema, Search, Select, Style, Syntax, Trial, ViewType,
-    Write,
+    Attribute, Call, Change, Deadline, Flaw, Get, Index, IteratorType, KeySchema, Poll, Projection, Recorded,
+    Request, ReturnValues, Schema, Search, Select, Style, Syntax, Trial, ViewType, Write,
 };
 pub use response::{Outcome, Response};
 pub use role::{Attempt, Manifest, Purpose, RANDOM, Role};

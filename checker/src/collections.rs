@@ -6,4 +6,5 @@ pub(crate) mod ids;
 pub(crate) mod index_sort;
 pub(crate) mod parallel;
 pub(crate) mod rows;
+pub(crate) mod runs;
 pub(crate) mod span;

@@ -6,8 +6,8 @@ use crate::anomaly::{Anomaly, AnomalyKind};
 use crate::finding::wording::clipped;
 use crate::history::Operation;
 use crate::initial::{Begun, registers};
-use crate::model::built_in;
 use crate::model::descriptor::initial_value;
+use crate::model::descriptor_of;
 use crate::provenance::Provenance;
 use crate::specification::set::Elements;
 
@@ -43,7 +43,7 @@ impl Provenance {
     /// The check for objects of this model; none if the model is not supported.
     #[must_use]
     pub fn of(model: &str) -> Option<Self> {
-        built_in(model)?.provenance.map(Self::new)
+        descriptor_of(model).provenance.map(Self::new)
     }
 }
 

@@ -16,8 +16,8 @@ use crate::anomaly::Anomaly;
 use crate::collections::ids::Id;
 use crate::finding::Op;
 use crate::history::{Event, EventType, INITIAL_NODE, Key, Objects, Process};
-use crate::model::built_in;
 use crate::model::descriptor::{Calls, Initial};
+use crate::model::descriptor_of;
 use crate::verdict::Report;
 
 /// A history with its initial values prepended.
@@ -154,7 +154,7 @@ impl Begun {
 
 /// A custom model defines its own initial state, so it accepts no other.
 fn rule_of(model: &str) -> &'static Initial {
-    built_in(model).map_or(&Initial::Empty, |model| &model.initial)
+    &descriptor_of(model).initial
 }
 
 /// The operations that establish the initial value of one object. `own` are its events, and `all` the history's.

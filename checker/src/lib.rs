@@ -61,6 +61,7 @@ pub mod internal {
         pub use crate::model::api::{FINAL_READS, anomaly_name, outcome};
         pub use crate::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus, Cases};
     }
+    pub use crate::accounting::checks::RuleSource;
     pub use crate::accounting::final_coverage::FinalCoverage;
     pub use crate::accounting::impossible_values::without_impossible_values;
     /// What reports draw of a finding.
@@ -76,9 +77,9 @@ pub mod internal {
     };
     pub use crate::finding::{Op, facts};
     pub use crate::history::json_line::numbers::{as_given, unmarked};
-    pub use crate::history::payload::CustomCall;
+    pub use crate::history::payload::{CustomCall, is_request};
     pub use crate::invariants::transfers::serial::{BANK_PROMISES, check_of_transfers};
-    pub use crate::model::descriptor::instead_of_staleness;
+    pub use crate::model::descriptor::{ModelKind, instead_of_staleness};
     pub use crate::verdict::Report;
     pub use crate::verdict::interim::Interim;
     pub use crate::verdict::status::CheckStatus;

@@ -92,6 +92,11 @@ pub(crate) fn built_in(name: &str) -> Option<&'static Descriptor> {
     MODELS.iter().find(|model| model.name == name)
 }
 
+/// The descriptor of any model. A name that is not built in is that of a custom model.
+pub(crate) fn descriptor_of(name: &str) -> &'static Descriptor {
+    built_in(name).unwrap_or(&descriptor::CUSTOM)
+}
+
 /// Whether a function inspects a replica or an index, and so is no operation on a model's object.
 pub(crate) fn is_auxiliary(function: &str) -> bool {
     matches!(function, REPLICA_READ | INDEX_READ | INDEX_STATUS)

@@ -22,8 +22,8 @@ use crate::convergence::staleness::Staleness;
 use crate::dynamodb::indexes::WithIndexEntries;
 use crate::history::{History, Rules};
 use crate::linearizability::HistoryError;
-use crate::model::built_in;
 use crate::model::descriptor::{self, Descriptor, Replicated};
+use crate::model::{built_in, descriptor_of};
 use crate::provenance::Provenance;
 use crate::transactions::{self, Within};
 use crate::verdict::Check;
@@ -247,7 +247,7 @@ pub const EVENTUAL: &[&str] = &["eventual", "sessions", "causal"];
 
 /// Whether a promise includes convergence or real-time order. Without either, even the last read may show any old state.
 pub(crate) fn constrains_final_state(model: &str, promise: &str) -> bool {
-    let is_replicated = built_in(model).is_some_and(|model| model.replicated.is_some());
+    let is_replicated = descriptor_of(model).replicated.is_some();
     match transactions::find(promise) {
         Some(level) if !is_replicated => matches!(level.within, Within::Items | Within::RealTime),
         _ => !matches!(promise, "sequential" | "conservation"),
@@ -335,7 +335,7 @@ fn weak_checks(model: &Descriptor, promise: &str, terms: &Terms) -> Vec<Box<dyn 
 /// model gets `linearizable`, the only promise that a custom model can be checked against.
 #[must_use]
 pub fn default_promise(model: &str) -> &'static str {
-    built_in(model).map_or("linearizable", |model| model.default_promise)
+    descriptor_of(model).default_promise
 }
 
 /// Validates that a history fits this model. A check returns *unknown* for one that does not. Call this after such a result
@@ -346,7 +346,7 @@ pub fn default_promise(model: &str) -> &'static str {
 ///
 /// What is wrong, and at which event.
 pub fn validate(model: &str, history: &History<'_>) -> Result<(), HistoryError> {
-    built_in(model).map_or(Ok(()), |model| (model.validate)(history))
+    (descriptor_of(model).validate)(history)
 }
 
 #[cfg(test)]

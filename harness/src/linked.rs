@@ -7,6 +7,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use anyhow::bail;
+use growler_checker::internal::ModelKind;
 use growler_results::TestFile;
 
 use self::client::AnyClient;
@@ -54,8 +55,7 @@ pub(crate) fn check_repeatable(test: &TestFile) -> anyhow::Result<()> {
 /// If the run's model is that of another program.
 pub(crate) fn model_of(name: &str, test: Option<&TestFile>) -> anyhow::Result<Option<&'static CustomModel>> {
     let model = INSTALLED.get().and_then(|linked| linked.model_named(name));
-    let is_foreign =
-        test.is_some_and(|test| test.program.is_some()) && growler_checker::model::find(name).is_none();
+    let is_foreign = test.is_some_and(|test| test.program.is_some()) && ModelKind::of(name).is_custom();
     if model.is_none() && is_foreign {
         bail!(
             "the model {name} belongs to the Rust program that made the run; use that program, through Test::main"

@@ -9,7 +9,7 @@ use std::fmt;
 use rustc_hash::FxHashMap;
 
 use super::accesses::{Object, each_access, load_end_ns};
-use crate::convergence::final_reads::{QuietPeriods, SETTLE};
+use crate::convergence::final_reads::{QuietPeriods, Round, SETTLE};
 use crate::dynamodb::global_table::FINAL_READ;
 use crate::history::{History, Key, Operation, Outcome, POLL, elements, key_name};
 use crate::model::descriptor::FinalState;
@@ -96,7 +96,7 @@ enum ReadOutcome {
 }
 
 impl FinalCoverage {
-    /// The coverage of a history by itself. Each write starts a new round of reads. If reads `may_lag`, one node
+    /// The coverage of a history by itself. It follows each [`Round`] of reads. If reads `may_lag`, one node
     /// does not stand for the others.
     pub(crate) fn of_history(state: FinalState<'_>, may_lag: bool, history: &History<'_>) -> Self {
         let operations = history.operations();
@@ -109,7 +109,7 @@ impl FinalCoverage {
                 let last = objects.entry(object).or_default();
                 if !is_write {
                     last.reads.push(*operation);
-                } else if operation.outcome() != Outcome::Fail {
+                } else if Round::is_started_by(operation) {
                     last.start_round();
                 }
             });
@@ -145,7 +145,7 @@ impl FinalCoverage {
             each_access(state, operation, |object, is_write| {
                 let last = objects.entry(object).or_default();
                 has_reads |= !is_write;
-                last.is_written |= is_write && operation.outcome() != Outcome::Fail;
+                last.is_written |= is_write && Round::is_started_by(operation);
                 if !is_write && operation.start_ns() >= from_ns {
                     last.reads.push(*operation);
                 }

@@ -26,57 +26,13 @@ const REPLICA: Role = Ignored("replica_reads");
 const INDEX: Role = Ignored("index_operations");
 const OTHER: Role = Ignored("other_requests");
 
-/// The function that assigns roles for a check. An unlisted check uses every response except those of index operations.
-pub(super) fn of(check: &str) -> fn(&Operation<'_>, Access) -> Role {
-    match check {
-        "linearizable" => |op, access| match strong(op, access) {
-            Examined if access == Access::BlindWrite => Context,
-            role => role,
-        },
-        "transfers" | "sequential" => strong,
-        "bank" | "sessions" | "causal" => {
-            |op, access| if op.is_replica_read() { REPLICA } else { data(op, access) }
-        }
-        "staleness" => |op, access| match op.f() {
-            REPLICA_READ => REPLICA,
-            INDEX_READ if op.is_eventual() => any(op, access),
-            _ => data(op, access),
-        },
-        "provenance" | "set-full" | "global-table" => with_failed_writes,
-        "isolation" => |op, access| match with_failed_writes(op, access) {
-            Examined if op.is_eventual() => eventual_transaction(op),
-            role => role,
-        },
-        "indexes" => |op, access| match op.f() {
-            INDEX_READ => any(op, access),
-            _ if op.outcome() == Outcome::Fail => FAILED,
-            _ => Context,
-        },
-        "log" => {
-            |op, access| if op.outcome() == Outcome::Ok { Examined } else { with_failed_writes(op, access) }
-        }
-        // A poll that failed still lists records.
-        "stream" => |op, _| if op.f() == POLL && op.result().is_some() { Examined } else { Context },
-        "restore" => |op, _| match (op.f(), op.outcome()) {
-            (RESTORE, Outcome::Ok) => Examined,
-            (RESTORE, Outcome::Fail) => FAILED,
-            (RESTORE, Outcome::Info) => UNANSWERED,
-            ("read" | RESTORE_STEP, _) => OTHER,
-            _ => Context,
-        },
-        "availability" => |op, _| if op.is_replica_read() { REPLICA } else { Examined },
-        "responses" | "ttl" => |op, _| if op.api().is_some() { Examined } else { OTHER },
-        "pagination" => |op, _| if is_paged(op) { Examined } else { Context },
-        _ => data,
-    }
-}
-
-/// What a function does in a model, which is `None` if it is a custom one.
-pub(super) fn access(model: Option<&Descriptor>, f: &str) -> Access {
-    let Some(model) = model else {
+/// What a function does in a model.
+pub(super) fn access(model: &Descriptor, f: &str) -> Access {
+    if model.kind.is_custom() {
         // Any response of a custom model may depend on the state.
         return if is_auxiliary(f) { Access::Read } else { Access::Conditional };
-    };
+    }
+
     // Other tools name a transaction after its steps, such as `read`. That means what it does in other models.
     let function = model.function(f).or_else(|| MODELS.iter().find_map(|other| other.function(f)));
     function.map_or(Access::Write, |function| function.access)
@@ -95,12 +51,12 @@ fn any(operation: &Operation<'_>, access: Access) -> Role {
 }
 
 /// For checks of a model's objects.
-fn data(operation: &Operation<'_>, access: Access) -> Role {
+pub(super) fn data(operation: &Operation<'_>, access: Access) -> Role {
     if operation.is_on_index() { INDEX } else { any(operation, access) }
 }
 
 /// Keeps failed writes as context: a value that only a failed write wrote is an aborted read.
-fn with_failed_writes(operation: &Operation<'_>, access: Access) -> Role {
+pub(super) fn with_failed_writes(operation: &Operation<'_>, access: Access) -> Role {
     match data(operation, access) {
         FAILED if access != Access::Read => Context,
         role => role,
@@ -113,7 +69,7 @@ fn eventual_transaction(operation: &Operation<'_>) -> Role {
 }
 
 /// For checks of strongly consistent operations.
-fn strong(operation: &Operation<'_>, access: Access) -> Role {
+pub(super) fn strong(operation: &Operation<'_>, access: Access) -> Role {
     match data(operation, access) {
         Examined if operation.is_replica_read() => REPLICA,
         Examined if access == Access::Read && operation.is_eventual() => EVENTUAL,
@@ -122,4 +78,71 @@ fn strong(operation: &Operation<'_>, access: Access) -> Role {
         }
         role => role,
     }
+}
+
+pub(super) fn linearizable(operation: &Operation<'_>, access: Access) -> Role {
+    match strong(operation, access) {
+        Examined if access == Access::BlindWrite => Context,
+        role => role,
+    }
+}
+
+/// For checks of what clients see.
+pub(super) fn of_clients(operation: &Operation<'_>, access: Access) -> Role {
+    if operation.is_replica_read() { REPLICA } else { data(operation, access) }
+}
+
+pub(super) fn staleness(operation: &Operation<'_>, access: Access) -> Role {
+    match operation.f() {
+        REPLICA_READ => REPLICA,
+        INDEX_READ if operation.is_eventual() => any(operation, access),
+        _ => data(operation, access),
+    }
+}
+
+pub(super) fn isolation(operation: &Operation<'_>, access: Access) -> Role {
+    match with_failed_writes(operation, access) {
+        Examined if operation.is_eventual() => eventual_transaction(operation),
+        role => role,
+    }
+}
+
+pub(super) fn indexes(operation: &Operation<'_>, access: Access) -> Role {
+    match operation.f() {
+        INDEX_READ => any(operation, access),
+        _ if operation.outcome() == Outcome::Fail => FAILED,
+        _ => Context,
+    }
+}
+
+pub(super) fn log(operation: &Operation<'_>, access: Access) -> Role {
+    if operation.outcome() == Outcome::Ok { Examined } else { with_failed_writes(operation, access) }
+}
+
+/// A poll that failed still lists records.
+pub(super) fn stream(operation: &Operation<'_>, _: Access) -> Role {
+    if operation.f() == POLL && operation.result().is_some() { Examined } else { Context }
+}
+
+pub(super) fn restore(operation: &Operation<'_>, _: Access) -> Role {
+    match (operation.f(), operation.outcome()) {
+        (RESTORE, Outcome::Ok) => Examined,
+        (RESTORE, Outcome::Fail) => FAILED,
+        (RESTORE, Outcome::Info) => UNANSWERED,
+        ("read" | RESTORE_STEP, _) => OTHER,
+        _ => Context,
+    }
+}
+
+pub(super) fn availability(operation: &Operation<'_>, _: Access) -> Role {
+    if operation.is_replica_read() { REPLICA } else { Examined }
+}
+
+/// For checks of the API calls behind operations.
+pub(super) fn api_calls(operation: &Operation<'_>, _: Access) -> Role {
+    if operation.api().is_some() { Examined } else { OTHER }
+}
+
+pub(super) fn pagination(operation: &Operation<'_>, _: Access) -> Role {
+    if is_paged(operation) { Examined } else { Context }
 }

@@ -2,95 +2,135 @@
 
 use serde_json::Value;
 
-use crate::history::{History, Operation, Outcome, TRANSACTION, Version, objects_of};
+use crate::history::{History, Operation, Outcome, TRANSACTION, objects_of};
 use crate::model::descriptor::{Descriptor, Replicated};
 use crate::verdict::Report;
 
-fn count(result: &Report, name: &str) -> Option<u64> {
-    result.stats.get(name).and_then(Value::as_u64)
+/// A valid result, and what was checked.
+pub(super) struct Pass<'a, 'h> {
+    pub(super) model: &'a Descriptor,
+    pub(super) history: &'a History<'h>,
+    pub(super) report: &'a Report,
 }
 
-fn version<'h>(operation: &Operation<'h>) -> Option<&'h Version> {
-    operation.completion?.extra().version.as_ref()
+impl Pass<'_, '_> {
+    fn count(&self, stat: &str) -> Option<u64> {
+        self.report.stats.get(stat).and_then(Value::as_u64)
+    }
+
+    fn is_zero(&self, stat: &str) -> bool {
+        self.count(stat) == Some(0)
+    }
+
+    /// The sentence with its count, unless that is zero.
+    fn counted(&self, stat: &str, sentence: &str) -> Option<String> {
+        self.count(stat).filter(|&count| count > 0).map(|count| format!("{sentence}: {count}"))
+    }
+
+    fn has_success(&self, is_wanted: fn(&Operation<'_>) -> bool) -> bool {
+        self.history
+            .operations()
+            .iter()
+            .any(|operation| operation.outcome() == Outcome::Ok && is_wanted(operation))
+    }
 }
 
-/// Why a check had nothing to examine although the history has responses.
-pub(super) fn why_unchecked(
-    check: &str,
-    model: Option<&Descriptor>,
-    history: &History<'_>,
-    result: &Report,
-) -> Option<&'static str> {
-    let none = |wanted: fn(&Operation<'_>) -> bool| {
-        !history.operations().iter().any(|operation| operation.outcome() == Outcome::Ok && wanted(operation))
-    };
-    let is_zero = |name| count(result, name) == Some(0);
-    let reads = |op: &Operation<'_>| {
-        !op.is_eventual() && op.result().is_some_and(|steps| objects_of(steps).any(|(_, writes)| !writes))
-    };
-    let is_transactional = || history.operations().first().is_some_and(|first| first.f() == TRANSACTION);
-    Some(match check {
-        "availability" if !result.stats.contains_key("floor") => {
-            "only measured; --min-availability sets a floor"
-        }
-        "staleness" if count(result, "max_ns").is_none() => "only measured; --max-staleness sets a bound",
-        "convergence" if is_zero("keys_judged") => "no key was written",
-        "resurrection" if is_zero("deletes") && count(result, "removes").unwrap_or(0) == 0 => {
-            "no item was deleted, and no element was removed from a set"
-        }
-        "siblings" if count(result, "unversioned_elements").is_some() => return None,
-        "siblings" if none(|op| version(op).is_some_and(|version| version.as_i64().is_none())) => {
-            "the responses carry no version vectors"
-        }
-        "lww" if none(|op| op.completion.is_some_and(|end| end.extra().timestamp.is_some())) => {
-            "the responses carry no timestamps"
-        }
-        "provenance" if is_zero("values") => "no response showed a value",
-        "transfers" if is_zero("balances_compared") => {
-            "no account was read twice, and its initial balance is unknown"
-        }
-        // The steps of a custom model's `txn` may mean anything.
-        "linearizable" if model.is_none() => return None,
-        "isolation" | "linearizable" if is_transactional() && none(reads) => {
-            "no committed transaction read anything"
-        }
-        "linearizable" => (model?.why_vacuous)(history)?,
-        _ => return None,
-    })
+fn has_vector(operation: &Operation<'_>) -> bool {
+    let version = operation.completion.and_then(|end| end.extra().version.as_ref());
+    version.is_some_and(|version| version.as_i64().is_none())
 }
 
-/// What a check could not see, as sentences.
-pub(super) fn blind_spots(
-    check: &str,
-    model: Option<&Descriptor>,
-    history: &History<'_>,
-    result: &Report,
-) -> Vec<String> {
-    let counted =
-        |name, what| count(result, name).filter(|&count| count > 0).map(|count| format!("{what}: {count}"));
-    let spots =
-        match check {
-            "convergence" => vec![
-            counted("keys_unread", "keys without a final read are not checked for convergence"),
-            counted("keys_unversioned", "keys without versions are not checked for lost writes")
-                .filter(|_| model.is_some_and(|model| model.replicated == Some(Replicated::Register))),
-            (result.stats.get("replica_coverage").and_then(Value::as_str) == Some("unknown")).then(|| {
-                "the final state comes from ordinary reads; a replica that they did not reach may differ"
-                    .to_owned()
-            }),
-        ],
-            "linearizable" if model.is_some_and(|model| model.function("drain").is_some()) => {
-                let drain =
-                    history.operations().iter().find(|op| op.f() == "drain" && op.outcome() == Outcome::Info);
-                vec![drain.map(|_| {
-                    "an indeterminate drain may have taken any element, which hides losses".to_owned()
-                })]
-            }
-            "set-full" => vec![counted("removed", "elements that a `remove` names are not checked for loss")],
-            "bank" if count(result, "snapshots") == Some(0) => {
-                vec![Some("no read was a snapshot, so no total was checked".to_owned())]
-            }
-            _ => Vec::new(),
-        };
-    spots.into_iter().flatten().collect()
+fn has_timestamp(operation: &Operation<'_>) -> bool {
+    operation.completion.is_some_and(|end| end.extra().timestamp.is_some())
+}
+
+fn has_strong_read(transaction: &Operation<'_>) -> bool {
+    !transaction.is_eventual()
+        && transaction.result().is_some_and(|steps| objects_of(steps).any(|(_, writes)| !writes))
+}
+
+pub(super) fn no_floor(pass: &Pass<'_, '_>) -> Option<&'static str> {
+    let has_floor = pass.report.stats.contains_key("floor");
+    (!has_floor).then_some("only measured; --min-availability sets a floor")
+}
+
+pub(super) fn no_bound(pass: &Pass<'_, '_>) -> Option<&'static str> {
+    pass.count("max_ns").is_none().then_some("only measured; --max-staleness sets a bound")
+}
+
+pub(super) fn no_writes(pass: &Pass<'_, '_>) -> Option<&'static str> {
+    pass.is_zero("keys_judged").then_some("no key was written")
+}
+
+pub(super) fn no_deletes(pass: &Pass<'_, '_>) -> Option<&'static str> {
+    let has_none = pass.is_zero("deletes") && pass.count("removes").unwrap_or(0) == 0;
+    has_none.then_some("no item was deleted, and no element was removed from a set")
+}
+
+pub(super) fn no_vectors(pass: &Pass<'_, '_>) -> Option<&'static str> {
+    let has_none = pass.count("unversioned_elements").is_none() && !pass.has_success(has_vector);
+    has_none.then_some("the responses carry no version vectors")
+}
+
+pub(super) fn no_timestamps(pass: &Pass<'_, '_>) -> Option<&'static str> {
+    (!pass.has_success(has_timestamp)).then_some("the responses carry no timestamps")
+}
+
+pub(super) fn no_values(pass: &Pass<'_, '_>) -> Option<&'static str> {
+    pass.is_zero("values").then_some("no response showed a value")
+}
+
+pub(super) fn no_balances(pass: &Pass<'_, '_>) -> Option<&'static str> {
+    pass.is_zero("balances_compared")
+        .then_some("no account was read twice, and its initial balance is unknown")
+}
+
+pub(super) fn no_transactional_reads(pass: &Pass<'_, '_>) -> Option<&'static str> {
+    let is_transactional = pass.history.operations().first().is_some_and(|first| first.f() == TRANSACTION);
+    (is_transactional && !pass.has_success(has_strong_read))
+        .then_some("no committed transaction read anything")
+}
+
+pub(super) fn nothing_to_order(pass: &Pass<'_, '_>) -> Option<&'static str> {
+    // The steps of a custom model's `txn` may mean anything.
+    if pass.model.kind.is_custom() {
+        return None;
+    }
+    no_transactional_reads(pass).or_else(|| (pass.model.why_vacuous)(pass.history))
+}
+
+pub(super) fn unseen_state(pass: &Pass<'_, '_>) -> Vec<String> {
+    let mut spots = Vec::new();
+    spots.extend(pass.counted("keys_unread", "keys without a final read are not checked for convergence"));
+    if pass.model.replicated == Some(Replicated::Register) {
+        spots.extend(
+            pass.counted("keys_unversioned", "keys without versions are not checked for lost writes"),
+        );
+    }
+    if pass.report.stats.get("replica_coverage").and_then(Value::as_str) == Some("unknown") {
+        spots.push(
+            "the final state comes from ordinary reads; a replica that they did not reach may differ"
+                .to_owned(),
+        );
+    }
+    spots
+}
+
+pub(super) fn indeterminate_drain(pass: &Pass<'_, '_>) -> Vec<String> {
+    let mut drains = pass.history.operations().iter().filter(|operation| operation.f() == "drain");
+    if pass.model.function("drain").is_some() && drains.any(|drain| drain.outcome() == Outcome::Info) {
+        return vec!["an indeterminate drain may have taken any element, which hides losses".to_owned()];
+    }
+    Vec::new()
+}
+
+pub(super) fn removed_elements(pass: &Pass<'_, '_>) -> Vec<String> {
+    Vec::from_iter(pass.counted("removed", "elements that a `remove` names are not checked for loss"))
+}
+
+pub(super) fn no_snapshots(pass: &Pass<'_, '_>) -> Vec<String> {
+    if pass.is_zero("snapshots") {
+        return vec!["no read was a snapshot, so no total was checked".to_owned()];
+    }
+    Vec::new()
 }

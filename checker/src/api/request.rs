@@ -9,25 +9,6 @@ use super::role::Role;
 pub use super::style::Style;
 use super::value::{Item, Text, Type, canonical};
 
-/// Every [`Request::operation`]. They are the functions of a history.
-pub const OPERATIONS: [&str; 15] = [
-    "CreateTable",
-    "PutItem",
-    "UpdateItem",
-    "DeleteItem",
-    "GetItem",
-    "Query",
-    "Scan",
-    "BatchWriteItem",
-    "BatchGetItem",
-    "TransactWriteItems",
-    "TransactGetItems",
-    "ExecuteStatement",
-    "BatchExecuteStatement",
-    "ExecuteTransaction",
-    "GetRecords",
-];
-
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

@@ -1,6 +1,6 @@
 //! Which reads show the final state of a key. Every check uses this one rule.
 //!
-//! A write to the key starts a new round of reads. In the last round, the reads that the test marked (`"via": "final"`, or
+//! A write to the key starts a new [`Round`] of reads. In the last round, the reads that the test marked (`"via": "final"`, or
 //! Jepsen's `:final? true`) are settled. Without marks, those are that began at least [`SETTLE`] after the write and the
 //! last heal. If there are neither, the last round with marks shows the state up to then.
 //!
@@ -109,9 +109,9 @@ impl<'h> QuietPeriods<'h> {
     ) -> Vec<&'o Operation<'e>> {
         let mut marked: Vec<_> = reads.iter().copied().filter(|read| read.is_marked_final()).collect();
         if let Some(last) = marked.last().map(|read| read.call) {
-            let start = round_start(writes.iter().copied(), last);
-            marked.retain(|read| read.call >= start);
-            if writes.iter().all(|write| write.call < last) {
+            let round = Round::at(last, writes.iter().copied());
+            marked.retain(|read| read.call >= round.start);
+            if round.is_last() {
                 return marked;
             }
         }
@@ -170,16 +170,39 @@ impl<'h> QuietPeriods<'h> {
 }
 
 fn may_write(operation: &Operation<'_>) -> bool {
-    Action::of(operation).writes() && operation.outcome() != Outcome::Fail
+    Action::of(operation).writes() && Round::is_started_by(operation)
 }
 
-/// The position at which the round began that includes this position: the invocation of the last write before it.
-pub(crate) fn round_start<'o, 'h: 'o>(
-    writes: impl Iterator<Item = &'o Operation<'h>>,
-    position: usize,
-) -> usize {
-    let calls = writes.filter(|write| write.outcome() != Outcome::Fail).map(|write| write.call);
-    calls.filter(|&call| call < position).max().unwrap_or(0)
+/// The reads of an object between the invocations of two writes. Its bounds are positions in the history.
+pub(crate) struct Round {
+    /// Zero for the first round.
+    pub(crate) start: usize,
+    /// `usize::MAX` for the last round.
+    pub(crate) end: usize,
+}
+
+impl Round {
+    /// Whether a write starts a new round. One that failed leaves the earlier reads current.
+    pub(crate) fn is_started_by(write: &Operation<'_>) -> bool {
+        write.outcome() != Outcome::Fail
+    }
+
+    /// The round of the read that was invoked at this position.
+    pub(crate) fn at<'o, 'h: 'o>(position: usize, writes: impl Iterator<Item = &'o Operation<'h>>) -> Self {
+        let mut round = Self { start: 0, end: usize::MAX };
+        for write in writes.filter(|write| Self::is_started_by(write)) {
+            if write.call < position {
+                round.start = round.start.max(write.call);
+            } else {
+                round.end = round.end.min(write.call);
+            }
+        }
+        round
+    }
+
+    fn is_last(&self) -> bool {
+        self.end == usize::MAX
+    }
 }
 
 /// The reads after whose response their reader was not read again.

@@ -3,8 +3,7 @@
 use crate::accounting::final_coverage::FinalCoverage;
 use crate::finding::{Note, NoteKind};
 use crate::history::{Event, History, Outcome};
-use crate::model::built_in;
-use crate::model::descriptor::FinalState;
+use crate::model::descriptor_of;
 use crate::promise::{constrains_final_state, reads_may_lag};
 
 /// The error of an operation whose client reported success, with a result that no history can hold.
@@ -32,7 +31,7 @@ impl Responses {
         };
 
         if constrains_final_state(model, promise) {
-            let state = built_in(model).map_or(FinalState::MarkedRequests, |model| model.final_state);
+            let state = descriptor_of(model).final_state;
 
             responses.set_final_reads(FinalCoverage::of_history(state, reads_may_lag(promise), history));
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::accounting::impossible_values;
-use crate::model::built_in;
+use crate::model::descriptor_of;
 use crate::promise::checks_for;
 use crate::verdict::Report;
 
@@ -41,7 +41,7 @@ impl Vacuity {
         let ignored_reads = ignored.filter_map(|name| report.stats.get(name)?.as_u64()).sum();
         let promise =
             Some("eventual").filter(|promise| ignored_reads > 0 && checks_for(model, promise).is_ok());
-        let needs = built_in(model).map_or("operations that succeed", |model| model.test_needs);
+        let needs = descriptor_of(model).test_needs;
         Some(Self { check: main.to_owned(), reason, ignored_reads, promise, needs: Some(needs) })
     }
 

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::op::Op;
-use crate::api::{OPERATIONS, Recorded};
+use crate::api::Recorded;
 use crate::finding::wording::{self, clipped, shown};
-use crate::history::payload::CustomCall;
+use crate::history::payload::{CustomCall, is_request};
 use crate::history::{Operation, Outcome};
 
 const INITIAL: &str = "the initial state";
@@ -196,8 +196,7 @@ fn predicate(operation: &Operation<'_>) -> String {
 
 /// The predicate of an operation that records a DynamoDB request. None for any other.
 fn request_predicate(operation: &Operation<'_>) -> Option<String> {
-    let recorded =
-        OPERATIONS.contains(&operation.f()).then(|| operation.invocation.value.parse::<Recorded>())?;
+    let recorded = is_request(operation.f()).then(|| operation.invocation.value.parse::<Recorded>())?;
     let response = operation.result().unwrap_or(&Value::Null);
     let item = response.get("Item").or(response.get("Attributes")).or(response["Items"].get(0));
     let outcome = match (operation.outcome(), response["Error"].as_str(), item) {

@@ -6,8 +6,8 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::payload::is_request;
 use super::{CausalContext, Key, LazyValue, Name, Number, Reason, Timestamp, Version};
-use crate::api::OPERATIONS;
 
 /// Who an event belongs to: a numbered client process, or the nemesis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -207,10 +207,7 @@ impl Event {
     #[doc(hidden)]
     #[must_use]
     pub fn compacted(self) -> Self {
-        let text = OPERATIONS
-            .contains(&&*self.f)
-            .then(|| serde_json::value::to_raw_value(&self.value).ok())
-            .flatten();
+        let text = is_request(&self.f).then(|| serde_json::value::to_raw_value(&self.value).ok()).flatten();
         Self {
             value: text.filter(|text| text.get().starts_with('{')).map_or(self.value, LazyValue::text),
             ..self

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 
-use super::payload::{TRANSACTION, contradicts};
+use super::payload::{TRANSACTION, contradicts, is_request};
 use super::{Event, EventType, Key, Operation, Outcome, Process};
 
 /// Why a sequence of events is not a history. Every message names the event by its `index`.
@@ -260,9 +260,8 @@ fn same_value(open: &Operation<'_>, event: &Event, index: u64, process: u64) -> 
     let invoked = &open.invocation.value;
     let contradicts = match (invoked.steps(), event.value.steps()) {
         (Some(invoked), Some(completed)) if event.f == TRANSACTION => invoked.contradict(completed),
-        _ if invoked.is_null() || event.value.is_null() || crate::api::OPERATIONS.contains(&&*event.f) => {
-            false
-        }
+        // A response does not repeat its request. Passing these values on would unpack them.
+        _ if invoked.is_null() || event.value.is_null() || is_request(&event.f) => false,
         _ => contradicts(&event.f, invoked, &event.value),
     };
     if !contradicts {

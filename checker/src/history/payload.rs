@@ -16,6 +16,32 @@ pub(crate) fn is_argument(f: &str) -> bool {
     f == TRANSACTION || UPDATES.contains(&f)
 }
 
+/// The functions whose invocation holds a whole request, and whose `ok` holds the response. A history is read before its
+/// model is known, so these names belong to the format.
+pub(crate) const REQUEST_FUNCTIONS: [&str; 15] = [
+    "CreateTable",
+    "PutItem",
+    "UpdateItem",
+    "DeleteItem",
+    "GetItem",
+    "Query",
+    "Scan",
+    "BatchWriteItem",
+    "BatchGetItem",
+    "TransactWriteItems",
+    "TransactGetItems",
+    "ExecuteStatement",
+    "BatchExecuteStatement",
+    "ExecuteTransaction",
+    "GetRecords",
+];
+
+/// Whether the values of this function are a request and its response.
+#[must_use]
+pub fn is_request(f: &str) -> bool {
+    REQUEST_FUNCTIONS.contains(&f)
+}
+
 /// The function of a transaction.
 pub const TRANSACTION: &str = "txn";
 

@@ -12,9 +12,10 @@ use serde::de::Error as _;
 
 pub use self::summary::anomaly_name;
 use super::descriptor::{
-    ANY, Access, Descriptor, FinalState, Function, Initial, READS_AND_WRITES, Staleness, one,
+    ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, READS_AND_WRITES, Staleness, one,
 };
-use crate::api::{OPERATIONS, Outcome, Recorded};
+use crate::api::{Outcome, Recorded};
+use crate::history::payload::REQUEST_FUNCTIONS;
 use crate::history::{Event, EventType, Operation};
 use crate::linearizability::modelled::VocabularyError;
 
@@ -24,12 +25,12 @@ pub const FINAL_READS: [&str; 2] = ["Scan", "GetItem"];
 /// The promise under which warnings are violations.
 const EXACT: &str = "dynamodb-exact";
 
-const FUNCTIONS: [Function; OPERATIONS.len()] = {
+const FUNCTIONS: [Function; REQUEST_FUNCTIONS.len()] = {
     let mut functions = [const { Function { name: "", access: Access::Conditional, argument: ANY, result: ANY } };
-        OPERATIONS.len()];
+        REQUEST_FUNCTIONS.len()];
     let mut at = 0;
-    while at < OPERATIONS.len() {
-        functions[at].name = OPERATIONS[at];
+    while at < REQUEST_FUNCTIONS.len() {
+        functions[at].name = REQUEST_FUNCTIONS[at];
         at += 1;
     }
     functions
@@ -37,6 +38,7 @@ const FUNCTIONS: [Function; OPERATIONS.len()] = {
 
 pub(super) const SEQUENTIAL: Descriptor = Descriptor {
     name: "api",
+    kind: ModelKind::SequentialApi,
     about: "DynamoDB's tables, each used by one client: `CreateTable`, `PutItem`, `Query` and the other operations",
     functions: &FUNCTIONS,
     single_key: None,
@@ -57,6 +59,7 @@ pub(super) const SEQUENTIAL: Descriptor = Descriptor {
 
 pub(super) const CONCURRENT: Descriptor = Descriptor {
     name: "api-concurrent",
+    kind: ModelKind::ConcurrentApi,
     about: "DynamoDB's items, shared by clients: `CreateTable`, `PutItem`, `UpdateItem`, `DeleteItem`, `GetItem`",
     is_inferred: |used| !used.contains("Scan"),
     promises: &["linearizable", "dynamodb-region"],

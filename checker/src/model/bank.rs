@@ -3,8 +3,8 @@
 use serde_json::{Map, Value};
 
 use super::descriptor::{
-    ANY, Access, Descriptor, FinalState, Function, Initial, READS_AND_WRITES, Shape, Staleness, one,
-    replica_read,
+    ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, READS_AND_WRITES, Shape, Staleness,
+    one, replica_read,
 };
 use crate::history::{Event, EventType, History, Process, key_name};
 use crate::invariants::bank::{Balances, Bank, Transfer, malformed};
@@ -22,6 +22,7 @@ const BALANCES: Shape = Shape { expected: "an object of balances", fits: |_, val
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "bank",
+    kind: ModelKind::Objects,
     about: "accounts with a constant total: `transfer` {from, to, amount}, `read` {account: balance}",
     functions: &[
         Function { name: "transfer", access: Access::Write, argument: TRANSFER, result: ANY },

@@ -1,13 +1,14 @@
 //! The model `cart`: a set in one item, whose siblings are merged on read. It is only ever eventually consistent.
 
 use super::descriptor::{
-    Descriptor, FinalState, Initial, READS_AND_WRITES, Replicated, Staleness, for_each_element,
+    Descriptor, FinalState, Initial, ModelKind, READS_AND_WRITES, Replicated, Staleness, for_each_element,
 };
 use super::set;
 use crate::provenance::ObjectKind;
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "cart",
+    kind: ModelKind::Objects,
     about: "a set whose siblings are merged on read: `add` e, `remove` e, `read` [e, …]",
     functions: set::FUNCTIONS,
     single_key: None,

@@ -20,8 +20,8 @@ mod witness;
 use serde_json::Value;
 
 use super::descriptor::{
-    ANY, Access, Descriptor, FinalState, Function, Initial, READS_AND_WRITES, Shape, Staleness, one,
-    replica_read,
+    ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, READS_AND_WRITES, Shape, Staleness,
+    one, replica_read,
 };
 use crate::anomaly::NONLINEARIZABLE;
 use crate::history::{Event, Moment, Operation, Outcome};
@@ -40,6 +40,7 @@ const SUM: Shape = Shape { expected: WHOLE, fits: |_, value| value.is_null() || 
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "counter",
+    kind: ModelKind::Objects,
     about: "an integer: `add` d, `read` n",
     functions: &[
         Function { name: "add", access: Access::Write, argument: INCREMENT, result: ANY },

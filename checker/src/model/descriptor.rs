@@ -15,6 +15,7 @@ use crate::verdict::Check;
 pub(crate) struct Descriptor {
     /// Its name after `--model`.
     pub(crate) name: &'static str,
+    pub(crate) kind: ModelKind,
     /// The object and its functions, in one line.
     pub(crate) about: &'static str,
     /// The functions in its histories (`docs/reference/interface.md#functions-and-values`).
@@ -56,6 +57,61 @@ impl Descriptor {
         (!(shape.fits)(operation, operation.result()?)).then_some(shape.expected)
     }
 }
+
+/// What the operations of a model are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ModelKind {
+    /// Functions of built-in objects, such as registers and queues.
+    Objects,
+    /// DynamoDB's requests, with one client for each table.
+    SequentialApi,
+    /// DynamoDB's requests, on items that clients share.
+    ConcurrentApi,
+    /// A user's own functions, which only the user's check understands.
+    Custom,
+}
+
+impl ModelKind {
+    /// The kind of the model of this name.
+    #[must_use]
+    pub fn of(model: &str) -> Self {
+        super::descriptor_of(model).kind
+    }
+
+    /// Whether the values of its histories are DynamoDB's requests and responses.
+    #[must_use]
+    pub fn is_api(self) -> bool {
+        matches!(self, Self::SequentialApi | Self::ConcurrentApi)
+    }
+
+    /// Whether a user defines the model.
+    #[must_use]
+    pub fn is_custom(self) -> bool {
+        self == Self::Custom
+    }
+}
+
+/// What holds for every custom model. Its functions and its check come from the user.
+pub(super) static CUSTOM: Descriptor = Descriptor {
+    name: "custom",
+    kind: ModelKind::Custom,
+    about: "a user's own objects",
+    functions: &[],
+    single_key: None,
+    is_inferred: |_| false,
+    initial: Initial::Empty,
+    validate: |_| Ok(()),
+    promises: &["linearizable"],
+    default_promise: "linearizable",
+    checks: |_| Vec::new(),
+    replicated: None,
+    provenance: None,
+    staleness: Staleness::Unchecked,
+    final_state: FinalState::MarkedRequests,
+    impossible_result: |_, _| None,
+    why_vacuous: |_| None,
+    test_needs: "operations that succeed",
+};
 
 pub(crate) struct Function {
     pub(crate) name: &'static str,
@@ -192,7 +248,7 @@ pub(crate) fn initial_value<'v>(register: &Value, initial: &'v Value) -> Option<
 /// What to use instead of `--max-staleness`, if staleness is not defined for this model.
 #[must_use]
 pub fn instead_of_staleness(model: &str) -> Option<&'static str> {
-    match super::built_in(model)?.staleness {
+    match super::descriptor_of(model).staleness {
         Staleness::Undefined(advice) => Some(advice),
         Staleness::Checked | Staleness::Unchecked => None,
     }

@@ -1,7 +1,8 @@
 //! The model `global-table`: items in several regions.
 
 use super::descriptor::{
-    ANY, Access, Descriptor, FinalState, Function, Initial, READS_AND_WRITES, Shape, Staleness, one,
+    ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, READS_AND_WRITES, Shape, Staleness,
+    one,
 };
 use crate::dynamodb::global_table::{FINAL_READ, GlobalTable, NAME, is_well_formed};
 use crate::history::REPLICA_READ;
@@ -11,6 +12,7 @@ const IN_REGION: Shape =
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: NAME,
+    kind: ModelKind::Objects,
     about: "items in several regions, where the last writer wins: `write` v (null deletes), `read`, `final-read`",
     functions: &[
         Function { name: "write", access: Access::Write, argument: IN_REGION, result: ANY },

@@ -18,8 +18,8 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::descriptor::{
-    ANY, Access, Descriptor, FinalState, Function, Initial, READS_AND_WRITES, Shape, Staleness, one,
-    replica_read,
+    ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, READS_AND_WRITES, Shape, Staleness,
+    one, replica_read,
 };
 use crate::history::{Operation, Outcome};
 use crate::linearizability::general::Job;
@@ -34,6 +34,7 @@ const TEXT: Shape = Shape { expected: "a string", fits: |_, value| value.is_null
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "kv",
+    kind: ModelKind::Objects,
     about: "one string per key, initially empty: `get`, `put`, `append`",
     functions: &[
         Function { name: "get", access: Access::Read, argument: ANY, result: TEXT },

@@ -24,7 +24,9 @@ use std::ops::RangeInclusive;
 
 use serde_json::Value;
 
-use super::descriptor::{ANY, Access, Descriptor, FinalState, Function, Initial, Shape, Staleness, one};
+use super::descriptor::{
+    ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, Shape, Staleness, one,
+};
 use super::fencing_token::{Fenced, token};
 use crate::anomaly::STALE_FENCING_TOKEN;
 use crate::anomaly::dynamodb::LOCK_HELD_TWICE;
@@ -48,6 +50,7 @@ const TOKEN: Shape = Shape {
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "leased-mutex",
+    kind: ModelKind::Objects,
     about: "a lock with a lease: `acquire` {lease_ms} returns a fencing token or null, `release` token",
     functions: &[
         Function { name: "acquire", access: Access::Conditional, argument: LEASE, result: TOKEN },

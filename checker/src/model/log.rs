@@ -7,7 +7,9 @@ mod misses;
 mod records;
 mod rules;
 
-use super::descriptor::{Access, Descriptor, FinalState, Function, Initial, Shape, Staleness, one};
+use super::descriptor::{
+    Access, Descriptor, FinalState, Function, Initial, ModelKind, Shape, Staleness, one,
+};
 use crate::convergence::final_reads::{QuietPeriods, SETTLE};
 use crate::history::{History, Operation, POLL};
 use crate::verdict::collector::Findings;
@@ -38,6 +40,7 @@ const RECORDS: Shape = Shape {
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: NAME,
+    kind: ModelKind::Objects,
     about: "an append-only log: `append` v returns [offset, v], `poll` from an offset returns [[offset, v], …]",
     functions: &[
         Function { name: APPEND, access: Access::Write, argument: VALUE, result: ACKNOWLEDGEMENT },

@@ -16,7 +16,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use serde_json::{Value, json};
 
 use super::descriptor::{
-    Calls, Descriptor, FinalState, Initial, Mention, READS_AND_WRITES, Staleness, TXN, initial_value, one,
+    Calls, Descriptor, FinalState, Initial, Mention, ModelKind, READS_AND_WRITES, Staleness, TXN,
+    initial_value, one,
 };
 use crate::history::{Event, Operation, Outcome, TRANSACTION, key_name};
 use crate::linearizability::general::{Answer, Job, Limits};
@@ -31,6 +32,7 @@ const STEPS: &str = "a list of [\"r\", register, value] and [\"w\", register, va
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "multi-register",
+    kind: ModelKind::Objects,
     about: "several registers in one object: `txn` of `[\"r\", k, v]` and `[\"w\", k, v]`",
     functions: &[TXN],
     single_key: None,

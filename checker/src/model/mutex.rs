@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::descriptor::{
-    ANY, Access, Descriptor, FinalState, Function, Initial, Shape, Staleness, one, replica_read,
+    ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, Shape, Staleness, one, replica_read,
 };
 use super::fencing_token::{self, Fenced};
 use crate::anomaly::NONLINEARIZABLE;
@@ -36,6 +36,7 @@ const NO_LEASE: Shape = Shape {
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "mutex",
+    kind: ModelKind::Objects,
     about: "a lock: `acquire`, `release`, with the holder's fencing token",
     functions: &[
         Function { name: "acquire", access: Access::Conditional, argument: NO_LEASE, result: ANY },

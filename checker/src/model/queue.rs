@@ -45,8 +45,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::descriptor::{
-    ANY, Access, Descriptor, ELEMENTS, FinalState, Function, Initial, Shape, Staleness, for_each_element,
-    one, replica_read,
+    ANY, Access, Descriptor, ELEMENTS, FinalState, Function, Initial, ModelKind, Shape, Staleness,
+    for_each_element, one, replica_read,
 };
 use crate::history::{Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, END, Job, Limits};
@@ -78,6 +78,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "queue",
+    kind: ModelKind::Objects,
     about: "a FIFO queue: `enqueue` e, `dequeue` (null if empty), `drain` [e, …] (dequeue until empty)",
     functions: FUNCTIONS,
     single_key: None,

@@ -5,8 +5,8 @@
 use serde_json::Value;
 
 use super::descriptor::{
-    ANY, Access, Descriptor, FinalState, Function, Initial, Mention, READ, READS_AND_WRITES, Replicated,
-    Shape, Staleness, one, replica_read,
+    ANY, Access, Descriptor, FinalState, Function, Initial, Mention, ModelKind, READ, READS_AND_WRITES,
+    Replicated, Shape, Staleness, one, replica_read,
 };
 use crate::dynamodb::indexes::is_well_formed;
 use crate::history::{Event, INDEX_READ, INDEX_STATUS};
@@ -33,6 +33,7 @@ const PROMISES: &[&str] =
 
 pub(super) const REGISTER: Descriptor = Descriptor {
     name: "register",
+    kind: ModelKind::Objects,
     about: "one item per key: `write` v (null deletes), `read`",
     functions: &[READ, WRITE, replica_read(ANY), READ_INDEX, DESCRIBE_INDEX],
     single_key: None,
@@ -56,6 +57,7 @@ pub(super) const REGISTER: Descriptor = Descriptor {
 
 pub(super) const CAS_REGISTER: Descriptor = Descriptor {
     name: "cas-register",
+    kind: ModelKind::Objects,
     about: "a register with conditional writes: `cas` [old, new]",
     functions: &[READ, WRITE, CAS, replica_read(ANY), READ_INDEX, DESCRIBE_INDEX],
     single_key: None,

@@ -1,8 +1,8 @@
 //! The model `restore`: items, their backups, and restored copies of their table.
 
 use super::descriptor::{
-    ANY, Access, Descriptor, FinalState, Function, Initial, READ, READS_AND_WRITES, Shape, Staleness, one,
-    replica_read,
+    ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, READ, READS_AND_WRITES, Shape,
+    Staleness, one, replica_read,
 };
 use crate::dynamodb::restore::{
     BACKUP, NAME, RESTORE, RESTORE_STEP, Request, Restores, changes, is_contents,
@@ -23,6 +23,7 @@ const CONTENTS: Shape =
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: NAME,
+    kind: ModelKind::Objects,
     about: "items and their restored copies: `write` v, `txn` of `[\"w\", k, v]`, `backup` n, `restore`",
     functions: &[
         Function { name: "write", access: Access::Write, argument: CHANGES, result: ANY },

@@ -36,8 +36,8 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::descriptor::{
-    ANY, Access, Descriptor, ELEMENTS, FinalState, Function, Initial, READS_AND_WRITES, Replicated,
-    Staleness, for_each_element, one, replica_read,
+    ANY, Access, Descriptor, ELEMENTS, FinalState, Function, Initial, ModelKind, READS_AND_WRITES,
+    Replicated, Staleness, for_each_element, one, replica_read,
 };
 use crate::history::{Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, END, Job, Limits};
@@ -58,6 +58,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "set",
+    kind: ModelKind::Objects,
     about: "a set of elements: `add` e, `remove` e, `read` [e, …]",
     functions: FUNCTIONS,
     single_key: None,

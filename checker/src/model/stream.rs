@@ -3,8 +3,8 @@
 use serde::Deserialize;
 
 use super::descriptor::{
-    ANY, Access, Descriptor, FinalState, Function, Initial, READS_AND_WRITES, Shape, Staleness, one,
-    replica_read,
+    ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, READS_AND_WRITES, Shape, Staleness,
+    one, replica_read,
 };
 use crate::dynamodb::stream::{Change, Stream, StreamRecord};
 use crate::history::POLL;
@@ -20,6 +20,7 @@ const RECORDS: Shape = Shape {
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "stream",
+    kind: ModelKind::Objects,
     about: "items and their change stream: `write` v, `cas` [v, null], `poll` [record, …]",
     functions: &[
         Function { name: "write", access: Access::Write, argument: CHANGE, result: ANY },

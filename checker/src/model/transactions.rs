@@ -1,12 +1,13 @@
 //! The models `list-append` and `rw-register`: Elle's transactions over many objects.
 
-use super::descriptor::{Descriptor, FinalState, Initial, READS_AND_WRITES, Staleness, TXN, one};
+use super::descriptor::{Descriptor, FinalState, Initial, ModelKind, READS_AND_WRITES, Staleness, TXN, one};
 use crate::history::{Operation, Packed, elements};
 use crate::transactions::{self, Isolation, LEVELS, Objects};
 use crate::verdict::Check;
 
 pub(super) const LIST_APPEND: Descriptor = Descriptor {
     name: "list-append",
+    kind: ModelKind::Objects,
     about: "transactions that append to and read lists: `txn`, as in Elle",
     functions: &[TXN],
     single_key: None,
@@ -27,6 +28,7 @@ pub(super) const LIST_APPEND: Descriptor = Descriptor {
 
 pub(super) const RW_REGISTER: Descriptor = Descriptor {
     name: "rw-register",
+    kind: ModelKind::Objects,
     about: "transactions that write and read registers: `txn`, as in Elle",
     functions: &[TXN],
     single_key: None,

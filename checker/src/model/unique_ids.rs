@@ -5,7 +5,9 @@
 
 use std::collections::HashMap;
 
-use super::descriptor::{ANY, Access, Descriptor, FinalState, Function, Initial, Shape, Staleness, one};
+use super::descriptor::{
+    ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, Shape, Staleness, one,
+};
 use crate::anomaly::DUPLICATE_ID;
 use crate::finding::Finding;
 use crate::finding::facts::grant::GrantFacts;
@@ -17,6 +19,7 @@ const ID: Shape = Shape { expected: "an id other than null", fits: |_, value| !v
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "unique-ids",
+    kind: ModelKind::Objects,
     about: "a source of ids: `generate` never returns the same value twice",
     functions: &[Function { name: "generate", access: Access::Conditional, argument: ANY, result: ID }],
     single_key: None,

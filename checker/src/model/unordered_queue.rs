@@ -23,7 +23,7 @@ use super::queue::occupancy::Occupancy;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
-use super::descriptor::{Descriptor, Initial, Staleness, for_each_element, one};
+use super::descriptor::{Descriptor, Initial, ModelKind, Staleness, for_each_element, one};
 use crate::history::{Operation, Outcome};
 use crate::linearizability::general::Job;
 use crate::linearizability::modelled::{Modelled, Names, Said, Translated, Unexplained, Vocabulary, Weak};
@@ -36,6 +36,7 @@ const NOTHING: Symbol = 0;
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "unordered-queue",
+    kind: ModelKind::Objects,
     about: "a queue that may return any element next: `enqueue` e, `dequeue` (null if empty), `drain` \
              [e, …] (dequeue until empty)",
     functions: queue::FUNCTIONS,

@@ -16,7 +16,7 @@ use clap::Args;
 use growler_checker::finding::Note;
 use growler_checker::history::{Event, History, Operation, has_only_completions, with_invocations};
 use growler_checker::initial::held_at_first;
-use growler_checker::internal::{Plan, without_impossible_values};
+use growler_checker::internal::{ModelKind, Plan, without_impossible_values};
 use growler_checker::linearizability::HistoryError;
 use growler_checker::model::InferError;
 use growler_checker::transactions::Isolation;
@@ -293,7 +293,7 @@ impl CheckCommand {
         if test.is_some_and(|test| !test.has_external_client())
             && input.stats.ok > 0
             && !dynamodb::has_calls(history)
-            && !history.operations().iter().any(|operation| operation.invocation.value.is_text())
+            && !ModelKind::of(&model).is_api()
         {
             input.evaluation.remarks.push(Note::remark(dynamodb::NOT_APPLICABLE));
         }
@@ -403,7 +403,7 @@ impl CheckCommand {
         evaluation.remarks.splice(..0, input.evaluation.remarks);
         // A malformed history makes a check unknown. In a file, that is a usage error.
         if evaluation.reports.values().any(|report| report.valid == Validity::Unknown)
-            && growler_checker::model::find(model).is_some()
+            && !ModelKind::of(model).is_custom()
             && let Ok(valid) = memory.run(move || growler_checker::validate(model, well_typed))
         {
             self.at_line(model, valid)?;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use growler_checker::Evaluation;
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::History;
-use growler_checker::internal::{Finished, Plan, Progress, Report};
+use growler_checker::internal::{Finished, ModelKind, Plan, Progress, Report};
 use growler_checker::verdict::Budget;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, sleep};
@@ -150,7 +150,7 @@ fn unfinished(name: &str, found: Option<Violations>, why: &str) -> Finished {
 }
 
 fn with_advice(defect: &str, model: &str, file: &Path) -> String {
-    if growler_checker::model::find(model).is_none() {
+    if ModelKind::of(model).is_custom() {
         return format!(
             "{defect}. This is a bug in the model {model} or in growler, not in the system under test"
         );

@@ -9,7 +9,7 @@ use growler_checker::dynamodb::restore::{BACKUP, RESTORE};
 use growler_checker::history::{
     History, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION,
 };
-use growler_checker::internal::{CustomCall, Plan};
+use growler_checker::internal::{CustomCall, ModelKind, Plan};
 use growler_checker::linearizability::modelled::{Modelled, Names, Said, Vocabulary, VocabularyError, Weak};
 use growler_checker::verdict::Check;
 use growler_results::internal::values::is_name_character;
@@ -109,7 +109,7 @@ impl CustomModel {
             bail!("a model cannot be called `{name}`: use letters, digits and hyphens");
         }
         let is_workload = growler_workloads::workloads().iter().any(|workload| workload.name == name);
-        if is_workload || growler_checker::model::find(name).is_some() {
+        if is_workload || !ModelKind::of(name).is_custom() {
             bail!("a model cannot be called `{name}`: that is the name of a built-in model or workload");
         }
         if self.writes.is_empty() {

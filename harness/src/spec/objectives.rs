@@ -2,6 +2,7 @@
 
 use anyhow::bail;
 use growler_checker::history::{INDEX_READ, INDEX_STATUS, REPLICA_READ};
+use growler_checker::internal::ModelKind;
 use growler_results::objective::Objective;
 use growler_results::performance::{Figure, Metric, NEIGHBOUR_GROUPS, Scope};
 use growler_workloads::neighbours;
@@ -18,8 +19,7 @@ pub(super) fn check(objectives: &[Objective], workload: &Description) -> anyhow:
     }
     let models = growler_checker::model::catalogue().iter().filter(|model| model.name == workload.model);
     let mut functions: Vec<&str> = models.flat_map(|model| model.functions).copied().collect();
-    if functions.is_empty() {
-        // A program's own model.
+    if ModelKind::of(workload.model).is_custom() {
         functions.extend(workload.needs);
     } else if workload.stores.contains(&"quorum") {
         functions.push(REPLICA_READ);

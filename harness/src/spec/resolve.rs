@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
+use growler_checker::internal::ModelKind;
 use growler_nemesis::cluster::Unavailable;
 use growler_nemesis::internal::{Property, check_log_trigger, with_implied};
 use growler_nemesis::stage::Capability;
@@ -429,11 +430,13 @@ fn find_promise(
 ) -> anyhow::Result<String> {
     options.promise.iter().try_for_each(|name| What::Promises.check(name))?;
     let promised = target.promises(&with_implied(faults)).promise(workload.name);
-    let is_custom = workload.stores.is_empty() || What::Workloads.check(workload.name).is_err();
+    let needs_client = workload.stores.is_empty() || ModelKind::of(workload.model).is_custom();
     let promise = match (&options.promise, promised.promise) {
         (Some(name), _) => name.clone(),
         // DynamoDB's guarantees say nothing of what is behind an external client.
-        (None, _) if has_client && (target.store().is_none() || is_custom) => workload.promises[0].to_owned(),
+        (None, _) if has_client && (target.store().is_none() || needs_client) => {
+            workload.promises[0].to_owned()
+        }
         (None, Some(name)) => name.to_owned(),
         (None, None) => bail!(
             "with these settings and faults nothing is guaranteed for the {} workload: {}; choose a \

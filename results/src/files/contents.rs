@@ -121,6 +121,13 @@ impl<'h> Contents<'h> {
         old_runs::matching(&self.results.as_ref()?.findings, check, anomaly)
     }
 
+    /// The data model that was checked, if it is recorded.
+    pub(crate) fn model(&self) -> Option<&str> {
+        let checked = self.results.iter().map(|results| results.model.as_str());
+        let tested = self.test.iter().map(|test| test.model.as_str());
+        checked.chain(tested).find(|name| !name.is_empty())
+    }
+
     /// The consistency model that was checked; empty if that is not known.
     pub(crate) fn promise(&self) -> &str {
         let checked = self.results.as_ref().map(|results| &results.promise).filter(|name| !name.is_empty());

@@ -49,11 +49,8 @@ fn promise<'c>(contents: &'c Contents<'_>) -> &'c str {
 
 /// The model that was checked. If that is not recorded, the first operation of a distinctive shape decides.
 fn model<'c>(contents: &'c Contents<'_>) -> Option<&'c str> {
-    if let Some(results) = contents.results.as_ref().filter(|results| !results.model.is_empty()) {
-        return Some(&results.model);
-    }
-    if let Some(test) = contents.test.as_ref().filter(|test| !test.model.is_empty()) {
-        return Some(&test.model);
+    if let Some(model) = contents.model() {
+        return Some(model);
     }
     if !contents.operations.iter().any(|op| op.f() == "add") {
         return contents.operations.iter().any(|op| op.f() == "transfer").then_some("bank");

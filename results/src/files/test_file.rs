@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use growler_checker::finding::Note;
 use growler_checker::history::{Key, Operation};
+use growler_checker::internal::ModelKind;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -392,8 +393,7 @@ pub static PROGRAM: std::sync::OnceLock<String> = std::sync::OnceLock::new();
 
 /// The command that checks a run again. None if no command has its model.
 pub(crate) fn check_line(test: Option<&TestFile>, folder: &str) -> Option<String> {
-    let of_program =
-        test.filter(|test| test.program.is_some() && growler_checker::model::find(&test.model).is_none());
+    let of_program = test.filter(|test| test.program.is_some() && ModelKind::of(&test.model).is_custom());
     let program = of_program.map_or(Some("growler"), TestFile::program)?;
     Some(shell_line(program, &["check".to_owned(), folder.to_owned()]))
 }

@@ -16,7 +16,7 @@
 use std::collections::HashMap;
 
 use growler_checker::history::{Event, EventType, Key, Names, Process};
-use growler_checker::internal::api;
+use growler_checker::internal::is_request;
 use serde_json::Value;
 
 /// Moves keys out of values, if the history is one of independent objects.
@@ -70,7 +70,7 @@ fn recognised(events: &[Event]) -> bool {
                 if compares && !is_pair {
                     return false;
                 }
-                certain |= value.is_null() || compares || api::OPERATIONS.contains(&&*event.f);
+                certain |= value.is_null() || compares || is_request(&event.f);
                 open.insert(process, key);
             }
             (EventType::Ok, Some((key, _))) => {

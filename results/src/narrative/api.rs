@@ -3,9 +3,10 @@
 use growler_checker::finding::Facts;
 use growler_checker::history::Operation;
 use growler_checker::internal::api::{
-    Aspect, Call, Difference, KeySchema, OPERATIONS, Projection, Recorded, Request, Schema,
+    Aspect, Call, Difference, KeySchema, Projection, Recorded, Request, Schema,
 };
 use growler_checker::internal::facts::api::{ApiFacts, Counterexample, headline};
+use growler_checker::internal::is_request;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -22,13 +23,13 @@ pub(crate) fn counterexample(facts: &Facts) -> Option<&Counterexample> {
 
 /// The request of an operation of the workloads `api` and `api-concurrent`, in short.
 pub(super) fn summary(op: &Operation<'_>) -> Option<String> {
-    let recorded = OPERATIONS.contains(&op.f()).then(|| Recorded::deserialize(op.argument()))?;
+    let recorded = is_request(op.f()).then(|| Recorded::deserialize(op.argument()))?;
     Some(recorded.ok()?.request.summary())
 }
 
 /// The response to such an operation, in short. None for other operations.
 pub(super) fn response(op: &Operation<'_>, chars_max: usize) -> Option<String> {
-    let response = op.result().filter(|_| OPERATIONS.contains(&op.f()))?;
+    let response = op.result().filter(|_| is_request(op.f()))?;
     let length = |list: &Value| list.as_array().map(Vec::len);
     let pages = response["Reads"][0]["Pages"].as_array();
     let shown = ["Item", "Attributes", "Items", "Responses"].iter().find_map(|name| response.get(name));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::internal::IndexSort;
+use growler_checker::internal::{IndexSort, ModelKind};
 use growler_checker::verdict::CheckResult;
 use minijinja::value::Serde;
 use minijinja::{Value, context};
@@ -24,7 +24,7 @@ pub(super) fn tables(contents: &Contents<'_>, availability: &Availability) -> Va
     context! {
         checks => checks.map(check).collect::<Value>(),
         functions => by_function(contents.operations).into_iter().map(function).collect::<Value>(),
-        rejections_are_ok => contents.operations.first().is_some_and(|op| op.f() == "CreateTable"),
+        rejections_are_ok => contents.model().is_some_and(|model| ModelKind::of(model).is_api()),
         faults => contents.faults().map(fault).collect::<Value>(),
         recoveries => contents.recoveries().iter().map(recovery).collect::<Value>(),
         recovery_matrix => matrix(contents.recoveries()),

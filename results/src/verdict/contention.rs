@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::dynamodb::restore::{BACKUP, RESTORE, RESTORE_STEP};
 use growler_checker::history::{Key, Operation, Outcome, Overlaps, POLL, TRANSACTION, objects_of};
-use growler_checker::internal::api;
+use growler_checker::internal::is_request;
 use growler_checker::verdict::{Dropped, Facet};
 use serde::{Deserialize, Serialize};
 
@@ -154,7 +154,7 @@ fn write_kind(operation: &Operation<'_>) -> Option<WriteKind> {
     match operation.f() {
         "PutItem" | "UpdateItem" => Some(WriteKind::Blind),
         "DeleteItem" => Some(WriteKind::Delete),
-        f if api::OPERATIONS.contains(&f) => None,
+        f if is_request(f) => None,
         "read" | "replica-read" | "get" | POLL | FINAL_READ | BACKUP | RESTORE | RESTORE_STEP => None,
         "cas" => Some(WriteKind::Conditional),
         // A transfer is conditional on sufficient funds.

@@ -13,7 +13,7 @@
 //! Responses are not final while a fault that keeps nodes from responding is active.
 
 pub(in crate::convergence) use crate::convergence::final_reads::QuietPeriods;
-use crate::convergence::final_reads::{Timing, round_start};
+use crate::convergence::final_reads::{Round, Timing};
 use crate::history::version_index::{Moment, OpId, VersionIndex};
 use crate::history::{Operation, Outcome};
 
@@ -142,12 +142,12 @@ fn last_round(index: &VersionIndex<'_>, places: &[OpId]) -> Option<Result<Vec<Op
     answers.sort_unstable();
 
     let writes = places.iter().filter(|&&place| index.entry_at(place).may_write());
-    let start =
-        round_start(writes.map(|&place| index.operation(place)), index.operation(*answers.last()?).call);
+    let last = index.operation(*answers.last()?);
+    let round = Round::at(last.call, writes.map(|&place| index.operation(place)));
     let is_uncovered = |&&place: &&OpId| {
         let entry = index.entry_at(place);
         !entry.is_ok()
-            || entry.call.position() < start
+            || entry.call.position() < round.start
             || asked_before.is_some_and(|before| entry.call < before)
     };
 

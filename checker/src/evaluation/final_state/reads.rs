@@ -6,7 +6,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use crate::accounting::accesses::{Object, each_access, load_end_ns, writes};
-use crate::convergence::final_reads::{QuietPeriods, Reader, SETTLE, Timing};
+use crate::convergence::final_reads::{QuietPeriods, Reader, Round, SETTLE, Timing};
 use crate::finding::cause::Persistence;
 use crate::history::{History, Operation, Outcome, elements};
 use crate::model::descriptor::{Descriptor, FinalState};
@@ -128,9 +128,9 @@ impl<'h> FinalReads<'h> {
 impl<'h> Accesses<'_, 'h> {
     /// Replaces each marked read with its reader's last one before the next write, which is no less settled.
     fn latest(&self, finals: &[&Operation<'h>]) -> Vec<Operation<'h>> {
-        let start = finals.last().map_or(0, |read| read.call);
-        let end = self.writes.iter().map(|write| write.call).find(|&call| call > start).unwrap_or(usize::MAX);
-        let in_round = self.reads.iter().filter(|read| read.call < end);
+        let Some(last_final) = finals.last() else { return Vec::new() };
+        let round = Round::at(last_final.call, self.writes.iter().copied());
+        let in_round = self.reads.iter().filter(|read| read.call < round.end);
         let last: BTreeMap<_, _> = in_round.map(|&read| (Reader::of(read), read)).collect();
 
         let mut latest = BTreeMap::new();

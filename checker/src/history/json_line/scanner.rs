@@ -11,7 +11,7 @@ use serde_json::de::StrRead;
 use serde_json::value::RawValue;
 
 use super::{Draft, Field, numbers};
-use crate::api::OPERATIONS;
+use crate::history::payload::is_request;
 use crate::history::{Event, EventType, Key, LazyValue, Names, Number, Process, Scalar, StepPacker};
 
 /// Any unsigned integer of this many digits fits in 64 bits.
@@ -176,7 +176,7 @@ impl<'t> Scanner<'t> {
     /// A request or response of the model `api`, as text.
     #[inline(never)]
     fn api_value(&mut self, f: &str) -> Option<LazyValue> {
-        OPERATIONS.contains(&f).then_some(())?;
+        is_request(f).then_some(())?;
         let mut json = serde_json::Deserializer::from_str(self.line.get(self.at..)?);
         let text = Box::<RawValue>::deserialize(&mut json).ok()?;
         self.at += text.get().len();

@@ -14,6 +14,7 @@ use super::lag::lagging_reads;
 use super::problem::Problem;
 use super::serial_search::{Answer, search};
 use crate::anomaly::{NONLINEARIZABLE, NONSEQUENTIAL, NONSERIALIZABLE};
+use crate::collections::runs::{Runs, remove_runs};
 use crate::finding::cause::{Evidence, causes};
 use crate::finding::facts::order::{OrderFacts, Respects};
 use crate::finding::{Finding, Op};
@@ -210,26 +211,17 @@ impl Orders<'_, '_> {
     /// Removes ever smaller runs of snapshots while the rest has no order. Returns whether each one left is necessary.
     fn minimise(&self, problem: &mut Problem<'_>, respects: Respects, budget: &mut Budget) -> bool {
         // The end goes first, because a search without the early snapshots has many more states.
-        for is_end_only in [true, false] {
-            let mut length = problem.reads.len();
-            while length > 1 {
-                length = length.div_ceil(2);
-                let mut end = problem.reads.len();
-                while end > 0 {
-                    let start = end.saturating_sub(length);
-                    let removed: Vec<_> = problem.reads.drain(start..end).collect();
-                    let answer = search(problem, self.operations, respects, budget);
-                    if answer != Answer::Impossible {
-                        problem.reads.splice(start..start, removed);
-                    }
-                    if answer == Answer::Unknown {
-                        return false;
-                    }
-                    end = if is_end_only { 0 } else { start };
-                }
-            }
-        }
-        true
+        [Runs::LastOnly, Runs::FromEnd].into_iter().all(|runs| {
+            remove_runs(
+                problem,
+                |problem| &mut problem.reads,
+                runs,
+                |rest| {
+                    let answer = search(rest, self.operations, respects, budget);
+                    (answer != Answer::Unknown).then_some(answer == Answer::Impossible)
+                },
+            )
+        })
     }
 
     fn finding(&self, problem: &Problem<'_>, respects: Respects, is_minimal: bool) -> Finding {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::misses::first_unread;
 use super::records::{APPEND, Log, Poll, end};
 use crate::collections::index_sort::IndexSort;
-use crate::convergence::final_reads::{QuietPeriods, Reader, round_start};
+use crate::convergence::final_reads::{QuietPeriods, Reader, Round};
 use crate::history::Operation;
 
 /// The last round of final polls.
@@ -29,7 +29,7 @@ impl<'l, 'h> FinalPolls<'l, 'h> {
     pub(super) fn new(log: &'l Log<'h>, operations: &[Operation<'h>], quiet: &QuietPeriods<'_>) -> Self {
         let marked = log.polls.iter().map(|poll| poll.op).filter(|poll| poll.is_marked_final());
         let appends = operations.iter().filter(|operation| operation.f() == APPEND);
-        let start = marked.clone().next_back().map_or(usize::MAX, |last| round_start(appends, last.call));
+        let start = marked.clone().next_back().map_or(usize::MAX, |last| Round::at(last.call, appends).start);
 
         let mut finals = Self {
             since: marked.map(|poll| poll.call).find(|&call| call >= start).unwrap_or(usize::MAX),

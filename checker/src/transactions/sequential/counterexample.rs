@@ -6,6 +6,7 @@ use crate::anomaly::{
     ABORTED_READ, CONDITION_ACCEPTED, CONDITION_REFUSED, LOST_UPDATE, MONOTONIC_READS_VIOLATED,
     NONSEQUENTIAL, PHANTOM_VALUE, READ_YOUR_WRITES_VIOLATED,
 };
+use crate::collections::runs::{Runs, remove_runs};
 use crate::finding::facts::order::OrderFacts;
 use crate::finding::{Finding, Op};
 use crate::linearizability::register::object::{Action, Object};
@@ -71,20 +72,17 @@ fn minimised(
     mut members: Vec<u32>,
     budget: &mut Budget,
 ) -> (Vec<u32>, bool) {
-    let mut length = members.len();
-    while length > 1 {
-        length = length.div_ceil(2);
-        let mut start = 0;
-        while start < members.len() {
-            let rest = [&members[..start], &members[members.len().min(start + length)..]].concat();
-            match solve(&writers.relaxed(&steps.all, &rest), &steps.initial, budget) {
-                Answer::Contradiction(_) => members = rest,
-                Answer::Ordered => start += length,
-                Answer::Unknown => return (members, false),
-            }
-        }
-    }
-    (members, true)
+    let is_minimal = remove_runs(
+        &mut members,
+        |members| members,
+        Runs::FromStart,
+        |rest| match solve(&writers.relaxed(&steps.all, rest), &steps.initial, budget) {
+            Answer::Contradiction(_) => Some(true),
+            Answer::Ordered => Some(false),
+            Answer::Unknown => None,
+        },
+    );
+    (members, is_minimal)
 }
 
 /// The specific name of a minimal counterexample on one key, if its shape has one. A session guarantee is at fault only if

@@ -36,7 +36,7 @@ use parking_lot::Mutex;
 use reqwest::Url;
 use tokio::time::Instant;
 
-use self::binding::Binding;
+use self::binding::CustomWorkload;
 use self::client::{Client, ClientError, Launcher, Trouble};
 use self::pool::{Pool, Shared, Worker};
 use self::request_faults::RequestFaults;
@@ -104,8 +104,8 @@ impl External {
         let shape = shape(spec, Tables::own(""));
         let pool = Pool {
             workload: match spec.custom_model() {
-                Some(model) => Binding::Custom(model.clone(), Box::new(shape)),
-                None => Binding::Builtin(Box::new(ExternalWorkload::new(spec.workload.name, &shape)?)),
+                Some(model) => Box::new(CustomWorkload { model: model.clone(), shape }),
+                None => Box::new(ExternalWorkload::new(spec.workload.name, &shape)?),
             },
             interrupt: run.interrupt.clone(),
             probers: (0..endpoints.len()).map(prober).collect(),

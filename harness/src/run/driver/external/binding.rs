@@ -14,70 +14,96 @@ use crate::linked::model::CustomModel;
 use crate::run::driver::Criteria;
 
 /// A workload in terms of calls. The methods are those of [`ExternalWorkload`].
-pub(super) enum Binding {
-    Builtin(Box<ExternalWorkload>),
-    Custom(CustomModel, Box<Shape>),
+pub(super) trait Binding: Criteria {
+    fn generator(&self) -> Box<dyn Generator>;
+    fn services(&self) -> &'static [Service];
+    fn initial_writes(&self) -> Vec<Call>;
+    fn probe(&self, service: Service, key: String) -> Call;
+    fn call(&self, op: &Invocation) -> Option<Call>;
+    fn completion(&self, op: &Invocation, reply: Reply) -> Completion;
 }
 
-impl Binding {
-    pub(super) fn generator(&self) -> Box<dyn Generator> {
-        match self {
-            Self::Builtin(workload) => workload.generator(),
-            Self::Custom(model, shape) => Box::new(ModelGenerator {
-                model: model.clone(),
-                rng: ChaCha8Rng::seed_from_u64(shape.seed),
-                keys: KeyPool::new(shape),
-                unique: 0,
-                final_reads: None,
-            }),
-        }
+impl Binding for ExternalWorkload {
+    fn generator(&self) -> Box<dyn Generator> {
+        Self::generator(self)
     }
 
-    pub(super) fn services(&self) -> &'static [Service] {
-        match self {
-            Self::Builtin(workload) => workload.services(),
-            Self::Custom(model, _) if model.reads.is_empty() => &[Service::Write],
-            Self::Custom(..) => &[Service::Write, Service::StrongRead],
-        }
+    fn services(&self) -> &'static [Service] {
+        Self::services(self)
     }
 
-    pub(super) fn initial_writes(&self) -> Vec<Call> {
-        match self {
-            Self::Builtin(workload) => workload.initial_writes(),
-            Self::Custom(..) => Vec::new(),
-        }
+    fn initial_writes(&self) -> Vec<Call> {
+        Self::initial_writes(self)
     }
 
-    pub(super) fn probe(&self, service: Service, key: String) -> Call {
-        match self {
-            Self::Builtin(workload) => workload.probe(service, key),
-            Self::Custom(model, _) => {
-                let f = if service == Service::Write { model.writes[0] } else { model.reads[0] };
-                Call::custom(f, Some(key), model.model.argument(f, 1, 0))
-            }
-        }
+    fn probe(&self, service: Service, key: String) -> Call {
+        Self::probe(self, service, key)
     }
 
-    pub(super) fn call(&self, op: &Invocation) -> Option<Call> {
-        match self {
-            Self::Builtin(workload) => workload.call(op),
-            Self::Custom(model, _) => {
-                let f = model.description.needs.iter().find(|f| op.f == **f)?;
-                Some(Call::custom(
-                    f,
-                    op.key.as_ref().map(ToString::to_string),
-                    CustomCall::of(&op.value)?.argument.clone(),
-                ))
-            }
-        }
+    fn call(&self, op: &Invocation) -> Option<Call> {
+        Self::call(self, op)
     }
 
-    pub(super) fn completion(&self, op: &Invocation, reply: Reply) -> Completion {
-        match (self, reply) {
-            (Self::Builtin(workload), reply) => workload.completion(op, reply),
-            (_, Reply::Fail(error)) => unsuccessful(op, EventType::Fail, &error_name(&error), &error),
-            (_, Reply::Info(error)) => unsuccessful(op, EventType::Info, &error_name(&error), &error),
-            (_, Reply::Ok(result)) => Completion {
+    fn completion(&self, op: &Invocation, reply: Reply) -> Completion {
+        Self::completion(self, op, reply)
+    }
+}
+
+impl Criteria for ExternalWorkload {
+    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
+        Self::checks(self, promise)
+    }
+
+    fn functions(&self) -> Vec<&str> {
+        Self::functions(self)
+    }
+
+    fn races(&self) -> bool {
+        Self::races(self)
+    }
+}
+
+/// The workload of a custom model.
+pub(super) struct CustomWorkload {
+    pub(super) model: CustomModel,
+    pub(super) shape: Shape,
+}
+
+impl Binding for CustomWorkload {
+    fn generator(&self) -> Box<dyn Generator> {
+        Box::new(ModelGenerator {
+            model: self.model.clone(),
+            rng: ChaCha8Rng::seed_from_u64(self.shape.seed),
+            keys: KeyPool::new(&self.shape),
+            unique: 0,
+            final_reads: None,
+        })
+    }
+
+    fn services(&self) -> &'static [Service] {
+        if self.model.reads.is_empty() { &[Service::Write] } else { &[Service::Write, Service::StrongRead] }
+    }
+
+    fn initial_writes(&self) -> Vec<Call> {
+        Vec::new()
+    }
+
+    fn probe(&self, service: Service, key: String) -> Call {
+        let f = if service == Service::Write { self.model.writes[0] } else { self.model.reads[0] };
+        Call::custom(f, Some(key), self.model.model.argument(f, 1, 0))
+    }
+
+    fn call(&self, op: &Invocation) -> Option<Call> {
+        let f = self.model.description.needs.iter().find(|f| op.f == **f)?;
+        let argument = CustomCall::of(&op.value)?.argument.clone();
+        Some(Call::custom(f, op.key.as_ref().map(ToString::to_string), argument))
+    }
+
+    fn completion(&self, op: &Invocation, reply: Reply) -> Completion {
+        match reply {
+            Reply::Fail(error) => unsuccessful(op, EventType::Fail, &error_name(&error), &error),
+            Reply::Info(error) => unsuccessful(op, EventType::Info, &error_name(&error), &error),
+            Reply::Ok(result) => Completion {
                 kind: EventType::Ok,
                 value: CustomCall { argument: &op.value["argument"], result: result.as_ref() }.to_value(),
                 observed: None,
@@ -91,23 +117,17 @@ impl Binding {
     }
 }
 
-impl Criteria for Binding {
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        match self {
-            Self::Builtin(workload) => workload.checks(promise),
-            Self::Custom(model, _) => model.checks(),
-        }
+impl Criteria for CustomWorkload {
+    fn checks(&self, _promise: &str) -> Vec<Box<dyn Check>> {
+        self.model.checks()
     }
 
     fn functions(&self) -> Vec<&str> {
-        match self {
-            Self::Builtin(workload) => workload.functions(),
-            Self::Custom(model, _) => distinct(model.description.needs),
-        }
+        distinct(self.model.description.needs)
     }
 
     fn races(&self) -> bool {
-        matches!(self, Self::Builtin(workload) if workload.races())
+        false
     }
 }
 

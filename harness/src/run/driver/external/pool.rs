@@ -23,7 +23,7 @@ pub(super) type Shared = Arc<Mutex<Client>>;
 /// All clients of a run.
 pub(super) struct Pool {
     pub(super) launcher: Arc<Launcher>,
-    pub(super) workload: Binding,
+    pub(super) workload: Box<dyn Binding>,
     pub(super) interrupt: Interrupt,
     /// For each node, the client of its recovery probes.
     pub(super) probers: Vec<Shared>,

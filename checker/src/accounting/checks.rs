@@ -1,0 +1,233 @@
+//! One descriptor for each check: where its rule comes from, which operations it uses, and what a pass leaves open.
+//!
+//! Stored results know a check only by its name, so descriptors are found by name. The checks that the harness makes of a
+//! run are listed too.
+
+use super::roles::{self, Role};
+use super::summary::{self, Pass};
+use crate::history::Operation;
+use crate::model::descriptor::Access;
+
+pub(super) struct Descriptor {
+    name: &'static str,
+    source: RuleSource,
+    /// What an operation is to the check.
+    pub(super) role: fn(&Operation<'_>, Access) -> Role,
+    /// Why it had nothing to examine although the history has responses.
+    pub(super) why_unchecked: fn(&Pass<'_, '_>) -> Option<&'static str>,
+    /// What it could not see, as sentences.
+    pub(super) blind_spots: fn(&Pass<'_, '_>) -> Vec<String>,
+}
+
+/// What forbids the findings of a check.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RuleSource {
+    /// The consistency model that was chosen.
+    Promise,
+    /// Every consistency model.
+    EveryPromise,
+    /// A documented guarantee, which this sentence states.
+    Documentation(&'static str),
+    /// An option or a requirement on every system, which this sentence states. It is part of no consistency model.
+    Requirement(&'static str),
+}
+
+impl RuleSource {
+    /// The source of the rule of the check with this name.
+    #[must_use]
+    pub fn of(check: &str) -> Self {
+        find(check).source
+    }
+}
+
+/// The descriptor of a check. A user's own check is an ordinary one.
+pub(super) fn find(check: &str) -> &'static Descriptor {
+    CHECKS.iter().find(|known| known.name == check).unwrap_or(&ORDINARY)
+}
+
+/// A check of the consistency model that uses every response except those of index operations.
+const ORDINARY: Descriptor = Descriptor {
+    name: "",
+    source: RuleSource::Promise,
+    role: roles::data,
+    why_unchecked: |_| None,
+    blind_spots: |_| Vec::new(),
+};
+
+static CHECKS: &[Descriptor] = &[
+    Descriptor {
+        name: "api",
+        source: RuleSource::Documentation(
+            "DynamoDB's documentation forbids it: with one client, it determines each response.",
+        ),
+        ..ORDINARY
+    },
+    Descriptor {
+        name: "availability",
+        source: RuleSource::Requirement(
+            "--min-availability forbids it: the consistency model itself sets no minimum.",
+        ),
+        role: roles::availability,
+        why_unchecked: summary::no_floor,
+        ..ORDINARY
+    },
+    Descriptor { name: "bank", role: roles::of_clients, blind_spots: summary::no_snapshots, ..ORDINARY },
+    Descriptor { name: "bounds", ..ORDINARY },
+    Descriptor { name: "causal", role: roles::of_clients, ..ORDINARY },
+    Descriptor {
+        name: "convergence",
+        why_unchecked: summary::no_writes,
+        blind_spots: summary::unseen_state,
+        ..ORDINARY
+    },
+    Descriptor {
+        name: "crashes",
+        source: RuleSource::Requirement(
+            "Under every consistency model, a node must not crash and must be able to restart from its own data.",
+        ),
+        ..ORDINARY
+    },
+    Descriptor { name: "final-sum", ..ORDINARY },
+    Descriptor { name: "global-table", role: roles::with_failed_writes, ..ORDINARY },
+    Descriptor {
+        name: "goodput",
+        source: RuleSource::Requirement(
+            "Under every consistency model, goodput must return within --recovery after a surge.",
+        ),
+        ..ORDINARY
+    },
+    Descriptor {
+        name: "indexes",
+        source: RuleSource::Documentation(
+            "DynamoDB's Developer Guide forbids it: a strong read of a local index is current, and a global index converges.",
+        ),
+        role: roles::indexes,
+        ..ORDINARY
+    },
+    Descriptor {
+        name: "isolation",
+        role: roles::isolation,
+        why_unchecked: summary::no_transactional_reads,
+        ..ORDINARY
+    },
+    Descriptor { name: "leases", ..ORDINARY },
+    Descriptor {
+        name: "linearizable",
+        role: roles::linearizable,
+        why_unchecked: summary::nothing_to_order,
+        blind_spots: summary::indeterminate_drain,
+        ..ORDINARY
+    },
+    Descriptor { name: "log", role: roles::log, ..ORDINARY },
+    Descriptor { name: "lww", why_unchecked: summary::no_timestamps, ..ORDINARY },
+    Descriptor {
+        name: "objectives",
+        source: RuleSource::Requirement(
+            "--slo forbids it: the consistency model itself says nothing about performance.",
+        ),
+        ..ORDINARY
+    },
+    Descriptor {
+        name: "pagination",
+        source: RuleSource::Documentation(
+            "DynamoDB's API Reference forbids it: pages hold each matching item once, in order, within Limit.",
+        ),
+        role: roles::pagination,
+        ..ORDINARY
+    },
+    Descriptor {
+        name: "placement",
+        source: RuleSource::Requirement(
+            "After healing, every partition must be fully replicated on members, in different zones.",
+        ),
+        ..ORDINARY
+    },
+    Descriptor {
+        name: "provenance",
+        source: RuleSource::EveryPromise,
+        role: roles::with_failed_writes,
+        why_unchecked: summary::no_values,
+        ..ORDINARY
+    },
+    Descriptor {
+        name: "recovery",
+        source: RuleSource::Requirement(
+            "Under every consistency model, the system must serve requests again within --recovery after all \
+         faults are healed.",
+        ),
+        ..ORDINARY
+    },
+    Descriptor {
+        name: "responses",
+        source: RuleSource::Documentation(
+            "DynamoDB's API Reference forbids it: it documents what each field of a response holds.",
+        ),
+        role: roles::api_calls,
+        ..ORDINARY
+    },
+    Descriptor {
+        name: "restore",
+        source: RuleSource::Documentation(
+            "The restore's guarantees forbid it: items are as they were at the requested time, within --restore-tolerance, \
+         indexes match them, and transactions are whole if the store declares so.",
+        ),
+        role: roles::restore,
+        ..ORDINARY
+    },
+    Descriptor { name: "result-types", source: RuleSource::EveryPromise, ..ORDINARY },
+    Descriptor { name: "resurrection", why_unchecked: summary::no_deletes, ..ORDINARY },
+    Descriptor { name: "sequential", role: roles::strong, ..ORDINARY },
+    Descriptor { name: "sessions", role: roles::of_clients, ..ORDINARY },
+    Descriptor {
+        name: "set-full",
+        role: roles::with_failed_writes,
+        blind_spots: summary::removed_elements,
+        ..ORDINARY
+    },
+    Descriptor { name: "siblings", why_unchecked: summary::no_vectors, ..ORDINARY },
+    Descriptor {
+        name: "staleness",
+        source: RuleSource::Requirement(
+            "--max-staleness forbids it: the consistency model itself sets no bound.",
+        ),
+        role: roles::staleness,
+        why_unchecked: summary::no_bound,
+        ..ORDINARY
+    },
+    Descriptor {
+        name: "stream",
+        source: RuleSource::Documentation(
+            "DynamoDB's Developer Guide forbids it: each change appears in the stream exactly once, in order per item.",
+        ),
+        role: roles::stream,
+        ..ORDINARY
+    },
+    Descriptor { name: "transfers", role: roles::strong, why_unchecked: summary::no_balances, ..ORDINARY },
+    Descriptor {
+        name: "ttl",
+        source: RuleSource::Documentation(
+            "DynamoDB's Developer Guide forbids it: an item expires by the time that was last written to it.",
+        ),
+        role: roles::api_calls,
+        ..ORDINARY
+    },
+    Descriptor { name: "unique-ids", ..ORDINARY },
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::MODELS;
+    use crate::promise::checks_for;
+
+    #[test]
+    fn every_check_of_every_model_has_a_descriptor() {
+        for model in MODELS {
+            for promise in model.promises {
+                for check in checks_for(model.name, promise).unwrap_or_default() {
+                    assert_eq!(find(check.name()).name, check.name());
+                }
+            }
+        }
+    }
+}
