@@ -49,59 +49,14 @@ pub enum InferError {
 ///
 /// An [`InferError`] where they fit no model, or more than one.
 pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
-    let is_call = |event: &&Event| event.kind == EventType::Invoke && event.process != Process::Nemesis;
-    let calls = || events.iter().filter(is_call).filter(|event| !is_auxiliary(event.f.as_str()));
     // `collect` would sort a million names first.
     let mut functions = BTreeSet::new();
-    functions.extend(calls().map(|event| event.f.as_str()));
+    functions.extend(calls(events).map(|event| event.f.as_str()));
     if functions.is_empty() {
         return Err(InferError::Empty);
     }
-    let is_txn = |event: &Event| event.f == "txn" || event.value.is_transaction();
-    let mut fitting: Vec<&'static str> = if calls().all(is_txn) {
-        transactional(calls())
-    } else {
-        let inferred = MODELS.iter().filter(|model| (model.is_inferred)(&functions));
-        let fitting = inferred.filter(|model| functions.iter().all(|f| model.function(f).is_some()));
-        fitting.map(|model| model.name).collect()
-    };
-    // A counter's reads return numbers and a set's return lists. Failing that, adding a number twice suggests a counter.
-    if fitting.starts_with(&["counter", "set"]) {
-        let is_read = |event: &&Event| event.kind == EventType::Ok && event.f == "read";
-        let mut sums = events.iter().filter(is_read).map(|event| &*event.value);
-        let mut added = BTreeSet::new();
-        let mut numbers = calls().filter(|event| event.value.is_number());
-        match sums.find(|value| value.is_number() || value.is_array()) {
-            Some(Value::Number(_)) => fitting.retain(|&name| name == "counter"),
-            Some(Value::Array(_)) => fitting.retain(|&name| name == "set"),
-            _ if numbers.any(|event| !added.insert((&event.key, event.value.to_string()))) => {
-                fitting.retain(|&name| name == "counter");
-            }
-            _ => {}
-        }
-    }
-    if fitting == ["mutex"] && calls().any(|event| event.value.get(LEASE_MS).is_some()) {
-        fitting = vec!["leased-mutex"];
-    }
-    // A log that nobody polled has only `append`, like `kv`. That one appends strings, and returns no offsets.
-    if fitting == ["kv"] && functions.iter().eq(["append"].iter()) {
-        let mut values =
-            events.iter().filter(|event| matches!(event.kind, EventType::Invoke | EventType::Ok));
-        if values.any(|event| event.value.is_number() || event.value.is_array()) {
-            fitting = vec!["log"];
-        }
-    }
-    // With only reads, the shape of the result decides.
-    if functions.iter().eq(["read"].iter()) && !calls().all(is_txn) {
-        let is_read = |event: &&Event| event.kind == EventType::Ok && event.process != Process::Nemesis;
-        let mut read = events.iter().filter(is_read).map(|event| &*event.value);
-        fitting = match read.find(|value| !value.is_null()) {
-            Some(Value::Object(_)) => vec!["bank"],
-            Some(Value::Array(_)) => vec!["set"],
-            Some(_) | None => vec!["register"],
-        };
-    }
-    match fitting.as_slice() {
+
+    match fitting_models(events, &functions).as_slice() {
         &["register" | "cas-register"] if let Some(list) = unwritten_list(events) => {
             Err(InferError::ListRead { read: clipped(&list.to_string()) })
         }
@@ -112,6 +67,73 @@ pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
             fitting: quoted(fitting.iter().copied()),
         }),
     }
+}
+
+/// The clients' invocations of operations on objects.
+fn calls(events: &[Event]) -> impl Iterator<Item = &Event> {
+    events.iter().filter(|event| {
+        event.kind == EventType::Invoke
+            && event.process != Process::Nemesis
+            && !is_auxiliary(event.f.as_str())
+    })
+}
+
+fn fitting_models(events: &[Event], functions: &BTreeSet<&str>) -> Vec<&'static str> {
+    if calls(events).all(|event| event.f == "txn" || event.value.is_transaction()) {
+        return transactional(calls(events));
+    }
+    if functions.iter().eq(&["read"]) {
+        return vec![model_of_reads(events)];
+    }
+
+    let fitting: Vec<_> = MODELS
+        .iter()
+        .filter(|model| (model.is_inferred)(functions))
+        .filter(|model| functions.iter().all(|f| model.function(f).is_some()))
+        .map(|model| model.name)
+        .collect();
+
+    // Where models share their functions, the values decide.
+    match fitting[..] {
+        ["counter", "set", ..] => counter_or_set(events).map_or(fitting, |name| vec![name]),
+        ["mutex"] if calls(events).any(|event| event.value.get(LEASE_MS).is_some()) => vec!["leased-mutex"],
+        ["kv"] if functions.iter().eq(&["append"]) && has_log_values(events) => vec!["log"],
+        _ => fitting,
+    }
+}
+
+/// With only reads, the shape of the first result decides.
+fn model_of_reads(events: &[Event]) -> &'static str {
+    let reads =
+        events.iter().filter(|event| event.kind == EventType::Ok && event.process != Process::Nemesis);
+    match reads.map(|event| &*event.value).find(|value| !value.is_null()) {
+        Some(Value::Object(_)) => "bank",
+        Some(Value::Array(_)) => "set",
+        Some(_) | None => "register",
+    }
+}
+
+/// A counter's reads return numbers and a set's return lists. Failing that, adding a number twice suggests a counter.
+fn counter_or_set(events: &[Event]) -> Option<&'static str> {
+    for read in events.iter().filter(|event| event.kind == EventType::Ok && event.f == "read") {
+        match &*read.value {
+            Value::Number(_) => return Some("counter"),
+            Value::Array(_) => return Some("set"),
+            _ => {}
+        }
+    }
+
+    let mut added = BTreeSet::new();
+    let mut numbers = calls(events).filter(|event| event.value.is_number());
+    numbers.any(|event| !added.insert((&event.key, event.value.to_string()))).then_some("counter")
+}
+
+/// A log that nobody polled has only `append`, like `kv`. But `kv` appends strings, and returns no offsets.
+fn has_log_values(events: &[Event]) -> bool {
+    events
+        .iter()
+        .filter(|event| matches!(event.kind, EventType::Invoke | EventType::Ok))
+        .any(|event| event.value.is_number() || event.value.is_array())
 }
 
 /// The first list that a read returned, if no operation wrote a list.

@@ -65,42 +65,56 @@ pub(crate) fn infer(
     budget: &Budget,
 ) -> Inferred {
     let history = std::cell::LazyCell::new(|| Subhistory::new(parsed, versions, members, excluded));
-    let brief =
-        |members: usize| Budget { steps: budget.steps.min(STEPS.1.max(STEPS.0 * members as u64)), ..*budget };
-    let (mut inferred, mut satisfied) = (Inferred::default(), Vec::<Strength>::new());
+    let mut inferred = Inferred::default();
+    let mut satisfied = Vec::<Strength>::new();
+
     for strength in LADDER.into_iter().filter(|&strength| is_open(strength)) {
         if satisfied.iter().any(|stronger| stronger.includes(strength)) {
             continue;
         }
-        let is_shortcut =
-            wanted.0 >= Phenomenon::Nonadjacent && strength.includes(wanted) && strength.1 != Within::Items;
-        let decision = match strength {
-            _ if strength == wanted => decide(&history, strength, budget),
-            _ if is_shortcut || wanted.includes(strength) => {
-                decide(&history, strength, &brief(members.len()))
-            }
-            _ => Decision::Unknown,
+
+        let decision = if strength == wanted {
+            decide(&history, strength, budget)
+        } else if is_shortcut(strength, wanted) || wanted.includes(strength) {
+            decide(&history, strength, &brief_budget(budget, members.len()))
+        } else {
+            Decision::Unknown
         };
+
         match decision {
             Decision::Satisfied => satisfied.push(strength),
             Decision::Unknown => inferred.undecided.push(strength),
             Decision::Refuted(cases) => {
+                // Every stronger level fails with this one, and needs no report of its own.
                 inferred.refutations.retain(|stronger| !stronger.strength.includes(strength));
                 inferred.undecided.retain(|stronger| !stronger.includes(strength));
                 inferred.refutations.push(Refutation { strength, cases, is_minimal: false });
             }
         }
     }
+
     for refutation in inferred.refutations.iter_mut().filter(|found| wanted.includes(found.strength)) {
-        refutation.minimize(parsed, versions, excluded, &brief(0));
-        // Writes are numbered in order of invocation.
-        let inversions =
-            |case: &Case| case.assumptions.iter().filter(|(earlier, later)| earlier > later).count();
-        refutation
-            .cases
-            .index_sort_by_key(|case| (anti_dependencies(case) == 0, inversions(case), case.steps.len()));
+        refutation.minimize(parsed, versions, excluded, &brief_budget(budget, 0));
+        refutation.cases.index_sort_by_key(implausibility);
     }
     inferred
+}
+
+/// Whether a stronger level is worth trying first: `wanted` needs a search, and holds if that level does.
+fn is_shortcut(strength: Strength, wanted: Strength) -> bool {
+    wanted.0 >= Phenomenon::Nonadjacent && strength.includes(wanted) && strength.1 != Within::Items
+}
+
+/// The budget of a search that the verdict does not depend on.
+fn brief_budget(budget: &Budget, members: usize) -> Budget {
+    Budget { steps: budget.steps.min(STEPS.1.max(STEPS.0 * members as u64)), ..*budget }
+}
+
+/// A plausible case has an anti-dependency, keeps writes in order of invocation, and is short.
+fn implausibility(case: &Case) -> (bool, usize, usize) {
+    // Writes are numbered in order of invocation.
+    let inversions = case.assumptions.iter().filter(|(earlier, later)| earlier > later).count();
+    (anti_dependencies(case) == 0, inversions, case.steps.len())
 }
 
 fn decide(history: &Subhistory<'_>, Strength(forbids, within): Strength, budget: &Budget) -> Decision {

@@ -42,6 +42,18 @@ fn resurrected(
     finding(index, RESURRECTED, &proof, facts).caused_by(index.operation(remove).index)
 }
 
+fn has_version(index: &VersionIndex<'_>, write: OpId) -> bool {
+    index.dots(write).is_some() || index.entry_at(write).stamp.is_some()
+}
+
+/// The operations on one set.
+struct Set<'s> {
+    places: &'s [OpId],
+    end: &'s End,
+    /// The writes that may write an element back without naming it.
+    rewrites: &'s [OpId],
+}
+
 /// The check of all sets of a history.
 pub(super) struct Sets<'b, 'h> {
     index: &'b VersionIndex<'h>,
@@ -66,54 +78,68 @@ impl<'b, 'h> Sets<'b, 'h> {
             writes.entry(index.operation(place).argument()).or_default().push(place);
             self.removes += u64::from(index.operation(place).f() == "remove");
         }
+
         // A set with versions is one item, and a write of any element writes all others back.
-        let has_version =
-            |&place: &OpId| index.dots(place).is_some() || index.entry_at(place).stamp.is_some();
-        let others = if self.rules.lww || all.iter().any(has_version) { &all[..] } else { &[] };
+        let is_one_item = self.rules.lww || all.iter().any(|&write| has_version(index, write));
+        let set = Set { places, end, rewrites: if is_one_item { &all } else { &[] } };
+
         let finals: Vec<FxHashSet<_>> =
             end.answers.iter().map(|&read| elements(index.operation(read)).iter().collect()).collect();
         let Some(last) = end.answers.last().map(|&read| index.operation(read)) else { return };
-        for element in
-            elements(last).iter().filter(|element| finals.iter().all(|read| read.contains(element)))
-        {
-            let (adds, mut removes): (Vec<OpId>, Vec<OpId>) = writes
-                .get(element)
-                .into_iter()
-                .flatten()
-                .partition(|&&write| index.operation(write).f() == "add");
-            let Some(&add) = adds.last() else { continue };
-            let acknowledged = adds.iter().map(|&add| index.entry_at(add)).filter(|add| add.is_ok());
-            let added = acknowledged.map(|add| add.call).max().unwrap_or(Moment::START);
-            // An element that was added again may be present.
-            removes.retain(|&remove| {
-                index.entry_at(remove).end > added && index.entry_at(remove).call < end.since
-            });
-            let mut explanation = None;
-            for remove in removes {
-                let removed = index.entry_at(remove);
-                let after = if removed.is_ok() { removed.end } else { removed.call.max(added) };
-                let gone = self.read_without(element, places, after);
-                let why = match self.excuse(remove, &adds, others) {
-                    _ if removed.end > end.since => {
-                        gone.map(|_| "the remove was indeterminate or concurrent")
-                    }
-                    Some(why) => Some(why),
-                    None if gone.is_none() && !self.rules.ordered_writes => {
-                        Some("no read saw it gone, so the remove may have missed the add")
-                    }
-                    None => {
-                        findings.add_with(RESURRECTED, || resurrected(index, end, [add, remove], gone));
-                        explanation = None;
-                        break;
-                    }
-                };
-                explanation = why.or(explanation);
-            }
-            if let Some(why) = explanation {
-                let example = || (0, format!("{} of {}", shown(Some(element)), named(last.key())));
-                self.explained.entry(why).or_insert_with(example).0 += 1;
+        for element in elements(last) {
+            if finals.iter().all(|read| read.contains(element))
+                && let Some(writes) = writes.get(element)
+                && let Some(why) = self.check_element(&set, element, writes, findings)
+            {
+                let (count, _) = self
+                    .explained
+                    .entry(why)
+                    .or_insert_with(|| (0, format!("{} of {}", shown(Some(element)), named(last.key()))));
+                *count += 1;
             }
         }
+    }
+
+    /// Checks an element that every final read has. If it outlived a remove without a violation, returns why it may.
+    fn check_element(
+        &self,
+        set: &Set<'_>,
+        element: &Value,
+        writes: &[OpId],
+        findings: &mut Findings,
+    ) -> Option<&'static str> {
+        let index = self.index;
+        let (adds, mut removes): (Vec<OpId>, Vec<OpId>) =
+            writes.iter().partition(|&&write| index.operation(write).f() == "add");
+        let add = *adds.last()?;
+
+        // An element that was added again may be present.
+        let acknowledged = adds.iter().map(|&add| index.entry_at(add)).filter(|add| add.is_ok());
+        let added = acknowledged.map(|add| add.call).max().unwrap_or(Moment::START);
+        removes.retain(|&remove| {
+            index.entry_at(remove).end > added && index.entry_at(remove).call < set.end.since
+        });
+
+        let mut explanation = None;
+        for remove in removes {
+            let removed = index.entry_at(remove);
+            let after = if removed.is_ok() { removed.end } else { removed.call.max(added) };
+            let gone = self.read_without(element, set.places, after);
+
+            if removed.end > set.end.since {
+                if gone.is_some() {
+                    explanation = Some("the remove was indeterminate or concurrent");
+                }
+            } else if let Some(why) = self.excuse(remove, &adds, set.rewrites) {
+                explanation = Some(why);
+            } else if gone.is_none() && !self.rules.ordered_writes {
+                explanation = Some("no read saw it gone, so the remove may have missed the add");
+            } else {
+                findings.add_with(RESURRECTED, || resurrected(index, set.end, [add, remove], gone));
+                return None;
+            }
+        }
+        explanation
     }
 
     /// The first read that began after this moment and lacks the element.

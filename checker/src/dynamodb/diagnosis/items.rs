@@ -211,54 +211,83 @@ fn early_expiry(case: &Case<'_, '_>) -> Diagnosis {
 }
 
 fn lost_increment(case: &Case<'_, '_>) -> Diagnosis {
-    let amount = |op: &Operation<'_>| {
-        op.argument().as_i64().filter(|_| op.f() == "add" && op.api() == Some("UpdateItem"))
-    };
-    case.related.iter().find_map(amount)?;
-    let sum = |counts: &dyn Fn(&Operation<'_>) -> bool| {
-        case.related.iter().filter(|add| counts(add)).filter_map(amount).fold(0_i64, i64::saturating_add)
-    };
-    let only_grows = case.related.iter().filter_map(amount).all(|amount| amount > 0);
+    case.related.iter().find_map(increment)?;
+
+    let shortfall = final_shortfall(case);
+    if case.is(LOST_WRITE) {
+        return Some(DiagnosisFacts::LostIncrement { shortfall });
+    }
+
     // The last response must also lack increments. Otherwise the wrong response was only stale.
-    let last = case.related.iter().rfind(|op| only_grows && seen(op).is_some() && !op.is_eventual());
-    let shortfall = last.and_then(|read| {
-        let expected = sum(&|add| add.outcome() == Outcome::Ok && add.ret < Some(read.call));
-        let observed = seen(read)?.as_i64().filter(|observed| *observed < expected)?;
-        Some(Shortfall { read: read.into(), expected, observed })
-    });
-    // No loss explains a response that is too high.
-    let is_too_high = |read: &&Operation<'_>| {
-        let most = || sum(&|add| add.outcome() != Outcome::Fail && Some(add.call) < read.ret);
-        seen(read).and_then(Value::as_i64).is_some_and(|observed| observed > most())
-    };
     let may_be_loss = case.is(NONLINEARIZABLE) || case.is(LOST_UPDATE) || case.is_stale();
     let is_loss =
-        case.is(LOST_WRITE) || (may_be_loss && shortfall.is_some() && !case.proof.iter().any(is_too_high));
+        may_be_loss && shortfall.is_some() && !case.proof.iter().any(|read| is_too_high(case, read));
     is_loss.then_some(DiagnosisFacts::LostIncrement { shortfall })
 }
 
+/// The amount that an UpdateItem adds.
+fn increment(operation: &Operation<'_>) -> Option<i64> {
+    operation.argument().as_i64().filter(|_| operation.f() == "add" && operation.api() == Some("UpdateItem"))
+}
+
+fn sum_of_increments(case: &Case<'_, '_>, counts: impl Fn(&Operation<'_>) -> bool) -> i64 {
+    case.related.iter().filter(|add| counts(add)).filter_map(increment).fold(0, i64::saturating_add)
+}
+
+/// What the last strong response lacks, if the counter only grows.
+fn final_shortfall(case: &Case<'_, '_>) -> Option<Shortfall> {
+    if case.related.iter().filter_map(increment).any(|amount| amount <= 0) {
+        return None;
+    }
+
+    let read = case.related.iter().rfind(|op| seen(op).is_some() && !op.is_eventual())?;
+    let expected = sum_of_increments(case, |add| add.outcome() == Outcome::Ok && add.ret < Some(read.call));
+    let observed = seen(read)?.as_i64()?;
+    (observed < expected).then(|| Shortfall { read: read.into(), expected, observed })
+}
+
+/// Whether a response exceeds all increments that it can include. No loss explains that.
+fn is_too_high(case: &Case<'_, '_>, read: &Operation<'_>) -> bool {
+    let Some(observed) = seen(read).and_then(Value::as_i64) else { return false };
+    observed > sum_of_increments(case, |add| add.outcome() != Outcome::Fail && Some(add.call) < read.ret)
+}
+
 fn two_holders(case: &Case<'_, '_>) -> Diagnosis {
-    let is_holder = |op: &&Operation<'_>| op.f() == "acquire" && op.outcome() == Outcome::Ok;
-    case.proof.iter().copied().filter(is_holder).find_map(|second| {
+    for second in case.proof.iter().copied().filter(|op| is_grant(op)) {
+        let earlier = case.related.iter().filter(|op| is_grant(op) && is_granted_before(op, second));
+        let Some(first) = earlier.max_by_key(|first| token(first)) else { continue };
+
         let releases = case.related.iter().filter(|op| op.f() == "release" && op.outcome() != Outcome::Fail);
-        let mut releases = releases.take_while(|release| Some(release.call) < second.ret);
-        // Tokens order acquires that overlap.
-        let token = |acquire: &Operation<'_>| acquire.result()?.as_u64();
-        let is_earlier = |first: &&Operation<'_>| match token(first).zip(token(second)) {
-            Some((one, other)) if Some(first.call) < second.ret && one < other => true,
-            _ => first.ret < Some(second.call),
-        };
-        let first =
-            case.related.iter().filter(is_holder).filter(is_earlier).max_by_key(|first| token(first))?;
-        let frees = |release: &Operation<'_>| {
-            Some(release.argument()) == first.result()
-                || (release.argument().is_null() && release.call > first.call)
-        };
-        (!releases.any(frees)).then(|| DiagnosisFacts::LockHeldTwice {
+        let mut in_time = releases.take_while(|release| Some(release.call) < second.ret);
+        if in_time.any(|release| may_free(release, first)) {
+            continue;
+        }
+
+        return Some(DiagnosisFacts::LockHeldTwice {
             first: case.cite(first),
             first_token: first.result().cloned().unwrap_or_default(),
             second: second.into(),
             second_token: second.result().cloned().unwrap_or_default(),
-        })
-    })
+        });
+    }
+    None
+}
+
+fn is_grant(operation: &Operation<'_>) -> bool {
+    operation.f() == "acquire" && operation.outcome() == Outcome::Ok
+}
+
+fn token(grant: &Operation<'_>) -> Option<u64> {
+    grant.result()?.as_u64()
+}
+
+/// Real time orders grants, and tokens order those that overlap.
+fn is_granted_before(first: &Operation<'_>, second: &Operation<'_>) -> bool {
+    let has_lower_token = token(first).zip(token(second)).is_some_and(|(one, other)| one < other);
+    first.ret < Some(second.call) || (has_lower_token && Some(first.call) < second.ret)
+}
+
+/// A release frees the grant whose token it names. Without a token, it may free any earlier one.
+fn may_free(release: &Operation<'_>, grant: &Operation<'_>) -> bool {
+    Some(release.argument()) == grant.result() || (release.argument().is_null() && release.call > grant.call)
 }

@@ -17,9 +17,8 @@ pub(super) fn check(
     regions: &BTreeSet<&str>,
     findings: &mut Findings,
 ) -> bool {
-    let writes = || accesses.iter().filter(|access| access.is_write);
-    let quiet =
-        writes().map(|write| if write.ret == OPEN { write.call } else { write.ret }).max().unwrap_or(0);
+    let writes = accesses.iter().filter(|access| access.is_write);
+    let quiet = writes.map(|write| if write.ret == OPEN { write.call } else { write.ret }).max().unwrap_or(0);
     let mut last = Vec::new();
     for region in regions {
         match accesses.iter().rfind(|read| read.is_final() && read.region == *region && read.call > quiet) {
@@ -32,33 +31,39 @@ pub(super) fn check(
     if !differ(&last) {
         return last.len() == regions.len();
     }
+
+    // Only a read that --max-lag bounds has to be up to date.
     let mut due: Vec<_> = last.iter().copied().filter(|read| !read.operation.is_eventual()).collect();
     let deadline = due.iter().map(|read| read.call).min().unwrap_or(0);
     let is_bounded = differ(&due);
-    // An indeterminate write may have taken effect only now, and had no time to replicate.
-    due.retain(|read| {
-        let was_shown = |earlier: &Access<'_>| {
-            let counts = !earlier.is_write && (earlier.is_final() || !earlier.value.is_null());
-            counts && earlier.ret < deadline && earlier.value == read.value
-        };
-        accesses.iter().any(was_shown)
-            || !writes().any(|write| write.ret == OPEN && write.value == read.value)
-    });
+    due.retain(|read| !may_show_late_write(read, deadline, accesses));
     if differ(&due) {
         findings.add(divergence(key, &due, accesses));
-    } else {
-        let why = if is_bounded {
-            "An indeterminate write may have taken effect just then"
-        } else {
-            "Replication may only be late: --catch-up waits longer, and --max-lag makes this a violation"
-        };
-        let held = |read: &&Access<'_>| {
-            format!("{} had {} (event {})", clipped(read.region), shown(Some(read.value)), read.index())
-        };
-        let held = listed(&last.iter().map(held).collect::<Vec<_>>());
-        findings.undecided(format!("the regions did not agree on key {key} in the end: {held}. {why}"));
+        return false;
     }
+
+    let why = if is_bounded {
+        "An indeterminate write may have taken effect just then"
+    } else {
+        "Replication may only be late: --catch-up waits longer, and --max-lag makes this a violation"
+    };
+    let held = listed(&last.into_iter().map(held_value).collect::<Vec<_>>());
+    findings.undecided(format!("the regions did not agree on key {key} in the end: {held}. {why}"));
     false
+}
+
+/// Whether a read may show an indeterminate write that took effect only at the deadline, and had no time to replicate.
+fn may_show_late_write(read: &Access<'_>, deadline: usize, accesses: &[Access<'_>]) -> bool {
+    let mut alike = accesses.iter().filter(|access| access.value == read.value);
+    let mut earlier_reads = alike.clone().filter(|access| !access.is_write && access.ret < deadline);
+
+    // Absence during the load may have another source.
+    let was_shown = earlier_reads.any(|earlier| earlier.is_final() || !earlier.value.is_null());
+    !was_shown && alike.any(|access| access.is_write && access.ret == OPEN)
+}
+
+fn held_value(read: &Access<'_>) -> String {
+    format!("{} had {} (event {})", clipped(read.region), shown(Some(read.value)), read.index())
 }
 
 fn differ(reads: &[&Access<'_>]) -> bool {

@@ -130,15 +130,23 @@ fn longest_by_period(puts: &[(u64, u64)], start_ns: u64, period_ns: u64) -> Vec<
 
 /// A write of another region that began before this one completed, and that a later read shows in its place.
 fn winner_over<'a, 'h>(loser: &Access<'h>, accesses: &'a [Access<'h>]) -> Option<&'a Access<'h>> {
-    let is_later =
-        |read: &&Access<'_>| !read.is_write && read.region == loser.region && read.call > loser.ret;
-    let is_superseded = |write: &Access<'_>| write.region == loser.region && write.ret < loser.call;
-    accesses.iter().filter(is_later).find_map(|read| {
-        let explains =
-            |write: &&Access<'_>| write.is_write && write.value == read.value && write.call < read.ret;
+    for read in accesses.iter().filter(|read| !read.is_write && precedes_in_region(loser, read)) {
+        let sources =
+            accesses.iter().filter(|write| may_explain(write, read) && !precedes_in_region(write, loser));
+
         // Absence may come from several deletes. It counts only if each of them would make this a conflict.
-        let sources = || accesses.iter().filter(explains).filter(|write| !is_superseded(write));
-        let conflicts = sources().all(|write| write.region != loser.region && write.call < loser.ret);
-        sources().max_by_key(|write| write.ret).filter(|_| conflicts)
-    })
+        let is_conflict = sources.clone().all(|write| write.region != loser.region && write.call < loser.ret);
+        if is_conflict && let Some(winner) = sources.max_by_key(|write| write.ret) {
+            return Some(winner);
+        }
+    }
+    None
+}
+
+fn precedes_in_region(earlier: &Access<'_>, later: &Access<'_>) -> bool {
+    earlier.region == later.region && earlier.ret < later.call
+}
+
+fn may_explain(write: &Access<'_>, read: &Access<'_>) -> bool {
+    write.is_write && write.value == read.value && write.call < read.ret
 }

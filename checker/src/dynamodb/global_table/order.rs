@@ -31,29 +31,28 @@ impl Search<'_, '_> {
     /// operations, or `None` if the write cannot come next.
     fn place(&mut self, rest: &[usize], write: Option<usize>) -> Result<Option<Rest>, OutOfSteps> {
         *self.steps = self.steps.checked_sub(rest.len() as u64).ok_or(OutOfSteps)?;
-        let others = || rest.iter().filter(|&&at| Some(at) != write).map(|&at| (at, &self.accesses[at]));
-        let write = write.map(|at| &self.accesses[at]);
-        if write.is_some_and(|write| {
-            others().any(|(_, other)| other.region == write.region && other.ret < write.call)
-        }) {
+        let accesses = self.accesses;
+        let places = rest.iter().copied().filter(|&at| Some(at) != write);
+        let others = places.clone().map(|at| &accesses[at]);
+
+        // All that preceded the write in its region must be placed first.
+        let write = write.map(|at| &accesses[at]);
+        if let Some(write) = write
+            && others.clone().any(|other| other.region == write.region && other.ret < write.call)
+        {
             return Ok(None);
         }
-        let (value, since) = write.map_or((&Value::Null, 0), |write| (write.value, write.call));
-        let shows = |access: &Access<'_>| !access.is_write && access.value == value && access.ret > since;
-        // In each region, the first completion of an operation that needs a newer write.
-        let mut limits: Vec<(&str, usize)> = Vec::new();
-        for (_, other) in others().filter(|(_, other)| !shows(other)) {
-            match limits.iter_mut().find(|(region, _)| *region == other.region) {
-                Some((_, limit)) => *limit = other.ret.min(*limit),
-                None => limits.push((other.region, other.ret)),
-            }
-        }
-        let is_late = |read: &Access<'_>| {
-            limits.iter().any(|&(region, limit)| region == read.region && limit < read.call)
-        };
-        let left: Rest =
-            others().filter(|(_, other)| !shows(other) || is_late(other)).map(|(at, _)| at).collect();
-        let strands_read = !value.is_null() && left.iter().any(|&at| self.accesses[at].value == value);
+
+        // A read has to wait if it follows an operation of its region that needs a newer write.
+        let value = write.map_or(&Value::Null, |write| write.value);
+        let since = write.map_or(0, |write| write.call);
+        let limits = first_completions(others.filter(|other| !shows(other, value, since)));
+        let left: Rest = places
+            .filter(|&at| !shows(&accesses[at], value, since) || begins_after(&accesses[at], &limits))
+            .collect();
+
+        // Values are unique, so no later put could explain a read of this one.
+        let strands_read = !value.is_null() && left.iter().any(|&at| accesses[at].value == value);
         Ok((!strands_read).then_some(left))
     }
 
@@ -101,6 +100,27 @@ impl Search<'_, '_> {
     }
 }
 
+/// Whether an access is a read that may show the write of `value` that began at `since`.
+fn shows(access: &Access<'_>, value: &Value, since: usize) -> bool {
+    !access.is_write && access.value == value && access.ret > since
+}
+
+/// The first completion in each region.
+fn first_completions<'a, 'h: 'a>(accesses: impl Iterator<Item = &'a Access<'h>>) -> Vec<(&'h str, usize)> {
+    let mut firsts: Vec<(&str, usize)> = Vec::new();
+    for access in accesses {
+        match firsts.iter_mut().find(|(region, _)| *region == access.region) {
+            Some((_, first)) => *first = access.ret.min(*first),
+            None => firsts.push((access.region, access.ret)),
+        }
+    }
+    firsts
+}
+
+fn begins_after(access: &Access<'_>, limits: &[(&str, usize)]) -> bool {
+    limits.iter().any(|&(region, limit)| region == access.region && limit < access.call)
+}
+
 fn has_order(accesses: &[Access<'_>], steps: &mut u64) -> Result<bool, OutOfSteps> {
     Search { accesses, steps }.has_order()
 }
@@ -114,43 +134,71 @@ pub(super) fn contradiction<'h>(
     if has_order(accesses, steps)? {
         return Ok(None);
     }
+
     // From here on the violation is certain. Running out of steps only leaves its proof longer.
-    let mut is_refuted = |accesses: &[Access<'h>]| matches!(has_order(accesses, steps), Ok(false));
-    let until = |end: usize| -> Vec<_> {
-        accesses
-            .iter()
-            .filter(|access| if access.is_write { access.call < end } else { access.ret <= end })
-            .copied()
-            .collect()
-    };
-    let mut reads: Vec<_> = accesses.iter().filter(|access| !access.is_write).collect();
-    reads.index_sort_by_key(|read| read.ret);
-    let (mut low, mut high) = (0, reads.len() - 1);
-    while low < high {
-        let middle = low.midpoint(high);
-        if is_refuted(&until(reads[middle].ret)) { high = middle } else { low = middle + 1 }
-    }
-    let culprit = *reads[high];
-    let mut kept = until(culprit.ret);
-    let is_read = |kept: &[Access<'_>], put: &Access<'_>| {
-        !put.value.is_null() && kept.iter().any(|read| !read.is_write && read.value == put.value)
-    };
-    let mut candidates = kept.clone();
+    let culprit = first_unexplained_read(accesses, steps);
+    let mut proof = prefix(accesses, culprit.ret);
+
+    // Reads go first, since a put must stay while a read shows it.
+    let mut candidates = proof.clone();
     candidates.index_sort_by_key(|access| access.is_write);
-    for candidate in candidates.iter().filter(|candidate| candidate.call != culprit.call) {
-        if candidate.is_write && is_read(&kept, candidate) {
+    for candidate in &candidates {
+        if candidate.call == culprit.call || is_observed_put(candidate, &proof) {
             continue;
         }
-        let mut fewer = kept.clone();
-        fewer.retain(|access| access.call != candidate.call);
-        // Without a delete, absence would be harder to explain. So it stays, as an optional write.
-        if candidate.is_write && candidate.value.is_null() {
-            fewer.push(Access { ret: OPEN, ..*candidate });
-        }
-        if is_refuted(&fewer) {
-            kept = fewer;
+        let fewer = without(&proof, candidate);
+        if is_refuted(&fewer, steps) {
+            proof = fewer;
         }
     }
-    kept.retain(|access| access.call != culprit.call && !(access.value.is_null() && access.ret == OPEN));
-    Ok(Some((culprit, kept)))
+
+    proof.retain(|access| access.call != culprit.call && !(access.value.is_null() && access.ret == OPEN));
+    Ok(Some((culprit, proof)))
+}
+
+fn is_refuted(accesses: &[Access<'_>], steps: &mut u64) -> bool {
+    matches!(has_order(accesses, steps), Ok(false))
+}
+
+/// Bisects accesses that have no order for the read that ends their shortest such prefix.
+fn first_unexplained_read<'h>(accesses: &[Access<'h>], steps: &mut u64) -> Access<'h> {
+    let mut reads: Vec<_> = accesses.iter().filter(|access| !access.is_write).collect();
+    reads.index_sort_by_key(|read| read.ret);
+
+    let mut low = 0;
+    let mut high = reads.len() - 1;
+    while low < high {
+        let middle = low.midpoint(high);
+        if is_refuted(&prefix(accesses, reads[middle].ret), steps) {
+            high = middle;
+        } else {
+            low = middle + 1;
+        }
+    }
+    *reads[high]
+}
+
+/// The reads that had completed at `end`, and the writes that had begun.
+fn prefix<'h>(accesses: &[Access<'h>], end: usize) -> Vec<Access<'h>> {
+    accesses
+        .iter()
+        .filter(|access| if access.is_write { access.call < end } else { access.ret <= end })
+        .copied()
+        .collect()
+}
+
+fn is_observed_put(access: &Access<'_>, accesses: &[Access<'_>]) -> bool {
+    access.is_write
+        && !access.value.is_null()
+        && accesses.iter().any(|read| !read.is_write && read.value == access.value)
+}
+
+fn without<'h>(accesses: &[Access<'h>], removed: &Access<'h>) -> Vec<Access<'h>> {
+    let mut rest = accesses.to_vec();
+    rest.retain(|access| access.call != removed.call);
+    // Without a delete, absence would be harder to explain. So it stays, as an optional write.
+    if removed.is_write && removed.value.is_null() {
+        rest.push(Access { ret: OPEN, ..*removed });
+    }
+    rest
 }

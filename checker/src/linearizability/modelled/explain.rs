@@ -44,14 +44,14 @@ impl<O: Clone> Object<'_, O> {
         let members: Vec<&Operation<'_>> = certificate.members.iter().map(|&at| self.operation(at)).collect();
         let mut proof = Proof::new(&indexes, about);
         if objects == Some(ObjectKind::Queue) {
-            let element =
-                |op: &&Operation<'_>| if op.f() == "enqueue" { op.argument().clone() } else { Value::Null };
-            proof.enqueued = members[proof.omitted..].iter().map(element).collect();
+            proof.enqueued = members[proof.omitted..].iter().copied().map(enqueued).collect();
         }
+
+        // The diagnosis of API calls gives the same specific names, and also says which call is at fault.
+        let has_api_calls = members.iter().any(|op| op.api().is_some());
         let Some(Fault { kind, why, denied }) = fault else {
-            // The diagnosis of API calls gives the same name, and also says which call is at fault.
             let is_lock = objects == Some(ObjectKind::Lock);
-            if is_lock && are_two_holders(&members) && members.iter().all(|op| op.api().is_none()) {
+            if is_lock && are_two_holders(&members) && !has_api_calls {
                 let mut finding =
                     Finding::new(NONLINEARIZABLE, self.key, indexes, ObjectFacts::TwoHolders { proof });
                 finding.specialise(LOCK_HELD_TWICE);
@@ -59,33 +59,17 @@ impl<O: Clone> Object<'_, O> {
             }
             return Finding::new(NONLINEARIZABLE, self.key, indexes, ObjectFacts::NoOrder { proof });
         };
+
         let culprit = self.operation(denied);
         let op = Op::from(culprit);
         let (facts, also_fits) = match (objects, kind) {
             (None, _) => (ObjectFacts::Custom { why: why.to_owned(), proof }, None),
             (_, DOUBLE_DEQUEUE) => (ObjectFacts::DoubleDequeue { dequeue: op, proof }, Some(DOUBLE_APPLY)),
             (_, LOST_ENQUEUE) => {
-                let is_left = |enqueue: &&&Operation<'_>| {
-                    enqueue.f() == "enqueue" && !members.iter().any(|member| took(member, enqueue.argument()))
-                };
-                let candidates = members.iter().filter(is_left).count();
-                let last = members.iter().filter_map(|member| member.ret).max();
-                let has_failed = |op: &Operation<'_>| {
-                    op.f() != "enqueue"
-                        && op.outcome() == Outcome::Fail
-                        && op.ret > Some(culprit.call)
-                        && Some(op.call) < last
-                };
-                let failed = self.ops.iter().any(has_failed).then_some(ABORTED_READ);
-                (
-                    ObjectFacts::LostEnqueue {
-                        enqueue: op,
-                        element: culprit.argument().clone(),
-                        candidates,
-                        proof,
-                    },
-                    failed,
-                )
+                let element = culprit.argument().clone();
+                let candidates = members.iter().filter(|member| is_left_in_queue(member, &members)).count();
+                let also_fits = has_failed_removal(&self.ops, culprit, &members).then_some(ABORTED_READ);
+                (ObjectFacts::LostEnqueue { enqueue: op, element, candidates, proof }, also_fits)
             }
             (_, OUT_OF_ORDER_DEQUEUE) => (ObjectFacts::OutOfOrderDequeue { proof }, None),
             (_, FALSE_EMPTY) => (ObjectFacts::FalseEmpty { dequeue: op, proof }, None),
@@ -95,15 +79,35 @@ impl<O: Clone> Object<'_, O> {
             (_, NONLINEARIZABLE) => (ObjectFacts::NoOrder { proof }, None),
             _ => (ObjectFacts::Custom { why: why.to_owned(), proof }, None),
         };
+
         let mut finding = Finding::new(kind, self.key, indexes, facts);
         finding.also_fits.extend(also_fits.map(str::to_owned));
-        if matches!(finding.facts, Facts::Object(ObjectFacts::TokenNotIncreasing { .. }))
-            && members.iter().all(|op| op.api().is_none())
-        {
+        if matches!(finding.facts, Facts::Object(ObjectFacts::TokenNotIncreasing { .. })) && !has_api_calls {
             finding.specialise(STALE_FENCING_TOKEN);
         }
         finding
     }
+}
+
+/// The element of an enqueue. Null for other operations.
+fn enqueued(operation: &Operation<'_>) -> Value {
+    if operation.f() == "enqueue" { operation.argument().clone() } else { Value::Null }
+}
+
+/// Whether an operation enqueued an element that no member of the proof took.
+fn is_left_in_queue(operation: &Operation<'_>, proof: &[&Operation<'_>]) -> bool {
+    operation.f() == "enqueue" && !proof.iter().any(|member| took(member, operation.argument()))
+}
+
+/// Whether a failed operation may have taken the element before the proof ends.
+fn has_failed_removal(
+    operations: &[Operation<'_>],
+    enqueue: &Operation<'_>,
+    proof: &[&Operation<'_>],
+) -> bool {
+    let end = proof.iter().filter_map(|member| member.ret).max();
+    let mut failed = operations.iter().filter(|op| op.f() != "enqueue" && op.outcome() == Outcome::Fail);
+    failed.any(|op| op.ret > Some(enqueue.call) && Some(op.call) < end)
 }
 
 fn are_two_holders(proof: &[&Operation<'_>]) -> bool {
@@ -113,35 +117,41 @@ fn are_two_holders(proof: &[&Operation<'_>]) -> bool {
 /// Whether the proof of a lock's violation shows only a further effect of the `earlier` one: another acquire that was
 /// rejected after the same release, or the end of two holders' time. Both are given as places in `operations`.
 pub(super) fn is_same_lock_fault(operations: &[Operation<'_>], earlier: &[usize], proof: &[usize]) -> bool {
-    let is_rejected = |place: usize| operations[place].condition_failed();
     let holders: Vec<&Operation<'_>> = earlier.iter().map(|&place| &operations[place]).collect();
     if !are_two_holders(&holders) {
-        let [before, now] = [earlier, proof].map(|all| all.iter().filter(|&&place| !is_rejected(place)));
-        return [earlier, proof].iter().all(|all| all.iter().any(|&place| is_rejected(place)))
-            && before.eq(now);
+        let cause = cause_of_rejection(operations, earlier);
+        return cause.is_some() && cause == cause_of_rejection(operations, proof);
     }
-    let release = |acquire: usize| {
-        let holder = &operations[acquire];
-        (acquire..operations.len()).find(|&place| {
-            let op = &operations[place];
-            let is_own = match op.argument() {
-                Value::Null => op.invocation.process == holder.invocation.process,
-                token => Some(token) == holder.result(),
-            };
-            op.f() == "release" && op.outcome() != Outcome::Fail && is_own
-        })
-    };
-    let releases = [earlier[0], earlier[1]].map(release);
-    let is_held = |op: &Operation<'_>| {
-        let is_before = |release: &Option<usize>| {
-            release.and_then(|place| operations[place].ret).is_none_or(|end| op.call < end)
+
+    // From the later acquire to the later release, either holder explains a rejection.
+    let releases = [earlier[0], earlier[1]].map(|acquire| release_of(operations, acquire));
+    let ends = releases.map(|release| release.and_then(|place| operations[place].ret).unwrap_or(usize::MAX));
+    let held_from = holders[0].call.max(holders[1].call);
+    let held_until = ends[0].max(ends[1]);
+
+    let others = proof.iter().filter(|&&place| !earlier.contains(&place) && !releases.contains(&Some(place)));
+    others
+        .map(|&place| &operations[place])
+        .all(|op| op.condition_failed() && op.ret > Some(held_from) && op.call < held_until)
+}
+
+/// A proof without its rejected operations. None if it has no such operation.
+fn cause_of_rejection(operations: &[Operation<'_>], proof: &[usize]) -> Option<Vec<usize>> {
+    let rest: Vec<usize> =
+        proof.iter().copied().filter(|&place| !operations[place].condition_failed()).collect();
+    (rest.len() < proof.len()).then_some(rest)
+}
+
+/// The place of the first release that may have ended this acquire's hold.
+fn release_of(operations: &[Operation<'_>], acquire: usize) -> Option<usize> {
+    let holder = &operations[acquire];
+    (acquire..operations.len()).find(|&place| {
+        let op = &operations[place];
+        let is_own = match op.argument() {
+            Value::Null => op.invocation.process == holder.invocation.process,
+            token => Some(token) == holder.result(),
         };
-        holders.iter().all(|holder| op.ret > Some(holder.call)) && releases.iter().any(is_before)
-    };
-    proof.iter().all(|&place| {
-        earlier.contains(&place)
-            || releases.contains(&Some(place))
-            || (is_rejected(place) && is_held(&operations[place]))
+        op.f() == "release" && op.outcome() != Outcome::Fail && is_own
     })
 }
 

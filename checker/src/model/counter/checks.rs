@@ -187,48 +187,43 @@ fn check_final(
         findings.undecided(format!("no final read of {name} succeeded after its last increment"));
         return 0;
     };
+
     let (certain, [optional, all]) = increments(operations, first);
-    let value = |read: &Operation<'_>| read.result().and_then(whole).unwrap_or_default();
-    let values: BTreeSet<i128> = reads.iter().map(|read| value(read)).collect();
-    let totals = || optional.iter().map(|(&delta, &count)| delta * count as i128);
-    let [low, high] =
-        [i128::min, i128::max].map(|part| certain + totals().map(|total| part(total, 0)).sum::<i128>());
-    let place = |read: &Operation<'_>| operations.partition_point(|other| other.index < read.index);
+    let expected = possible_range(certain, &optional);
+    let values: BTreeSet<i128> = reads.iter().copied().map(sum_of).collect();
     let verdicts: BTreeMap<i128, Option<bool>> =
         values.iter().map(|&sum| (sum, can_sum_to(sum - certain, &optional))).collect();
-    let right = reads.iter().find(|read| verdicts[&value(read)] == Some(true));
+    let right = reads.iter().find(|read| verdicts[&sum_of(read)] == Some(true));
+
     let mut wrong = Vec::new();
     for (&sum, &is_right) in &verdicts {
-        match (is_right, timing) {
-            (Some(true), _) => {}
-            (None, _) => findings.undecided(format!(
-                "{name} ended at {sum}, which is within the bounds, but its indeterminate increments have too many \
-                 sums to try"
-            )),
-            (Some(false), Timing::Early) => findings.undecided(format!(
-                "{name} was last read as {sum}, which is not its final sum, but no read was invoked 5 s or more after \
-                 its last increment and the last heal"
-            )),
-            (Some(false), Timing::DuringFault(fault)) => findings.undecided(format!(
-                "{name} was last read as {sum}, which is not its final sum, but the fault at event {fault} was still active"
-            )),
-            (Some(false), Timing::Settled) => {
-                // An increment that the last read of another node may include is not known to be lost.
-                let other = || reads.iter().find(|read| optional.is_empty() && value(read) != sum);
-                let rival = right.or_else(other).map(|read| place(read));
-                let rule = Rule::Final { is_selection: can_sum_to(sum, &all) != Some(false), rival };
-                let own = reads.iter().filter(|read| value(read) == sum);
-                wrong.extend(own.map(|read| WrongSum { place: place(read), sum, expected: (low, high), rule }));
-            }
+        if is_right == Some(true) {
+            continue;
+        }
+        if let Some(reason) = why_undecided(&name, sum, is_right, timing) {
+            findings.undecided(reason);
+            continue;
+        }
+
+        // An increment that the last read of another node may include is not known to be lost.
+        let rival = right.or_else(|| reads.iter().find(|read| optional.is_empty() && sum_of(read) != sum));
+        let rule = Rule::Final {
+            is_selection: can_sum_to(sum, &all) != Some(false),
+            rival: rival.map(|read| place_of(read, operations)),
+        };
+        for read in reads.iter().filter(|read| sum_of(read) == sum) {
+            wrong.push(WrongSum { place: place_of(read, operations), sum, expected, rule });
         }
     }
+
     if right.is_none() && wrong.iter().any(|wrong| matches!(wrong.rule, Rule::Final { rival: Some(_), .. })) {
         findings.undecided(format!(
             "the final reads of {name} disagree and none is right, so an increment may be lost"
         ));
     }
     report(operations, wrong, findings, |read, WrongSum { sum, .. }, cause| {
-        let (observed, expected) = (number(sum), number(certain));
+        let observed = number(sum);
+        let expected = number(certain);
         ObjectFacts::WrongFinalSum { read, observed, expected, undecided: optional.values().sum(), cause }
     });
     if values.len() > 1 && !optional.is_empty() {
@@ -237,4 +232,38 @@ fn check_final(
         ));
     }
     reads.len()
+}
+
+fn sum_of(read: &Operation<'_>) -> i128 {
+    read.result().and_then(whole).unwrap_or_default()
+}
+
+fn place_of(read: &Operation<'_>, operations: &[Operation<'_>]) -> usize {
+    operations.partition_point(|other| other.index < read.index)
+}
+
+/// The lowest and the highest sum of `certain` and some of the optional increments.
+fn possible_range(certain: i128, optional: &BTreeMap<i128, usize>) -> (i128, i128) {
+    let totals = optional.iter().map(|(&delta, &count)| delta * count as i128);
+    let decrease: i128 = totals.clone().filter(|&total| total < 0).sum();
+    let increase: i128 = totals.filter(|&total| total > 0).sum();
+    (certain + decrease, certain + increase)
+}
+
+/// Why a final sum that is not known to be right proves no violation.
+fn why_undecided(name: &str, sum: i128, is_right: Option<bool>, timing: Timing) -> Option<String> {
+    match (is_right, timing) {
+        (None, _) => Some(format!(
+            "{name} ended at {sum}, which is within the bounds, but its indeterminate increments have too many \
+             sums to try"
+        )),
+        (_, Timing::Early) => Some(format!(
+            "{name} was last read as {sum}, which is not its final sum, but no read was invoked 5 s or more after \
+             its last increment and the last heal"
+        )),
+        (_, Timing::DuringFault(fault)) => Some(format!(
+            "{name} was last read as {sum}, which is not its final sum, but the fault at event {fault} was still active"
+        )),
+        (_, Timing::Settled) => None,
+    }
 }

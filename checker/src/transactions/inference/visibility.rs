@@ -178,77 +178,121 @@ fn causal(
     order: &[u32],
     budget: &Budget,
 ) -> Option<Vec<Inference>> {
-    // A clock has the time of the latest visible writer in each chain, or 0.
-    let time = |node: u32| dag.position[node as usize] + 1;
-    let entry = |clock: &[u32], chain: usize| clock.get(chain).copied().unwrap_or(0);
-    let key = |version: u32| history.versions[version as usize].key;
-    let horizons = horizons(history, dag, order);
-    let mut uses: Vec<usize> = (0..order.len() as u32).map(|node| dag.successors(node).count()).collect();
     let reads: Vec<_> = history.reads.iter().map(|&read| (read.reader, read)).collect();
     let reads = Groups::new(order.len(), &reads);
-    let (mut clocks, mut chains) = (vec![Vec::<u32>::new(); order.len()], Vec::<Vec<u32>>::new());
-    // For each key, the chains that write it, and their versions in order.
-    let mut writes: FxHashMap<u32, FxHashMap<usize, Vec<u32>>> = FxHashMap::default();
-    let (mut inferences, mut entries) = (Vec::new(), 0);
+    let mut chains = Chains {
+        history,
+        written,
+        dag,
+        horizons: horizons(history, dag, order),
+        writers: Vec::new(),
+        versions: FxHashMap::default(),
+    };
+    let mut clocks = vec![Vec::<u32>::new(); order.len()];
+    let mut uses: Vec<usize> = (0..order.len() as u32).map(|node| dag.successors(node).count()).collect();
+    let mut clock_entries = 0;
+    let mut inferences = Vec::new();
+
     for &node in order {
-        let mut clock = vec![0; chains.len()];
+        // A transaction sees all that its predecessors see.
+        let mut clock = vec![0; chains.writers.len()];
         for from in dag.predecessors(node) {
-            clock.iter_mut().zip(&clocks[from as usize]).for_each(|(own, &other)| *own = other.max(*own));
-        }
-        for &read in reads.of(node) {
-            let implied = clocks.get(history.writer(read.version) as usize).map_or(&[][..], Vec::as_slice);
-            for (&chain, versions) in writes.get(&read.key).into_iter().flatten() {
-                let visible =
-                    versions.partition_point(|&version| time(history.writer(version)) <= clock[chain]);
-                let latest = versions[..visible]
-                    .last()
-                    .filter(|&&last| time(history.writer(last)) > entry(implied, chain));
-                inferences.extend(
-                    latest.map(|&version| (read, version)).filter(|&inference| is_new(history, inference)),
-                );
+            for (own, &other) in clock.iter_mut().zip(&clocks[from as usize]) {
+                *own = other.max(*own);
             }
         }
+
+        for &read in reads.of(node) {
+            let implied = clocks.get(history.writer(read.version) as usize).map_or(&[][..], Vec::as_slice);
+            chains.infer(read, &clock, implied, &mut inferences);
+        }
+
+        // To save memory, a clock is kept only while a successor needs it.
         for from in dag.predecessors(node) {
             uses[from as usize] -= 1;
             if uses[from as usize] == 0 {
-                entries -= std::mem::take(&mut clocks[from as usize]).len();
+                clock_entries -= std::mem::take(&mut clocks[from as usize]).len();
             }
         }
         if uses[node as usize] == 0 {
             continue;
         }
+
         if (node as usize) < history.members.len() && !written.of(node).is_empty() {
-            // Removing the writers that no longer matter frees their chains.
-            for (chain, writers) in chains.iter_mut().enumerate() {
-                while let Some(writer) =
-                    writers.pop_if(|writer| horizons[*writer as usize] <= dag.position[node as usize])
-                {
-                    for &version in written.of(writer) {
-                        writes.entry(key(version)).or_default().entry(chain).or_default().pop();
-                    }
-                }
-            }
-            let is_visible =
-                |&chain: &usize| chains[chain].last().is_none_or(|&last| time(last) <= clock[chain]);
-            let chain = (0..chains.len())
-                .filter(is_visible)
-                .max_by_key(|&chain| clock[chain])
-                .unwrap_or(chains.len());
-            if chain == chains.len() {
-                chains.push(Vec::new());
-                clock.push(0);
-            }
-            chains[chain].push(node);
-            clock[chain] = time(node);
-            for &version in written.of(node) {
-                writes.entry(key(version)).or_default().entry(chain).or_default().push(version);
-            }
+            chains.retire(dag.position[node as usize]);
+            chains.add(node, &mut clock);
         }
-        entries += clock.len();
+
+        clock_entries += clock.len();
         clocks[node as usize] = clock;
-        if (4 * entries + 48 * inferences.len()) as u64 > budget.bytes {
+        if (4 * clock_entries + 48 * inferences.len()) as u64 > budget.bytes {
             return None;
         }
     }
     Some(inferences)
+}
+
+/// Chains of causally ordered writers. A clock has the time of the latest visible writer in each chain, or 0.
+struct Chains<'a, 'h> {
+    history: &'a Subhistory<'h>,
+    written: &'a Groups<u32, u32>,
+    dag: &'a Dag,
+    horizons: Vec<u32>,
+    /// The writers of each chain, in order.
+    writers: Vec<Vec<u32>>,
+    /// For each key, the chains that write it, and their versions in order.
+    versions: FxHashMap<u32, FxHashMap<usize, Vec<u32>>>,
+}
+
+impl Chains<'_, '_> {
+    fn time(&self, node: u32) -> u32 {
+        self.dag.position[node as usize] + 1
+    }
+
+    /// Adds each chain's latest version that the reader's `clock` shows. The versions in `implied`, the clock of the writer
+    /// that was read, are already known to be earlier.
+    fn infer(&self, read: Observation, clock: &[u32], implied: &[u32], inferences: &mut Vec<Inference>) {
+        let history = self.history;
+        for (&chain, versions) in self.versions.get(&read.key).into_iter().flatten() {
+            let visible =
+                versions.partition_point(|&version| self.time(history.writer(version)) <= clock[chain]);
+            let Some(&latest) = versions[..visible].last() else { continue };
+
+            let is_implied = self.time(history.writer(latest)) <= implied.get(chain).copied().unwrap_or(0);
+            if !is_implied && is_new(history, (read, latest)) {
+                inferences.push((read, latest));
+            }
+        }
+    }
+
+    /// Removes the writers that no longer matter at this position, which frees their chains.
+    fn retire(&mut self, position: u32) {
+        for (chain, writers) in self.writers.iter_mut().enumerate() {
+            while let Some(writer) = writers.pop_if(|writer| self.horizons[*writer as usize] <= position) {
+                for &version in self.written.of(writer) {
+                    let key = self.history.versions[version as usize].key;
+                    self.versions.entry(key).or_default().entry(chain).or_default().pop();
+                }
+            }
+        }
+    }
+
+    /// Appends a writer to the latest chain whose end it sees, or else to a new one.
+    fn add(&mut self, writer: u32, clock: &mut Vec<u32>) {
+        let count = self.writers.len();
+        let visible = (0..count)
+            .filter(|&chain| self.writers[chain].last().is_none_or(|&last| self.time(last) <= clock[chain]));
+        let chain = visible.max_by_key(|&chain| clock[chain]).unwrap_or(count);
+        if chain == count {
+            self.writers.push(Vec::new());
+            clock.push(0);
+        }
+
+        self.writers[chain].push(writer);
+        clock[chain] = self.time(writer);
+        for &version in self.written.of(writer) {
+            let key = self.history.versions[version as usize].key;
+            self.versions.entry(key).or_default().entry(chain).or_default().push(version);
+        }
+    }
 }

@@ -51,23 +51,23 @@ impl Case<'_, '_> {
     /// Of writes that replaced the same value, the lost one: the first whose value nothing replaced, or else the first that
     /// is not denied.
     fn abandoned(&self, rivals: &CompetingWrites, denied: Denied) -> Option<&Entry> {
-        let heirs = || rivals.heirs.iter().map(|&at| self.entry(at));
-        let is_dead_end = |heir: &&Entry| {
-            let replaces =
-                |entry: &Entry| entry.action.wrote().is_some() && entry.saw() == heir.action.wrote();
-            !self.object.entries.iter().any(replaces)
-        };
-        // The last one may simply be the key's last write.
-        let is_followed = |heir: &&Entry| {
-            self.object
-                .entries
-                .iter()
-                .any(|entry| entry.saw().is_some() && entry.action.wrote().is_some() && heir.precedes(entry))
-        };
-        let dead_end = heirs().find(|heir| is_dead_end(heir) && is_followed(heir));
-        let believed = || heirs().find(|heir| heir.op != denied.op);
+        let mut heirs = rivals.heirs.iter().map(|&at| self.entry(at));
+        let believed = heirs.clone().find(|heir| heir.op != denied.op);
+
         // There is no way to know whether the absence that a delete left was replaced.
-        believed().filter(|heir| heir.action.wrote() == Some(ABSENT)).or(dead_end).or_else(believed)
+        if believed.is_some_and(|heir| heir.action.wrote() == Some(ABSENT)) {
+            return believed;
+        }
+        heirs.find(|heir| self.is_dead_end(heir)).or(believed)
+    }
+
+    /// Whether later writes replaced other values, but none replaced this write's.
+    fn is_dead_end(&self, write: &Entry) -> bool {
+        let mut writes = self.object.entries.iter().filter(|entry| entry.action.wrote().is_some());
+        let was_replaced = writes.clone().any(|other| other.saw() == write.action.wrote());
+
+        // Without a later one, it may simply be the key's last write.
+        !was_replaced && writes.any(|other| other.saw().is_some() && write.precedes(other))
     }
 
     /// The observations that are excluded together with the denied one, since the same cause explains them, and the number

@@ -240,37 +240,55 @@ impl<'c> Case<'c, '_> {
     /// `back.seer`, and the other entries that saw the old value after a newer one although it was not written again, until
     /// a write replaced it.
     pub(super) fn missed_by(&self, back: &Reappearance) -> Vec<usize> {
+        let mut missed = self.other_observers(back);
+        if self.only_writer(back.old).is_none() {
+            self.retain_unexplained(back, &mut missed);
+        }
+        missed.push(back.seer);
+        missed.sort_unstable();
+
+        let next_write = missed.iter().find(|&&at| at > back.seer && self.entry(at).action.wrote().is_some());
+        let replaced = next_write.and_then(|&at| self.entry(at).ret).unwrap_or(END);
+        missed.retain(|&at| self.entry(at).call < replaced);
+        missed
+    }
+
+    /// The entries besides `back.seer` that saw the old value after a newer one.
+    fn other_observers(&self, back: &Reappearance) -> Vec<usize> {
         let seer = self.entry(back.seer);
         // A delete that wrongly found nothing may itself explain the absence that follows.
         let rewrites = seer.action.wrote() == Some(back.old);
         let overwritten = self.overwrites(back).filter_map(|at| self.entry(at).ret).min();
         let overwritten = overwritten.filter(|_| self.is_read(back.seer)).unwrap_or(END);
-        let sees = |&at: &usize| {
+
+        let mut observers = Vec::new();
+        for at in self.places().filter(|&at| at != back.seer && self.entry(at).saw() == Some(back.old)) {
             let entry = self.entry(at);
             let is_after =
                 self.entry(back.newer).precedes(entry) || (self.is_read(at) && entry.call > overwritten);
-            at != back.seer
-                && entry.saw() == Some(back.old)
-                && is_after
-                && (!rewrites || entry.precedes(seer))
-        };
-        let mut missed: Vec<usize> = self.places().filter(sees).collect();
-        if self.only_writer(back.old).is_none() {
-            let is_past =
-                |&at: &usize| self.not_brought_back((back.old, at), (back.new, back.newer)).is_some();
-            // The later a read ends, the more writes may explain it. Others may be such a write themselves.
-            missed.index_sort_by_key(|&at| self.entry(at).ret);
-            let reads: Vec<usize> = missed.iter().copied().filter(|&at| self.is_read(at)).collect();
-            let until = reads[..reads.partition_point(is_past)].last().and_then(|&at| self.entry(at).ret);
-            let doubtful = missed.split_off(missed.partition_point(|&at| self.entry(at).ret <= until));
-            missed.extend(doubtful.into_iter().take(DOUBTFUL).filter(is_past));
+            if is_after && (!rewrites || entry.precedes(seer)) {
+                observers.push(at);
+            }
         }
-        missed.push(back.seer);
-        missed.sort_unstable();
-        let replaces = |&&at: &&usize| at > back.seer && self.entry(at).action.wrote().is_some();
-        let replaced = missed.iter().find(replaces).and_then(|&at| self.entry(at).ret).unwrap_or(END);
-        missed.retain(|&at| self.entry(at).call < replaced);
-        missed
+        observers
+    }
+
+    /// Keeps the observers of the old value that no further write of it explains.
+    fn retain_unexplained(&self, back: &Reappearance, observers: &mut Vec<usize>) {
+        // The later a read ends, the more writes may explain it, so bisection finds the last that none does.
+        observers.index_sort_by_key(|&at| self.entry(at).ret);
+        let reads: Vec<usize> = observers.iter().copied().filter(|&at| self.is_read(at)).collect();
+        let unexplained = reads.partition_point(|&at| self.lacks_rewrite(back, at));
+        let until = reads[..unexplained].last().and_then(|&at| self.entry(at).ret);
+
+        // A later observer may be such a write itself.
+        let certain = observers.partition_point(|&at| self.entry(at).ret <= until);
+        let doubtful = observers.split_off(certain);
+        observers.extend(doubtful.into_iter().take(DOUBTFUL).filter(|&at| self.lacks_rewrite(back, at)));
+    }
+
+    fn lacks_rewrite(&self, back: &Reappearance, observer: usize) -> bool {
+        self.not_brought_back((back.old, observer), (back.new, back.newer)).is_some()
     }
 
     /// The acknowledged writes that certainly came after the old value.
@@ -297,38 +315,48 @@ impl<'c> Case<'c, '_> {
     /// Values that are certainly newer than the old one, and were stored before `last` saw that again, or over
     /// such a value.
     fn newer_values(&self, back: &Reappearance, last: usize) -> FxHashSet<Symbol> {
-        let (old_by, older) = (self.old_by(back), self.replaced_for(back.old, back.seer));
-        let evident = |&at: &usize| self.entry(at).call > old_by && self.entry(at).precedes(self.entry(last));
-        // A value that was observed before any write of it began proves nothing.
-        let was_written = |at: usize, value| {
-            self.writers(value)
-                .next()
-                .is_some_and(|writer| Some(self.entry(writer).call) < self.entry(at).ret)
-        };
-        let all = self.places().filter(evident);
-        let values: FxHashSet<Symbol> =
-            all.filter_map(|at| self.in_force_after(at).filter(|&value| was_written(at, value))).collect();
-        let is_below = |value| older.contains(&value) && self.only_writer(value).is_some();
-        let mut newer: FxHashSet<Symbol> = values
-            .into_iter()
-            .filter(|&value| value != back.old && !is_below(value))
-            .chain([back.new])
-            .collect();
+        let old_by = self.old_by(back);
+        let older = self.replaced_for(back.old, back.seer);
+
+        let between = self
+            .places()
+            .filter(|&at| self.entry(at).call > old_by && self.entry(at).precedes(self.entry(last)));
+        let mut newer: FxHashSet<Symbol> = between.filter_map(|at| self.credible_value(at)).collect();
+        newer.remove(&back.old);
+        newer.retain(|&value| !older.contains(&value) || self.only_writer(value).is_none());
+        newer.insert(back.new);
+
         // Whatever replaced one of them is newer still.
-        let once = |value: Option<Symbol>| {
-            value.filter(|&value| value != back.old && self.writers.of(value).len() == 1 && value != ABSENT)
-        };
-        let steps =
-            self.object.entries.iter().filter_map(|entry| once(entry.saw()).zip(once(entry.action.wrote())));
-        let heirs: FxHashMap<Symbol, Symbol> = steps.collect();
+        let successors = self.successors_without(back.old);
         for mut value in newer.iter().copied().collect::<Vec<_>>() {
-            while let Some(&heir) =
-                heirs.get(&value).filter(|&&heir| !older.contains(&heir) && newer.insert(heir))
+            while let Some(&next) = successors.get(&value)
+                && !older.contains(&next)
+                && newer.insert(next)
             {
-                value = heir;
+                value = next;
             }
         }
         newer
+    }
+
+    /// The value that an entry wrote or saw. One that was observed before any write of it began proves nothing.
+    fn credible_value(&self, at: usize) -> Option<Symbol> {
+        let value = self.in_force_after(at)?;
+        let first_write = self.entry(self.writers(value).next()?);
+        (Some(first_write.call) < self.entry(at).ret).then_some(value)
+    }
+
+    /// Which value replaced which, among those other than `old` that were written once.
+    fn successors_without(&self, old: Symbol) -> FxHashMap<Symbol, Symbol> {
+        let steps = self.object.entries.iter().filter_map(|entry| entry.saw().zip(entry.action.wrote()));
+        steps
+            .filter(|&(from, to)| from != old && to != old)
+            .filter(|&(from, to)| self.is_written_once(from) && self.is_written_once(to))
+            .collect()
+    }
+
+    fn is_written_once(&self, value: Symbol) -> bool {
+        value != ABSENT && self.writers.of(value).len() == 1
     }
 
     /// The responses that saw a newer value, in order of invocation, unless it may have been written again since `last`

@@ -16,6 +16,7 @@ use std::collections::HashMap;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::Case;
+use crate::history::Moment;
 use crate::linearizability::register::object::{Action, Entry};
 use crate::specification::register::{ABSENT, Symbol};
 
@@ -93,44 +94,54 @@ impl Case<'_, '_> {
     }
 
     fn origin_of_what_was_seen_by(&self, seer: usize) -> Option<Unwritten> {
-        let (saw, ret) = (self.entry(seer).saw()?, self.entry(seer).ret?);
-        let in_time = |entry: &&Entry| entry.call < ret;
-        let is_plain = |at: usize| matches!(self.entry(at).action, Action::Write { .. });
-        if saw == ABSENT || self.writers(saw).any(|at| is_plain(at) && self.entry(at).call < ret) {
+        let value = self.entry(seer).saw()?;
+        let ret = self.entry(seer).ret?;
+        // The usual case needs no graph.
+        if value == ABSENT || self.has_unconditional_write(value, ret) {
             return None;
         }
-        let known = WriteGraph::of(self.object.entries.iter().take_while(in_time));
-        let there = known.values();
-        if there.contains(&saw) {
+
+        let earlier = WriteGraph::of(self.object.entries.iter().take_while(|entry| entry.call < ret));
+        if earlier.values().contains(&value) {
             return None;
         }
-        let before = known.leading_to(saw);
-        // Of several, take the last that was invoked before the response.
-        let mut tried = self.object.failed.iter().rev().filter(|failed| failed.call < ret);
-        let aborted = tried.find_map(|failed| {
-            let root = failed.action.wrote().filter(|value| before.contains(value))?;
-            Some(Unwritten { seer, root, origin: Origin::Aborted { failed: failed.op } })
-        });
-        if aborted.is_some() {
-            return aborted;
+
+        // Of several failed writes, take the last that was invoked before the response.
+        let sources = earlier.leading_to(value);
+        for failed in self.object.failed.iter().rev().filter(|failed| failed.call < ret) {
+            if let Some(root) = failed.action.wrote().filter(|new| sources.contains(new)) {
+                return Some(Unwritten { seer, root, origin: Origin::Aborted { failed: failed.op } });
+            }
         }
+
         let all = WriteGraph::of(self.object.entries.iter());
-        if all.values().contains(&saw) {
-            let before = all.leading_to(saw);
-            let brings = |at: &usize| self.entry(*at).action.wrote().is_some_and(|new| before.contains(&new));
-            let is_late = |at: &usize| self.entry(*at).call > ret;
-            let all = || (0..self.object.entries.len()).filter(is_late);
-            let writer = self.writers(saw).find(is_late).or_else(|| all().find(brings))?;
+        if all.values().contains(&value) {
+            let writer = self.future_writer(value, ret, &all.leading_to(value))?;
             let root = self.entry(writer).action.wrote()?;
             return Some(Unwritten { seer, root, origin: Origin::Future { writer } });
         }
-        // A cycle of conditional writes has no root, and is a different anomaly.
-        let is_root = |value: &Symbol| before.contains(value) && self.writers(*value).next().is_none();
-        let root = self
-            .chain(saw)
-            .into_iter()
-            .find(is_root)
-            .or_else(|| before.iter().copied().filter(is_root).min())?;
+
+        let root = self.unwritten_source(value, sources)?;
         Some(Unwritten { seer, root, origin: Origin::Nobody })
+    }
+
+    fn has_unconditional_write(&self, value: Symbol, before: Moment) -> bool {
+        let mut writes = self.writers(value).map(|at| self.entry(at));
+        writes.any(|write| matches!(write.action, Action::Write { .. }) && write.call < before)
+    }
+
+    /// The first write invoked after `ret` of the value, or else of one of its `sources`.
+    fn future_writer(&self, value: Symbol, ret: Moment, sources: &Values) -> Option<usize> {
+        let indirect = self
+            .places()
+            .filter(|&at| self.entry(at).action.wrote().is_some_and(|new| sources.contains(&new)));
+        self.writers(value).chain(indirect).find(|&at| self.entry(at).call > ret)
+    }
+
+    /// One of a value's `sources` that nothing wrote. A cycle of conditional writes has none, and is a different anomaly.
+    fn unwritten_source(&self, value: Symbol, mut sources: Values) -> Option<Symbol> {
+        sources.retain(|&source| self.writers(source).next().is_none());
+        let nearest = self.chain(value).into_iter().find(|source| sources.contains(source));
+        nearest.or_else(|| sources.into_iter().min())
     }
 }

@@ -165,27 +165,50 @@ impl Case<'_, '_> {
         (old, seer): (Symbol, usize),
         (new, newer): (Symbol, usize),
     ) -> Option<Supersession> {
-        let (ended, ret) = (self.entry(newer).ret?, self.entry(seer).ret?);
-        let begun = self.entry(newer).call;
-        // The write of `seer` follows its own observation.
-        let others = |at: usize| at != seer && at != newer;
+        let newer_ended = self.entry(newer).ret?;
+        self.entry(seer).ret?;
+
         let spent = self.spent(old, newer);
-        let is_open = |at: usize| {
-            let last = ended_with(&spent, at);
-            last != newer && self.entry(last).ret.is_none_or(|ended| ended > begun)
-        };
-        let in_between = |at: usize| others(at) && self.entry(at).call < ret && is_open(at);
-        let was_there = || self.writers(old).any(|at| self.entry(at).ret.is_some_and(|ret| ret < ended));
-        if self.is_brought(old, new, in_between) || !(old == ABSENT || was_there()) {
+        if self.is_brought(old, new, |at| {
+            self.is_other_source(at, seer, newer) && self.may_follow(at, newer, &spent)
+        }) {
             return None;
         }
-        let writers = || self.writers(old).filter(|&at| others(at) && self.entry(at).call < ret);
-        Some(match writers().map(|at| ended_with(&spent, at)).max_by_key(|&at| self.entry(at).ret) {
-            _ if writers().any(is_open) => Supersession::NoWay,
+
+        let was_stored = old == ABSENT
+            || self.writers(old).filter_map(|at| self.entry(at).ret).any(|ret| ret < newer_ended);
+        if !was_stored {
+            return None;
+        }
+
+        let mut last = None;
+        for write in self.writers(old).filter(|&at| self.is_other_source(at, seer, newer)) {
+            // It was in time, so only its condition rules it out.
+            if self.may_follow(write, newer, &spent) {
+                return Some(Supersession::NoWay);
+            }
+            let applied_by = ended_with(&spent, write);
+            if last.is_none_or(|last| self.entry(last).ret <= self.entry(applied_by).ret) {
+                last = Some(applied_by);
+            }
+        }
+
+        Some(match last {
             Some(last) if last == newer => Supersession::Replaced,
             Some(last) => Supersession::Written { last },
             None => Supersession::Initial,
         })
+    }
+
+    /// Whether `seer` can have seen this write instead of `newer`. Its own write follows its observation.
+    fn is_other_source(&self, write: usize, seer: usize, newer: usize) -> bool {
+        write != seer && write != newer && Some(self.entry(write).call) < self.entry(seer).ret
+    }
+
+    /// Whether a write may have taken effect after `newer`.
+    fn may_follow(&self, write: usize, newer: usize, spent: &[AppliedWrite]) -> bool {
+        let applied_by = ended_with(spent, write);
+        applied_by != newer && self.entry(applied_by).ret.is_none_or(|ret| ret > self.entry(newer).call)
     }
 
     /// The indeterminate writes of a value that members had shown before `newer` took effect, in that order.

@@ -14,32 +14,56 @@ impl Case<'_, '_> {
     /// The newer value must also have been possible before the old one, as absence always is.
     pub(super) fn missed_write(&self, back: &Reappearance, also: Vec<&'static str>) -> Option<Stale> {
         let chain = self.unbroken(back);
-        let is_of_chain = |value: Option<Symbol>| value.is_some_and(|value| chain.contains(&value));
-        let shows = |&at: &usize| {
-            is_of_chain(self.in_force_after(at)) && self.entry(at).precedes(self.entry(back.newer))
-        };
-        let (earliest, shown) = match self.only_writer(back.old) {
-            Some(writer) => {
-                let earliest = self.places().filter(shows).min_by_key(|&at| self.entry(at).ret)?;
-                (earliest, Some(writer).filter(shows).unwrap_or(earliest))
+        let (earliest, shown) = self.witnesses_of_chain(back, &chain)?;
+        let first = self.entry(earliest);
+        let last = self.entry(*self.missed_by(back).last()?);
+
+        // A stale read returns a value that existed before the chain.
+        let mut earlier_writes =
+            self.writers(back.new).map(|at| self.entry(at)).filter(|write| !first.precedes(write));
+        let existed = back.new == ABSENT
+            || earlier_writes.any(|write| write.action.saw().is_none_or(|value| !chain.contains(&value)));
+        if !existed {
+            return None;
+        }
+
+        // Only reads can be stale, so all else in between must stay on the chain.
+        let mut reads = Vec::new();
+        for at in self.places().filter(|&at| first.precedes(self.entry(at)) && self.entry(at).precedes(last))
+        {
+            if self.is_read(at) {
+                reads.push(at);
+            } else if self.in_force_after(at).is_some_and(|value| !chain.contains(&value)) {
+                return None;
             }
-            None => self.writers(back.old).filter(shows).last().map(|at| (at, at))?,
-        };
-        let (first, last) = (self.entry(earliest), self.entry(*self.missed_by(back).last()?));
-        let may_precede =
-            |at: usize| !first.precedes(self.entry(at)) && !is_of_chain(self.entry(at).action.saw());
-        let existed = back.new == ABSENT || self.writers(back.new).any(may_precede);
-        let between =
-            self.places().filter(|&at| first.precedes(self.entry(at)) && self.entry(at).precedes(last));
-        let (mut reads, others): (Vec<usize>, Vec<usize>) = between.partition(|&at| self.is_read(at));
-        let is_unbroken =
-            others.into_iter().filter_map(|at| self.in_force_after(at)).all(|value| chain.contains(&value));
+        }
         reads.retain(|&at| self.entry(at).saw() == Some(back.new));
+
         let new = self.in_force_after(shown)?;
         let missed =
             Reappearance { seer: back.newer, newer: shown, old: back.new, new, past: Supersession::NoWay };
         let later = Some(self.entry(back.seer).op);
-        (existed && is_unbroken).then_some(Stale { back: missed, later, overwritten: None, reads, also })
+        Some(Stale { back: missed, later, overwritten: None, reads, also })
+    }
+
+    /// Two entries that showed the chain before `back.newer`: the one from which it counts, and the one to cite.
+    fn witnesses_of_chain(&self, back: &Reappearance, chain: &FxHashSet<Symbol>) -> Option<(usize, usize)> {
+        let Some(writer) = self.only_writer(back.old) else {
+            let last =
+                self.writers(back.old).filter(|&at| self.shows_before(at, chain, back.newer)).last()?;
+            return Some((last, last));
+        };
+
+        let witnesses = self.places().filter(|&at| self.shows_before(at, chain, back.newer));
+        let earliest = witnesses.min_by_key(|&at| self.entry(at).ret)?;
+        let cited = if self.shows_before(writer, chain, back.newer) { writer } else { earliest };
+        Some((earliest, cited))
+    }
+
+    /// Whether an entry wrote or saw one of these values before `later` began.
+    fn shows_before(&self, at: usize, values: &FxHashSet<Symbol>, later: usize) -> bool {
+        self.in_force_after(at).is_some_and(|value| values.contains(&value))
+            && self.entry(at).precedes(self.entry(later))
     }
 
     /// An alternative explanation when an indeterminate write seemed applied already: the reads that showed it were stale,
