@@ -302,7 +302,7 @@ fn a_cycle_is_found_through_the_exports_of_a_folder() {
 
 #[test]
 fn histories_depend_on_no_model() {
-    let modules = modules(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../checker/src"));
+    let modules = modules("checker");
     for (module, named) in modules.iter().filter(|(module, _)| module[0] == "history") {
         let found = named.iter().find(|path| !matches!(path[0].as_str(), "history" | "collections"));
         assert!(found.is_none(), "{module:?} imports {found:?}");

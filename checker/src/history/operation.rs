@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::payload::is_argument;
+use super::payload::{CustomCall, is_argument};
 use super::{Consistency, Event, EventType, Key, LazyValue, Number};
 use crate::collections::ids::{IdVec, ids};
 
@@ -306,6 +306,15 @@ ids! {
     pub(crate) OpId;
     /// The index of a key, in order of first use.
     pub(crate) KeyId;
+}
+
+impl<'v> CustomCall<'v> {
+    /// Reads an operation, with its result if it is `ok`.
+    #[must_use]
+    pub fn of_operation(operation: &Operation<'v>) -> Option<Self> {
+        let invoked = Self::of(&operation.invocation.value).filter(|call| call.result.is_none())?;
+        Some(Self { result: operation.result().and_then(Self::of).and_then(|call| call.result), ..invoked })
+    }
 }
 
 #[cfg(test)]

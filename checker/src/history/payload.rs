@@ -100,13 +100,6 @@ impl<'v> CustomCall<'v> {
         (fields.len() == 1 + usize::from(call.result.is_some())).then_some(call)
     }
 
-    /// Reads an operation, with its result if it is `ok`.
-    #[must_use]
-    pub fn of_operation(operation: &super::Operation<'v>) -> Option<Self> {
-        let invoked = Self::of(&operation.invocation.value).filter(|call| call.result.is_none())?;
-        Some(Self { result: operation.result().and_then(Self::of).and_then(|call| call.result), ..invoked })
-    }
-
     /// The value of its event.
     #[must_use]
     pub fn to_value(self) -> Value {
