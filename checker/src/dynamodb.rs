@@ -9,6 +9,7 @@ pub mod call;
 pub mod deadline;
 mod description;
 pub mod diagnosis;
+pub(crate) mod error_class;
 pub mod global_table;
 pub mod indexes;
 pub mod item;

@@ -39,6 +39,7 @@ use std::time::Duration;
 
 use growler_nemesis::Plan;
 use growler_results::history::Recorder;
+use growler_results::internal::PhaseKind;
 use growler_results::run::RunFolder;
 use growler_results::test_file::{Phase, TestFile};
 use growler_results::verdict::Crash;
@@ -67,10 +68,6 @@ use crate::spec::TestSpec;
 use crate::status_file::{self, Record};
 use crate::target::{Connector, enter_namespaces};
 
-/// The phase before the load.
-const SET_UP: &str = "set-up";
-/// The phase of the final reads.
-const FINAL_READS: &str = "final reads";
 /// A wait for tables, streams or indexes of this length gets a note.
 const NOTABLE_WAIT: Duration = Duration::from_secs(5);
 
@@ -243,13 +240,14 @@ impl Run {
     }
 
     /// Tells of a phase that begins, and when that is.
-    fn begin_phase(&self, phase: &'static str, detail: &str) -> u64 {
-        self.progress.phase(phase, detail);
+    fn begin_phase(&self, phase: PhaseKind, detail: &str) -> u64 {
+        self.progress.phase(phase.name(), detail);
         self.clock.now_ns()
     }
 
     /// Notes a phase that has ended.
-    fn end_phase(&mut self, name: &str, start_ns: u64) {
+    fn end_phase(&mut self, phase: PhaseKind, start_ns: u64) {
+        let name = phase.name();
         let end_ns = self.clock.now_ns();
         if self.interrupt.requested() && self.notes.interrupted.is_none() {
             self.notes.interrupted = Some(name.to_owned());

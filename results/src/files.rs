@@ -8,6 +8,7 @@ pub mod exchanges;
 pub(crate) mod leaders;
 pub(crate) mod node_log;
 pub(crate) mod outside_cpu;
+pub(crate) mod phase_kind;
 pub mod run;
 pub(crate) mod run_file;
 pub mod schema;

@@ -81,6 +81,7 @@ pub mod internal {
     pub use crate::files::baseline_file::BaselineFile;
     pub use crate::files::directory::ResultDirectory;
     pub use crate::files::node_log::capture_time;
+    pub use crate::files::phase_kind::PhaseKind;
     pub use crate::formats::broadcast::broadcast_as_set;
     pub use crate::repro::suite::SuiteRepro;
     pub use crate::text::escape::{json_file, json_line};

@@ -29,7 +29,6 @@ pub use coverage::{Coverage, Cut, FaultCoverage};
 pub use end::{Crash, RecoveryMiss, RunEnd, WHOLE};
 pub use expectations::Expectations;
 pub use failed_requests::FailedRequests;
-pub(crate) use failed_requests::THROTTLING;
 pub use final_reads::Ending;
 pub(crate) use input::{VerdictInput, run_finding, run_report};
 pub use outcomes::{FailureReason, OpCounts, Refused, failure_lines};

@@ -1,13 +1,14 @@
 //! What a history's responses can prove, whatever its checks find.
 
 use crate::accounting::final_coverage::FinalCoverage;
+use crate::dynamodb::error_class::ClientFailure;
 use crate::finding::{Note, NoteKind};
 use crate::history::{Event, History, Outcome};
 use crate::model::descriptor_of;
 use crate::promise::{constrains_final_state, reads_may_lag};
 
 /// The error of an operation whose client reported success, with a result that no history can hold.
-pub const DISCARDED_RESULT: &str = "client-unusable-result";
+pub const DISCARDED_RESULT: &str = ClientFailure::UnusableResult.name();
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Responses {

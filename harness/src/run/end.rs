@@ -8,6 +8,7 @@ use growler_checker::history::{History, Operation};
 use growler_checker::internal::Plan;
 use growler_nemesis::stage::Capability;
 use growler_results::exchanges;
+use growler_results::internal::PhaseKind;
 use growler_results::internal::VerdictInput;
 use growler_results::objective::Assessment;
 use growler_results::plan::PlanFile;
@@ -20,7 +21,7 @@ use growler_workloads::dynamodb::outcome::is_refusal;
 
 use super::driver::Criteria;
 use super::load::readers;
-use super::{FINAL_READS, Run, SET_UP, fail_fast};
+use super::{Run, fail_fast};
 use crate::clock::nanoseconds;
 use crate::judge::{Checks, Pace, baseline, sensitivity};
 use crate::spec::{TestSpec, needs};
@@ -254,7 +255,7 @@ fn coverage(run: &Run, history: &History<'_>, evaluation: &Evaluation) -> Covera
     }
 
     let (events, operations) = (history.events(), history.operations());
-    let set_up = run.test.timings.phases.iter().find(|phase| phase.name == SET_UP);
+    let set_up = PhaseKind::SetUp.find(&run.test.timings);
     let before = set_up.map_or(events.len(), |phase| events.partition_point(|e| e.time < phase.end_ns));
     let of_load = &operations[operations.partition_point(|operation| operation.call < before)..];
     let events = &events[before..];
@@ -297,7 +298,7 @@ fn can_race(run: &Run, covered: &Coverage) -> bool {
 fn cut(run: &Run) -> Option<Cut> {
     let cap = run.notes.cap?;
     let timings = &run.test.timings;
-    let began = timings.phases.iter().find(|phase| phase.name == "warm-up")?.start_ns;
+    let began = PhaseKind::WarmUp.find(timings)?.start_ns;
     Some(Cut {
         by: format!("the cap of {} {}", cap.limit, cap.what),
         after_ns: timings.stopped_early.as_ref()?.at_ns.saturating_sub(began),
@@ -307,7 +308,7 @@ fn cut(run: &Run) -> Option<Cut> {
 
 /// What is known of the end of the keys. A system of ours had the time to answer unless something ended the run.
 fn ending(run: &Run, operations: &[Operation<'_>]) -> Option<Ending> {
-    let from_ns = run.test.timings.phases.iter().find(|phase| phase.name == FINAL_READS)?.start_ns;
+    let from_ns = PhaseKind::FinalReads.find(&run.test.timings)?.start_ns;
     let unhindered = run.test.timings.stopped_early.is_none() && run.notes.shortage.is_none();
     let ours = run.spec.target.store().is_some() && run.spec.client.is_none() && unhindered;
     Some(match run.spec.custom_model() {

@@ -3,20 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use growler_workloads::dynamodb::outcome::Seen;
+use growler_checker::internal::ErrorClass::{self, MissingTable, ServerError, Throttled, TimedOut};
 
 /// How often each error occurred, by its name in the history.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Refusals(BTreeMap<String, u64>);
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Cause {
-    Throttled,
-    Overloaded,
-    /// A table that the system had created is missing.
-    Gone,
-    Other,
-}
 
 impl Refusals {
     pub(crate) fn note(&mut self, error: &str) {
@@ -24,21 +15,21 @@ impl Refusals {
     }
 
     /// Whether more than half of the requests had one of these causes.
-    fn are_mostly(&self, causes: &[Cause]) -> bool {
-        let matching = self.0.iter().filter(|(error, _)| causes.contains(&cause_of(error)));
+    fn are_mostly(&self, causes: &[ErrorClass]) -> bool {
+        let matching = self.0.iter().filter(|(error, _)| causes.contains(&ErrorClass::of(error)));
         2 * matching.map(|(_, count)| count).sum::<u64>() > self.0.values().sum()
     }
 
     pub(crate) fn are_throttling(&self) -> bool {
-        self.are_mostly(&[Cause::Throttled])
+        self.are_mostly(&[Throttled])
     }
 
     /// What more than half of the requests met, if anything, as the start of a sentence.
     pub(crate) fn headline(&self) -> &'static str {
         match () {
             () if self.are_throttling() => "the endpoint throttles growler",
-            () if self.are_mostly(&[Cause::Throttled, Cause::Overloaded]) => "the endpoint is overloaded",
-            () if self.are_mostly(&[Cause::Gone]) => {
+            () if self.are_mostly(&[Throttled, TimedOut, ServerError]) => "the endpoint is overloaded",
+            () if self.are_mostly(&[MissingTable]) => {
                 "the endpoint has lost growler's table and its acknowledged writes, or the table was deleted"
             }
             () => "the endpoint stopped serving",
@@ -54,24 +45,9 @@ impl Refusals {
 
     /// A sentence about a system that responds but has lost the table.
     pub(crate) fn of_loss(&self) -> Option<String> {
-        self.are_mostly(&[Cause::Gone]).then(|| {
+        self.are_mostly(&[MissingTable]).then(|| {
             format!("{}: requests after the last heal ended with {}", self.headline(), self.counts())
         })
-    }
-}
-
-fn cause_of(error: &str) -> Cause {
-    let slow = [Seen::Timeout, Seen::ConnectTimeout].map(|seen| seen.row().error);
-    match error {
-        "ProvisionedThroughputExceededException"
-        | "ThrottlingException"
-        | "RequestLimitExceeded"
-        | "ProvisionedThroughputExceeded"
-        | "ThrottlingError"
-        | "http-429" => Cause::Throttled,
-        "ResourceNotFoundException" => Cause::Gone,
-        _ if slow.contains(&error) || error.starts_with("http-5") => Cause::Overloaded,
-        _ => Cause::Other,
     }
 }
 

@@ -11,6 +11,7 @@ use growler_checker::history::{Event, EventType, Process};
 use growler_nemesis::cluster::NemesisEvent;
 use growler_nemesis::internal::Property;
 use growler_nemesis::{Nemesis, Plan};
+use growler_results::internal::PhaseKind;
 use growler_results::test_file::{Pacing, Recovery, StoppedEarly};
 use growler_workloads::internal::{TableKind, table_kind};
 use growler_workloads::workload::{Description, Executor};
@@ -27,7 +28,7 @@ use super::load::{Crowd, Load, Member, Mode, Purpose};
 use super::load::{noise, readers, recording, scheduler_lag};
 use super::recording::marks::Marks;
 use super::recovery::{self, Probes};
-use super::{FINAL_READS, NOTABLE_WAIT, Run, faults};
+use super::{NOTABLE_WAIT, Run, faults};
 use crate::clock::nanoseconds;
 use crate::spec::TestSpec;
 use crate::target::{OwnCluster, System};
@@ -87,11 +88,11 @@ impl Run {
 
         halting.spawn(following);
 
-        let began = self.begin_phase("warm-up", "");
+        let began = self.begin_phase(PhaseKind::WarmUp, "");
         let going = self.until(warm_up_end, scene, &load, &control).await;
-        self.end_phase("warm-up", began);
+        self.end_phase(PhaseKind::WarmUp, began);
 
-        let began = self.begin_phase("main", "");
+        let began = self.begin_phase(PhaseKind::Main, "");
         due.send_replace(Some(main_end));
         let nemesis = tokio::spawn(nemesis.run(control.faults_end()));
         let main = async { going && self.until(main_end, scene, &load, &control).await };
@@ -101,9 +102,9 @@ impl Run {
         control.end_faults();
         // The remaining time is unknown from here on.
         due.send_replace(None);
-        self.end_phase("main", began);
+        self.end_phase(PhaseKind::Main, began);
 
-        let began = self.begin_phase("recovery", "healing");
+        let began = self.begin_phase(PhaseKind::Recovery, "healing");
         let (roster, interrupt) = (scene.probes.roster.clone(), self.interrupt.clone());
         halting.spawn(async move {
             if going {
@@ -116,7 +117,7 @@ impl Run {
         if going && !self.test.heal_failed {
             self.await_placement(scene).await;
         }
-        self.end_phase("recovery", began);
+        self.end_phase(PhaseKind::Recovery, began);
 
         going &= !self.interrupt.requested();
         let alarmed = self.heed(&control);
@@ -152,7 +153,7 @@ impl Run {
         let lagging = lagging(self.spec.workload);
         let wait = lagging.map_or(Duration::ZERO, |_| self.spec.deadlines.catch_up.wait);
         let detail = lagging.map(|what| format!("waiting up to {wait:?} for {what} to catch up"));
-        let began = self.begin_phase(FINAL_READS, &detail.unwrap_or_default());
+        let began = self.begin_phase(PhaseKind::FinalReads, &detail.unwrap_or_default());
         scene.driver.begin_final_reads();
         load.begin_final_reads();
         control.tell_workers(Mode::Go);
@@ -165,7 +166,7 @@ impl Run {
             () = sparing => (),
         }
         self.note_catch_up(lagging, began);
-        self.end_phase(FINAL_READS, began);
+        self.end_phase(PhaseKind::FinalReads, began);
     }
 
     /// Lets the load run until then. False if the run must end early.

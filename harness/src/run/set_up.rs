@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use growler_nemesis::Roster;
+use growler_results::internal::PhaseKind;
 
+use super::Run;
 use super::custom::Custom;
 use super::driver::{Driver, DynamoDb, External, Prepared, SetUpFailure, Windowed};
 use super::load::members;
@@ -14,7 +16,6 @@ use super::recording::leaders::LeaderSampler;
 use super::recording::log_times::LogTimes;
 use super::recording::outside_cpu::CpuSampler;
 use super::recovery::Probes;
-use super::{Run, SET_UP};
 use crate::target::{OwnCluster, System};
 
 impl Run {
@@ -28,10 +29,10 @@ impl Run {
     }
 
     async fn run_system(&mut self, logs: PathBuf) {
-        let began = self.begin_phase(SET_UP, "starting the system under test");
+        let began = self.begin_phase(PhaseKind::SetUp, "starting the system under test");
         let system = tokio::select! {
             system = System::start(&self.spec, logs) => system,
-            () = self.interrupt.wait(), if self.spec.target.can_abandon_start() => return self.end_phase(SET_UP, began),
+            () = self.interrupt.wait(), if self.spec.target.can_abandon_start() => return self.end_phase(PhaseKind::SetUp, began),
         };
         let system = match system {
             Ok(system) => system,
@@ -69,7 +70,7 @@ impl Run {
 
     async fn with_driver(&mut self, system: &System, began: u64) -> anyhow::Result<()> {
         if !self.start_custom(system).await? {
-            self.end_phase(SET_UP, began);
+            self.end_phase(PhaseKind::SetUp, began);
             return Ok(());
         }
         let mut driver = self.new_driver(system)?;
@@ -89,7 +90,7 @@ impl Run {
             }
             Some(Err(SetUpFailure::Environment(why))) => self.notes.environment.push(why),
             Some(Ok(Prepared { keys, services, before, notes })) if !self.interrupt.requested() => {
-                self.end_phase(SET_UP, began);
+                self.end_phase(PhaseKind::SetUp, began);
                 self.notes.typed.extend(notes);
                 let probes = Probes {
                     driver: Arc::clone(&driver),
@@ -108,14 +109,14 @@ impl Run {
                 }
                 self.note_client_trouble(&*driver);
             }
-            Some(Ok(_)) | None => self.end_phase(SET_UP, began),
+            Some(Ok(_)) | None => self.end_phase(PhaseKind::SetUp, began),
         }
         let detail = if self.spec.client.is_some() { "stopping clients" } else { "removing tables" };
-        let began = self.begin_phase("tear-down", detail);
+        let began = self.begin_phase(PhaseKind::TearDown, detail);
         driver.avoid(&members::absent(&roster, &system.nodes()));
         self.notes.typed.extend(driver.tear_down().await);
         self.notes.spent = driver.spent();
-        self.end_phase("tear-down", began);
+        self.end_phase(PhaseKind::TearDown, began);
         Ok(())
     }
 

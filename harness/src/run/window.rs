@@ -13,16 +13,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use growler_nemesis::internal::Property;
+use growler_results::internal::PhaseKind;
 use growler_results::run::RunFolder;
 use growler_results::visible::without_secrets;
 
 pub(crate) use checking::{Unchecked, check_window};
 
+use super::Run;
 use super::driver::Tenancy;
 use super::health::{Access, Health, Listener};
 use super::progress::Progress;
 use super::recording::log_times::LogTimes;
-use super::{Run, SET_UP};
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::spec::TestSpec;
@@ -102,7 +103,7 @@ impl Session {
         let nodes = self.system.nodes();
         let has_logs = self.spec.target.endpoints().is_none();
         let times = has_logs.then(|| LogTimes::start(&self.logs, &nodes, run.clock));
-        let began = run.begin_phase(SET_UP, "");
+        let began = run.begin_phase(PhaseKind::SetUp, "");
         run.use_system(&self.system, began).await;
         if let Some(times) = times {
             run.notes.warnings.extend(times.stop());

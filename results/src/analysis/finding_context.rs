@@ -10,6 +10,7 @@ use growler_checker::verdict::Anomaly;
 
 use crate::files::contents::Contents;
 use crate::files::leaders::Tenure;
+use crate::files::phase_kind::PhaseKind;
 use crate::narrative::{Step, tell};
 use crate::plan::FaultEntry;
 use crate::text::visible::visible;
@@ -145,7 +146,7 @@ fn incident<'a>(
             Some((Incident::Recovery(miss), (miss.healed_ns, to)))
         }
         (NOT_RECOVERED, None) => {
-            let phase = test.timings.phases.iter().find(|phase| phase.name == "final reads")?;
+            let phase = PhaseKind::FinalReads.find(&test.timings)?;
             Some((Incident::FinalReads, (phase.start_ns, phase.end_ns)))
         }
         _ => None,

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use growler_checker::internal::ErrorClass;
 use serde::{Deserialize, Serialize};
 
 use crate::text::visible::visible;
@@ -12,16 +13,6 @@ const ONE_IN: u64 = 20;
 
 /// Fewer failures are never many.
 const FAILED_MIN: u64 = 5;
-
-/// The errors of requests that were rejected for lack of capacity, and such reasons of cancelled transactions.
-pub(crate) const THROTTLING: [&str; 6] = [
-    "ProvisionedThroughputExceededException",
-    "ThrottlingException",
-    "RequestLimitExceeded",
-    "ProvisionedThroughputExceeded",
-    "ThrottlingError",
-    "http-429",
-];
 
 /// The failures of a run's main phase outside faults. Failed conditions and conflicts are not failures.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,7 +51,7 @@ impl FailedRequests {
             _ if self.has_broken_client() => {
                 return Some(format!("the client broke the protocol {} times", count(self.protocol_errors)));
             }
-            error if THROTTLING.contains(&error) => "a lower --rate or --concurrency may help",
+            error if ErrorClass::of(error).is_throttling() => "a lower --rate or --concurrency may help",
             "timeout" | "connect-timeout" | "client:timeout" => {
                 "a lower --rate or --concurrency, or a longer --timeout, may help"
             }

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use growler_checker::internal::ErrorClass;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -143,9 +144,6 @@ fn kind_of(failure: &Failure) -> Obstacle {
         Seen::Service("ResourceInUseException"),
         Seen::Service("ResourceNotFoundException"),
         Seen::Service("LimitExceededException"),
-        Seen::Service("ProvisionedThroughputExceededException"),
-        Seen::Service("ThrottlingException"),
-        Seen::Service("RequestLimitExceeded"),
         Seen::Service("TransactionConflictException"),
         Seen::Service("ReplicatedWriteConflictException"),
         Seen::Service("TableInUseException"),
@@ -153,6 +151,9 @@ fn kind_of(failure: &Failure) -> Obstacle {
         Seen::Service("ContinuousBackupsUnavailableException"),
     ];
     let is = |seen: &Seen| seen.row().error == failure.error;
+    let is_overloaded =
+        matches!(ErrorClass::of(&failure.error), ErrorClass::Throttled | ErrorClass::ServerError);
+
     if is(&Seen::Untrusted) {
         Obstacle::Untrusted
     } else if is(&Seen::Timeout) {
@@ -161,7 +162,7 @@ fn kind_of(failure: &Failure) -> Obstacle {
         Obstacle::Unreachable
     } else if malformed.iter().any(is) {
         Obstacle::Malformed
-    } else if later.iter().any(is) || failure.error.starts_with("http-5") || is_cancelled_for_now(failure) {
+    } else if later.iter().any(is) || is_overloaded || is_cancelled_for_now(failure) {
         Obstacle::NotYet
     } else {
         Obstacle::Refusal
@@ -170,8 +171,12 @@ fn kind_of(failure: &Failure) -> Obstacle {
 
 /// DynamoDB reports throttling and conflicts of a transaction as cancellation reasons.
 fn is_cancelled_for_now(failure: &Failure) -> bool {
-    let reasons = ["ThrottlingError", "ProvisionedThroughputExceeded", "TransactionConflict"];
-    failure.error == "TransactionCanceledException"
-        && !failure.is_refusal()
-        && reasons.iter().any(|reason| failure.to_string().contains(reason))
+    if failure.error != "TransactionCanceledException" || failure.is_refusal() {
+        return false;
+    }
+
+    // Some servers list the reasons only in the message.
+    let text = failure.to_string();
+    let mut words = text.split(|letter: char| !letter.is_alphanumeric());
+    words.any(|word| word.starts_with("TransactionConflict") || ErrorClass::of(word).is_throttling())
 }

@@ -6,6 +6,7 @@ use super::{Case, Diagnosis, is_bulk, omission};
 use crate::anomaly::{
     ABORTED_READ, LOST_UPDATE, LOST_WRITE, NIL_BALANCE, NONLINEARIZABLE, PHANTOM_VALUE, STALE_IMAGE,
 };
+use crate::dynamodb::error_class::ErrorClass;
 use crate::dynamodb::pagination::is_paged;
 use crate::dynamodb::ttl::Expiry;
 use crate::finding::facts::diagnosis::{DiagnosisFacts, Rejection, Shortfall};
@@ -68,9 +69,7 @@ fn malformed_read(case: &Case<'_, '_>) -> Diagnosis {
 fn rejection(write: &Operation<'_>) -> Option<Rejection> {
     match write.completion.and_then(Event::error_name).filter(|_| write.outcome() == Outcome::Fail)? {
         "unprocessed" => Some(Rejection::Unprocessed),
-        "ProvisionedThroughputExceededException" | "ThrottlingException" | "RequestLimitExceeded" => {
-            Some(Rejection::Throttled)
-        }
+        error if ErrorClass::of(error).is_throttling() => Some(Rejection::Throttled),
         "TransactionCanceledException" => Some(Rejection::Cancelled),
         _ => {
             (write.condition_failed() && write.api()? == "TransactWriteItems").then_some(Rejection::Cancelled)

@@ -10,7 +10,7 @@ use clap::Args;
 use growler_checker::anomaly::admits;
 use growler_checker::verdict::Anomaly;
 use growler_nemesis::{Plan, PlannedFault, TOLD};
-use growler_results::internal::ResultDirectory;
+use growler_results::internal::{PhaseKind, ResultDirectory};
 use growler_results::run::read_json;
 use growler_results::suite::SuiteFile;
 use growler_results::verdict::Verdict;
@@ -134,7 +134,7 @@ impl Original {
             say("note: every run may cost money, and the caps apply to each run separately");
         }
 
-        let main = test.timings.phases.iter().find(|phase| phase.name == "main");
+        let main = PhaseKind::Main.find(&test.timings);
         let main_start_ns = main.map_or(0, |phase| phase.start_ns);
         let candidate = Candidate {
             faults: plan.as_ref().map_or_else(Vec::new, |plan| faults(plan, main_start_ns)),

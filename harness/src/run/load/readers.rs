@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_checker::history::{Event, Operation};
+use growler_checker::internal::ClientFailure;
 use growler_nemesis::Plan;
 use growler_nemesis::internal::Property;
 use growler_nemesis::run::Outage;
@@ -38,9 +39,9 @@ const SHORTEST_NS: u64 = 500_000_000;
 const UNSENT: [&str; 8] = [
     "unsendable",
     "cap-reached",
-    "client-busy",
-    "client-not-running",
-    "client-incompatible",
+    ClientFailure::Busy.name(),
+    ClientFailure::NotRunning.name(),
+    ClientFailure::Incompatible.name(),
     "connection-refused",
     "connect-timeout",
     "not-connected",

@@ -14,6 +14,7 @@ use growler_checker::promise::{Terms, checks_on_terms};
 use growler_checker::verdict::Check;
 use growler_results::exchanges::{self, ExchangeLog};
 use growler_results::history::{Recorder, read_history};
+use growler_results::internal::PhaseKind;
 use growler_results::run::RunFolder;
 use growler_results::test_file::TestFile;
 use growler_results::verdict::{Results, Verdict};
@@ -90,7 +91,7 @@ impl Unchecked {
         Self {
             folder,
             spent: notes.spent,
-            had_load: test.timings.phases.iter().any(|phase| phase.name == "main"),
+            had_load: PhaseKind::Main.find(&test.timings).is_some(),
             had_outage,
             was_capped: notes.cap.is_some(),
             lacks_files,

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use growler_checker::history::{Event, Operation};
+use growler_checker::internal::ErrorClass;
 use serde_json::Value;
 
 use super::requests::{Load, Origin, Request, is_request};
@@ -12,7 +13,7 @@ use crate::analysis::availability::is_available;
 use crate::files::test_file::TestFile;
 use crate::plan::{FaultOutcome, PlanFile};
 use crate::text::words::clipped;
-use crate::verdict::{FailedRequests, RunEnd, THROTTLING};
+use crate::verdict::{FailedRequests, RunEnd};
 
 /// Fewer failures are never many in a run with faults. Their recoveries end when probes succeed, which may be just before
 /// all clients do.
@@ -62,7 +63,8 @@ pub(crate) fn failed_requests(
             *errors.entry(cause(op)).or_default() += 1;
         }
     }
-    let protocol_errors = errors.iter().filter(|(error, _)| is_breach(error)).map(|(_, n)| n).sum();
+    let protocol_errors =
+        errors.iter().filter(|(error, _)| ErrorClass::of(error).is_protocol_error()).map(|(_, n)| n).sum();
     let (error, with_error) = errors.into_iter().min_by_key(|&(_, count)| Reverse(count))?;
     Some(FailedRequests { requests, failed, error: clipped(error), with_error, protocol_errors })
 }
@@ -84,21 +86,16 @@ fn without_failures_of_corrupted_nodes<'o, 'h>(
     let is_explained = |op: &Operation<'_>| {
         let mut earlier = corruptions.iter().filter(|(since, _)| *since <= op.start_ns());
         !is_available(op)
-            && !is_breach(cause(op))
+            && !ErrorClass::of(cause(op)).is_protocol_error()
             && earlier.any(|(_, nodes)| nodes.iter().any(|node| op.node() == Some(node)))
     };
     operations.iter().filter(|op| !is_explained(op)).copied().collect()
-}
-
-/// A client's own errors begin with `client:`, and `client-busy` means that all clients waited for the system.
-fn is_breach(error: &str) -> bool {
-    error.starts_with("client-") && error != "client-busy"
 }
 
 /// The error's name, or for a throttled transaction its reason: conflicts are cancelled under the same name.
 fn cause<'h>(op: &Operation<'h>) -> &'h str {
     let name = op.completion.and_then(Event::error_name).unwrap_or("unknown");
     let words = op.error().and_then(Value::as_array).filter(|_| name == "TransactionCanceledException");
-    let reason = THROTTLING.into_iter().find(|reason| words.into_iter().flatten().any(|word| word == reason));
-    reason.unwrap_or(name)
+    let mut reasons = words.into_iter().flatten().filter_map(Value::as_str);
+    reasons.find(|reason| ErrorClass::of(reason).is_throttling()).unwrap_or(name)
 }

@@ -12,6 +12,7 @@ use super::requests::{Load, Origin, Request};
 use super::{measure, neighbours};
 use crate::analysis::availability::overlaps;
 use crate::files::outside_cpu::BusyPeriod;
+use crate::files::phase_kind::PhaseKind;
 use crate::files::test_file::{Neighbours, Recovery, TestFile};
 use crate::plan::PlanFile;
 use crate::text::words::duration;
@@ -51,8 +52,8 @@ impl BusyTime {
 
     /// Whether any of the main phase was affected.
     pub(crate) fn affects_main_phase(&self, test: &TestFile) -> bool {
-        let mut main = test.timings.phases.iter().filter(|phase| phase.name == "main");
-        main.any(|phase| self.within(&(phase.start_ns..phase.end_ns)) > 0)
+        let main = PhaseKind::Main.find(&test.timings);
+        main.is_some_and(|phase| self.within(&(phase.start_ns..phase.end_ns)) > 0)
     }
 
     /// Whether at least half of `period` was affected.
@@ -164,7 +165,7 @@ impl Interference {
                 at_best: busy.figures_at_best(load),
             }
         });
-        let final_reads = test.timings.phases.iter().find(|phase| phase.name == "final reads");
+        let final_reads = PhaseKind::FinalReads.find(&test.timings);
         let has_busy_final_reads = final_reads.is_some_and(|p| busy.dominates(&(p.start_ns..p.end_ns)));
         Self { busy, load, has_busy_final_reads }
     }

@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 
 use growler_checker::history::{Event, Number, Operation};
+use growler_checker::internal::ErrorClass;
 use serde_json::Value;
 
 use crate::analysis::availability::{disturbances, is_available, overlaps};
+use crate::files::phase_kind::PhaseKind;
 use crate::files::test_file::{Neighbours, Pacing, Recovery, TestFile, Timings};
 use crate::plan::{FaultEntry, PlanFile};
-use crate::verdict::THROTTLING;
 
 /// The errors of operations that no client sent and waited for.
 const NO_REQUEST: [&str; 3] = ["unsent", "cap-reached", "duplicate-delivery"];
@@ -66,9 +67,7 @@ impl<'a> Load<'a> {
         plan: Option<&PlanFile>,
     ) -> Option<Self> {
         let period = match test {
-            Some(test) => {
-                test.timings.phases.iter().find(|phase| phase.name == "main").map(|p| p.start_ns..p.end_ns)?
-            }
+            Some(test) => PhaseKind::Main.find(&test.timings).map(|p| p.start_ns..p.end_ns)?,
             None => span(operations)?,
         };
         if period.is_empty() {
@@ -187,7 +186,7 @@ impl<'a> Load<'a> {
 
 /// Whether it was rejected for lack of capacity, also as the reason of a cancelled transaction.
 pub(super) fn is_throttled(op: &Operation<'_>) -> bool {
-    let is_throttling = |word: &Value| THROTTLING.iter().any(|name| word == name);
+    let is_throttling = |word: &Value| word.as_str().map(ErrorClass::of) == Some(ErrorClass::Throttled);
     op.error().is_some_and(|error| {
         error.as_array().map_or(is_throttling(error), |words| words.iter().any(is_throttling))
     })

@@ -12,6 +12,7 @@ use growler_checker::internal::facts::run::{Period, RunFacts};
 use super::interference::BusyTime;
 use super::measure::starvation;
 use super::requests::{Load, Origin, Request};
+use crate::files::phase_kind::PhaseKind;
 use crate::files::test_file::TestFile;
 use crate::plan::{FaultEntry, FaultOutcome, PlanFile};
 use crate::text::words::{duration, seconds, share};
@@ -130,7 +131,7 @@ pub(super) fn surge_outcomes(load: &Load<'_>, test: &TestFile, plan: &PlanFile) 
     let others = load.disturbances_except(plan, is_surge);
     let completions = Completions::of(load);
     // Connections are opened in the first half of the warm-up.
-    let warm_up = test.timings.phases.iter().find(|phase| phase.name == "warm-up");
+    let warm_up = PhaseKind::WarmUp.find(&test.timings);
     let settled = warm_up.map_or(load.period.start, |phase| phase.start_ns.midpoint(phase.end_ns));
     let deadline_ns = load.recoveries.first().map(|heal| heal.deadline_ns.saturating_sub(heal.healed_ns));
     let starved = load.pacing.and_then(|pacing| starvation(&pacing.outside_surges()));

@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use async_trait::async_trait;
 use growler_checker::finding::Note;
+use growler_checker::internal::ErrorClass;
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
 use growler_results::test_file::Recovery;
@@ -129,7 +130,9 @@ impl Driver for Windowed {
         // The canary has another table than the load, so it only gives the health probes a reason to start.
         if let Err(error) = &result {
             self.tenancy.health.doubt(node, access, sent);
-            self.tenancy.has_tables.fetch_and(error != TABLE_MISSING, Ordering::Relaxed);
+            self.tenancy
+                .has_tables
+                .fetch_and(ErrorClass::of(error) != ErrorClass::MissingTable, Ordering::Relaxed);
         }
         result
     }

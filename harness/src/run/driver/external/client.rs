@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use growler_checker::internal::ClientFailure;
 use growler_workloads::external::protocol::{self, Call, NotReady, Reply};
 use growler_workloads::workload::Description;
 use parking_lot::Mutex;
@@ -38,15 +39,16 @@ pub(super) enum Trouble {
 impl Trouble {
     /// Its name in the history.
     pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Breach(Breach::Silence) => "client-timeout",
-            Self::Breach(Breach::Exit) => "client-exit",
-            Self::Breach(Breach::Garbage) => "client-garbage",
-            Self::Breach(Breach::UnusableResult) => growler_checker::internal::DISCARDED_RESULT,
-            Self::Bug => "client-bug",
-            Self::NotRunning => "client-not-running",
-            Self::Incompatible => "client-incompatible",
-        }
+        let failure = match self {
+            Self::Breach(Breach::Silence) => ClientFailure::Timeout,
+            Self::Breach(Breach::Exit) => ClientFailure::Exit,
+            Self::Breach(Breach::Garbage) => ClientFailure::Garbage,
+            Self::Breach(Breach::UnusableResult) => ClientFailure::UnusableResult,
+            Self::Bug => ClientFailure::Bug,
+            Self::NotRunning => ClientFailure::NotRunning,
+            Self::Incompatible => ClientFailure::Incompatible,
+        };
+        failure.name()
     }
 }
 

@@ -8,6 +8,7 @@ use std::sync::{Arc, Weak};
 use async_trait::async_trait;
 use futures_util::future::select_all;
 use growler_checker::history::EventType;
+use growler_checker::internal::ClientFailure;
 use growler_workloads::external::unsuccessful;
 use growler_workloads::workload::{Completion, Executor, Invocation};
 use tokio::sync::{Mutex, OwnedMutexGuard};
@@ -103,7 +104,7 @@ impl Executor for Worker {
             Some(own) => own,
             None => match timeout(launcher.deadline(), self.pool.borrow(node)).await {
                 Ok(borrowed) => borrowed,
-                Err(_) => return unsent("client-busy"),
+                Err(_) => return unsent(ClientFailure::Busy.name()),
             },
         };
         if !client.is_running() && Instant::now() < client.rests_until {

@@ -1,0 +1,41 @@
+//! The phases of a run. `test.json` has their names, and a reader ignores those that it does not know.
+
+use super::test_file::{Phase, Timings};
+
+/// A phase that `test.json` records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PhaseKind {
+    /// The system starts, and tables are created.
+    SetUp,
+    /// Load before the first fault.
+    WarmUp,
+    /// Load and faults.
+    Main,
+    /// Faults are healed, and probes wait for the system to serve.
+    Recovery,
+    /// The final state is read.
+    FinalReads,
+    /// Tables are deleted, and the system stops.
+    TearDown,
+}
+
+impl PhaseKind {
+    /// Its name in files and on the terminal.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::SetUp => "set-up",
+            Self::WarmUp => "warm-up",
+            Self::Main => "main",
+            Self::Recovery => "recovery",
+            Self::FinalReads => "final reads",
+            Self::TearDown => "tear-down",
+        }
+    }
+
+    /// This phase of a run, if it was recorded.
+    #[must_use]
+    pub fn find(self, timings: &Timings) -> Option<&Phase> {
+        timings.phases.iter().find(|phase| phase.name == self.name())
+    }
+}
