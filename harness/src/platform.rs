@@ -8,6 +8,8 @@
 mod linux;
 #[cfg(target_os = "macos")]
 mod macos;
+pub(crate) mod output_tail;
+pub(crate) mod supervisor;
 
 use nix::libc;
 

@@ -202,7 +202,7 @@ impl Run {
         let exchanges = ExchangeRecorder::create(folder.path(), clock);
         progress.say(&format!("run {}, seed {}", folder.path().display(), spec.seeds.root()));
         let test = description::test_file(&spec, started);
-        let mut notes = Notes { warnings: spec.faults.skipped.clone(), ..Notes::default() };
+        let mut notes = Notes { warnings: spec.faults.warnings.clone(), ..Notes::default() };
         notes.warnings.extend(folder.latest_elsewhere());
         for unseen in spec.unseen_bugs() {
             progress.say(&unseen);

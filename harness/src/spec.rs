@@ -16,6 +16,7 @@ mod custom;
 mod names;
 mod objectives;
 mod options;
+mod plan_file;
 mod planted_bugs;
 mod regions;
 mod resolve;
@@ -50,8 +51,9 @@ pub(crate) use growler_results::secrets::redacted;
 pub(crate) use names::{What, proposal, workloads};
 pub(crate) use objectives::check_operations;
 pub(crate) use options::TestOptions;
+pub(crate) use plan_file::WRONG_UNIT_NS;
 pub(crate) use regions::is_region;
-pub(crate) use resolve::{WRONG_UNIT_NS, check_anomalies};
+pub(crate) use resolve::check_anomalies;
 pub(crate) use restores::Restores;
 pub(crate) use secrets::Secrets;
 pub(crate) use seeds::{Seeds, any_seed};
@@ -101,8 +103,8 @@ pub(crate) struct TestSpec {
 pub(crate) struct Faults {
     /// Their names.
     pub(crate) kinds: Vec<String>,
-    /// Those that were asked for and that the target cannot take: a sentence each. None without `--skip-impossible`.
-    pub(crate) skipped: Vec<String>,
+    /// A sentence for each kind that is skipped, and for each field of the plan that is ignored.
+    pub(crate) warnings: Vec<String>,
     /// The least time for which a fault is in force.
     pub(crate) window: Duration,
     /// The faults themselves, where they are not drawn from the seed.

@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::clock::page;
 use crate::cluster::{CLIENTS, Grudge, Network, ProcessState, Processes};
-use crate::fault::kinds;
+use crate::fault::registry::kinds;
 use crate::network::{Link, ProxyNetwork};
 use crate::process::{self, LocalProcesses, NodeCommand};
 

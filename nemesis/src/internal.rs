@@ -8,7 +8,11 @@ pub use crate::agent::session::AgentConfig;
 pub use crate::agent::{server::serve_agent, watchdog::watch_agent};
 pub use crate::cluster::file_patterns::FilePatterns;
 pub use crate::fault::disk::power_loss::discarded_anything;
-pub use crate::fault::properties::{Property, TrialSite, with_implied};
+pub use crate::fault::kind::TrialSite;
+pub use crate::fault::properties::{Property, with_implied};
+pub use crate::fault::registry::detail_fields;
+pub use crate::platform::descendants;
+pub use crate::platform::proc_stat::ProcStat;
 #[cfg(target_os = "macos")]
 pub use crate::platform::stand_ins::{serve_agent, watch_agent};
 pub use crate::run::log_trigger::check_log_trigger;

@@ -8,6 +8,7 @@
 mod linux;
 #[cfg(target_os = "macos")]
 mod macos;
+pub(crate) mod proc_stat;
 #[cfg(target_os = "macos")]
 pub(crate) mod stand_ins;
 
@@ -37,6 +38,20 @@ pub(crate) struct Stat {
     pub(crate) exited: bool,
     /// In the system's own unit. It tells the process from a later one with its id.
     pub(crate) started: u64,
+}
+
+/// The members of a process group, and all their descendants.
+#[must_use]
+pub fn descendants(group: Pid) -> Vec<Pid> {
+    let mut rest = all_processes();
+    let mut found: Vec<Pid> = rest.extract_if(.., |stat| stat.group == group).map(|stat| stat.pid).collect();
+
+    let mut next = 0;
+    while let Some(&parent) = found.get(next) {
+        found.extend(rest.extract_if(.., |stat| stat.parent == parent).map(|stat| stat.pid));
+        next += 1;
+    }
+    found
 }
 
 /// Signals the group of a child that has not been reaped.

@@ -4,12 +4,13 @@
 //! [`Recorder`] appends, and [`read_history`] reads plain or compressed files. Even if the harness crashes, the file is
 //! a prefix of the full history, and all its complete lines are valid.
 
+mod held_events;
 mod order;
 mod read_error;
 mod reader;
 mod source;
 pub(crate) mod timestamp;
-mod writer;
+pub(crate) mod writer;
 
 use std::path::{Path, PathBuf};
 

@@ -83,10 +83,14 @@ pub mod internal {
     pub use crate::files::node_log::capture_time;
     pub use crate::files::phase_kind::PhaseKind;
     pub use crate::formats::broadcast::broadcast_as_set;
+    pub use crate::history::writer::hold_for_session;
     pub use crate::repro::suite::SuiteRepro;
     pub use crate::text::escape::{json_file, json_line};
     pub use crate::text::redaction::known::{SecretSet, masked, masked_json, masked_output};
     pub use crate::text::redaction::supplied::redacted_arguments;
     pub use crate::text::values;
     pub use crate::verdict::input::VerdictInput;
+
+    /// The faults whose effect outlasts their heal.
+    pub const LASTING_FAULTS: &[&str] = &crate::plan::LASTING;
 }

@@ -104,7 +104,7 @@ const CLIENT_LINKS: &str = " (client links only)";
 pub const NOT_REACHED: &str = "the run was stopped early, before its time had come";
 
 /// The faults whose effect outlasts their heal: they restart nodes, or change their data or the cluster's shape.
-const LASTING: [&str; 12] = [
+pub(crate) const LASTING: [&str; 12] = [
     "kill",
     "shutdown",
     "restart",

@@ -133,7 +133,7 @@ fn a_corruption_explains_all_later_failures_of_its_node() {
     };
     assert_eq!(verdict("corrupt", "n1", "timeout"), Verdict::Pass);
     for (fault, node, error) in
-        [("corrupt", "n2", "timeout"), ("kill", "n1", "timeout"), ("corrupt", "n1", "client-exited")]
+        [("corrupt", "n2", "timeout"), ("kill", "n1", "timeout"), ("corrupt", "n1", "client-exit")]
     {
         assert_eq!(verdict(fault, node, error), Verdict::Vacuous, "{fault} {node} {error}");
     }

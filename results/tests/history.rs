@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use growler_checker::history::{Event, EventType, Process};
+use growler_checker::history::{Event, EventType, Number, Process};
 use growler_results::history::{RecordError, Recorder, read_history};
+use growler_results::internal::hold_for_session;
 use serde_json::{Value, json};
 
 fn write(process: u64, value: u64) -> Event {
@@ -214,4 +215,31 @@ fn a_folder_and_compressed_files_are_read() {
     assert!(history.events.len() < 3 && history.warnings[0].contains("truncated"), "{history:?}");
     let nothing = read_history(&folder.path().join("none")).unwrap_err();
     assert!(nothing.line.is_none() && nothing.to_string().contains("cannot open"), "{nothing}");
+}
+
+#[test]
+fn an_invocation_that_waits_for_its_session_keeps_nothing_off_the_disk() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("history.jsonl");
+    let began = Instant::now();
+    let recorder = Recorder::create(&path, move || began.elapsed().as_nanos() as u64).unwrap();
+
+    let first = recorder.record(write(0, 1));
+    let slow = hold_for_session(&recorder, write(1, 2));
+    let slower = hold_for_session(&recorder, write(2, 3));
+    recorder.record(write(3, 4));
+    while fs::read_to_string(&path).unwrap().matches('\n').count() < 4 {
+        assert!(began.elapsed() < Duration::from_secs(90), "the events stay in memory");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    let provisional = read_history(&path).unwrap().events;
+    assert_ne!(provisional[1].process, slow.process, "its session is unknown");
+    assert_ne!(provisional[1].process, provisional[2].process);
+
+    let mut expected = vec![first];
+    assert!(recorder.release(slower.index, |event| event.process = Process::Client(7)).is_empty());
+    recorder.record(write(4, 5));
+    expected.extend(recorder.release(slow.index, |event| event.client = Number::new(2001)));
+    assert_eq!(recorder.finish().unwrap().events, 5);
+    assert_eq!(read_history(&path).unwrap().events, expected);
 }

@@ -6,8 +6,9 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-/// A shell command that kills the processes whose variable `$1` has the value `$2`.
-pub(crate) const KILL_MARKED: &str = r#"for file in $(grep -lsF "$1=$2" /proc/[0-9]*/environ); do file=${file%/*}; kill -s KILL "${file##*/}"; done"#;
+/// A shell command that kills the processes whose variable `$1` has the value `$2`. It fails if there are none.
+pub(crate) const KILL_MARKED: &str = r#"files=$(grep -lsF "$1=$2" /proc/[0-9]*/environ)
+  for file in $files; do file=${file%/*}; kill -s KILL "${file##*/}"; done; test -n "$files""#;
 
 /// This link still works after an upgrade has replaced the file.
 pub(crate) fn own_executable() -> io::Result<PathBuf> {

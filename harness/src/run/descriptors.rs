@@ -29,7 +29,7 @@ const PER_PEER: u64 = 4;
 const PER_LINK: u64 = 2;
 /// A proxied connection has two sockets.
 const PER_PROXIED: u64 = 2;
-/// An external client has four pipes, and two processes to wait for.
+/// An external client has three pipes, a process to wait for, and a socket to its watchdog. One is spare for a restart.
 const PER_CLIENT_PROCESS: u64 = 6;
 /// A node's `node.times`, and its leader probe: a connection, or a command's output and process.
 const PER_SAMPLED: u64 = 6;

@@ -21,7 +21,7 @@ use crate::spec::{Endpoints, Target, TestSpec, redacted};
 use crate::terminal::{counted, is_verbose};
 pub(crate) use advice::{Allowance, shortfall};
 pub(crate) use estimate::CAP_FLAGS;
-use estimate::{estimate, per_hour};
+use estimate::{Limit, estimate, per_hour};
 pub(crate) use history_size::memory_warning;
 pub(crate) use need::{Need, sampled_share};
 
@@ -145,37 +145,53 @@ fn tables(spec: &TestSpec, endpoints: &Endpoints) -> String {
 
 /// What these runs would cost on AWS, and the permissions that they need there.
 pub(crate) fn on_aws(specs: &[TestSpec], endpoints: &Endpoints) -> Vec<String> {
-    let (mut total, mut limits) = (Spending::default(), BTreeSet::new());
+    let mut total = Spending::default();
+    let mut limits = Vec::new();
     for (spending, limit) in specs.iter().map(estimate) {
         total = total.plus(1.0, spending);
-        limits.insert(limit);
+        limits.push(limit);
     }
+
     let Spending { requests, writes, failed, reads } = total;
-    // Several runs may each have a part of what the user gave.
-    let flags =
-        limits.iter().filter_map(|limit| limit.split(' ').next()).filter(|word| word.starts_with("--"));
-    let flags = Vec::from_iter(BTreeSet::from_iter(flags));
-    let limits = if specs.len() > 1 && !flags.is_empty() {
-        let assumed = limits.iter().filter(|limit| !limit.starts_with("--")).cloned();
-        Vec::from_iter(assumed.chain([format!("limited by {}", flags.join(", "))])).join("; ")
-    } else {
-        Vec::from_iter(limits).join(", ")
-    };
+    let limits = describe_limits(&limits);
     let mut lines = vec![
         format!("requests: about {requests:.0} ({limits}); cost on AWS on demand: {}", price(total)),
         format!(
             "capacity: about {reads:.0} read units, {writes:.0} write units, and {failed:.0} more for failed conditions"
         ),
     ];
-    let (workloads, table) =
-        (Vec::from_iter(specs.iter().map(|spec| spec.workload)), endpoints.table.as_deref());
-    let allowed: BTreeSet<_> = workloads.iter().flat_map(|one| actions(one, table.is_some())).collect();
+
+    let workloads = Vec::from_iter(specs.iter().map(|spec| spec.workload));
+    let allowed: BTreeSet<_> =
+        workloads.iter().flat_map(|one| actions(one, endpoints.table.is_some())).collect();
     lines.extend([
         format!("permissions on AWS: {}", Vec::from_iter(allowed).join(", ")),
         "IAM policy:".to_owned(),
     ]);
     lines.extend(policy(&workloads, endpoints).lines());
     lines
+}
+
+fn describe_limits(limits: &[Limit]) -> String {
+    if let [only] = limits {
+        return only.to_string();
+    }
+
+    // Several runs may each have a part of what the user gave, so the values are left out.
+    let mut flags = BTreeSet::new();
+    let mut assumption = None;
+    for limit in limits {
+        match limit {
+            Limit::Latency => assumption = Some(limit.to_string()),
+            Limit::Option { flag, .. } => _ = flags.insert(flag.as_str()),
+        }
+    }
+
+    let mut parts = Vec::from_iter(assumption);
+    if !flags.is_empty() {
+        parts.push(format!("limited by {}", Vec::from_iter(flags).join(", ")));
+    }
+    parts.join("; ")
 }
 
 /// The IAM policy that a watch with such windows needs on AWS.
@@ -225,6 +241,6 @@ fn faults(spec: &TestSpec) -> Result<Vec<String>, CommandError> {
                 .map(|(kind, (count, seconds))| format!("  {count} × {kind}, {seconds:.1} s in total")),
         );
     }
-    lines.extend(spec.faults.skipped.iter().cloned());
+    lines.extend(spec.faults.warnings.iter().cloned());
     Ok(lines)
 }

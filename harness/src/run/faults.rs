@@ -76,7 +76,7 @@ pub(crate) fn estimate(spec: &TestSpec, plan: &Plan) -> Option<Vec<String>> {
     let (count, kinds) = (plan.faults.len() as f64 * scale(spec), spec.faults.kinds.join(", "));
     let line = format!("faults: about {count:.0} ({kinds}), too many to list");
     let warning = check_memory(spec, plan).err().map(|e| format!("warning: this machine cannot run it: {e}"));
-    Some([line].into_iter().chain(warning).chain(spec.faults.skipped.iter().cloned()).collect())
+    Some([line].into_iter().chain(warning).chain(spec.faults.warnings.iter().cloned()).collect())
 }
 
 /// The fault plan of a run whose main phase begins at `main_start_ns`.

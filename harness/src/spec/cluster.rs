@@ -15,6 +15,7 @@ mod own_fault;
 mod signal;
 mod support;
 mod template_context;
+mod template_size;
 mod vars;
 mod written_node;
 

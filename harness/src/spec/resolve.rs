@@ -1,6 +1,5 @@
 //! From the options that were written to a spec: checked against one another, with the defaults that follow from them.
 
-use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,11 +9,12 @@ use growler_checker::internal::ModelKind;
 use growler_nemesis::cluster::Unavailable;
 use growler_nemesis::internal::{Property, check_log_trigger, with_implied};
 use growler_nemesis::stage::Capability;
-use growler_nemesis::{DEFAULT_FAULTS, Plan, Recipe, TOLD, recipes};
+use growler_nemesis::{DEFAULT_FAULTS, Plan, Recipe, recipes};
 use growler_store::node::Style;
 use growler_workloads::workload::Description;
 
 use super::client::{self, UserClient};
+use super::plan_file::PlanFile;
 use super::{
     ClusterFile, Endpoints, Faults, Load, Restores, Seeds, Store, Target, TestOptions, TestSpec, What,
     any_seed, needs, objectives, regions,
@@ -24,9 +24,6 @@ use crate::linked::{self, Linked};
 
 /// The least time for which a fault of an endpoint is in force.
 const ENDPOINT_WINDOW: Duration = Duration::from_millis(1_500);
-
-/// A plan that ends at such a time was not written in nanoseconds. `[0, 1]` is a way to write "at once".
-pub(crate) const WRONG_UNIT_NS: Range<u64> = 2..1_000_000;
 
 /// A longer `--time` counts as these fifty years. The planner multiplies nanoseconds by ten, in 64 bits.
 const TIME_MAX: Duration = Duration::from_secs(50 * 365 * 86_400);
@@ -78,8 +75,10 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
         None => find_workload(options, &target)?,
     };
     let recipe = options.plan.as_deref().and_then(find_recipe);
-    let plan = options.plan.as_deref().filter(|_| recipe.is_none()).map(read_plan).transpose()?;
-    let (plan, main_start_ns) = plan.map_or((None, None), |(plan, start)| (Some(plan), start));
+    let file = options.plan.as_deref().filter(|_| recipe.is_none()).map(PlanFile::read).transpose()?;
+    let main_start_ns = file.as_ref().and_then(|file| file.main_start_ns);
+    let mut warnings = file.as_ref().map(|file| file.warnings.clone()).unwrap_or_default();
+    let plan = file.map(|file| file.plan);
     let wanted = match (&plan, recipe) {
         (Some(plan), _) => each_once(plan.faults.iter().map(|fault| &*fault.fault)).context("--plan")?,
         (None, Some(recipe)) => each_once(recipe.faults.iter().copied())?,
@@ -88,6 +87,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     let target = target.arranged(options, workload, &wanted)?;
     regions::check(workload, &target)?;
     let (kinds, skipped) = possible(wanted, options, &target, has_client)?;
+    warnings.extend(skipped);
     check_combination(&kinds)?;
     plan.iter().try_for_each(|plan| check_details(plan, &kinds, &target))?;
     let target = match target {
@@ -103,13 +103,13 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     let window = options.fault_window.unwrap_or_else(|| fault_window(&target, options.timeout));
     Ok(TestSpec {
         baseline: options.known.gate(workload.name)?,
-        deadlines: options.waits.resolve(&target, options.recovery, options.bounds.max_staleness),
+        deadlines: options.waits.resolve(target.lag_bound(options.recovery), options.bounds.max_staleness),
         restores: Restores::resolve(options, workload, &target)?,
         target,
         workload,
         client,
         promise,
-        faults: Faults { kinds, skipped, window, plan, main_start_ns, recipe },
+        faults: Faults { kinds, warnings, window, plan, main_start_ns, recipe },
         load: load(options),
         recovery: options.recovery,
         fail_fast: options.fail_fast,
@@ -124,39 +124,6 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
 /// The recipe of this name, unless there is such a file.
 fn find_recipe(name: &Path) -> Option<&'static Recipe> {
     recipes().iter().find(|recipe| Path::new(recipe.name) == name && !name.exists())
-}
-
-/// The faults of a file, and its `main_start_ns`.
-fn read_plan(path: &Path) -> anyhow::Result<(Plan, Option<u64>)> {
-    #[derive(serde::Deserialize)]
-    struct Origin {
-        main_start_ns: Option<u64>,
-    }
-    let is_name = path.extension().is_none() && path.components().count() == 1 && !path.exists();
-    if let (true, Some(name)) = (is_name, path.to_str()) {
-        What::Recipes.check(name).context("--plan: there is no such file, and")?;
-    }
-    let text = std::fs::read(path).with_context(|| format!("--plan {}", path.display()))?;
-    // Editors on Windows add a byte order mark.
-    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
-    let mut plan: Plan = serde_json::from_slice(text).with_context(|| {
-        format!("{} is not a fault plan, with times in whole nanoseconds", path.display())
-    })?;
-    // What somebody else did, growler cannot do again.
-    plan.faults.retain(|fault| fault.fault != TOLD);
-    if plan.faults.is_empty() {
-        bail!("{} has no faults: use --faults none", path.display());
-    }
-    let last = plan.faults.iter().map(|fault| fault.planned).max_by_key(|[start, end]| *start.max(end));
-    if let Some([start, end]) = last.filter(|[start, end]| WRONG_UNIT_NS.contains(start.max(end))) {
-        let [from, to] = [start, end].map(|seconds| seconds * 1_000_000_000);
-        bail!(
-            "{}: `planned` is in nanoseconds, so the plan ends after {end} ns; for {start} s to {end} s, write [{from}, {to}]",
-            path.display()
-        );
-    }
-    let origin: Origin = serde_json::from_slice(text).context("--plan: main_start_ns")?;
-    Ok((plan, origin.main_start_ns))
 }
 
 /// Rejects the faults of these kinds that wait for an impossible log line, or that the cluster file does not define.

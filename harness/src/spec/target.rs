@@ -26,6 +26,9 @@ use self::endpoints::node_names;
 use super::{ClusterFile, Lifecycle, TestOptions, What};
 use crate::terminal::counted;
 
+/// The least default of `--max-lag` for a cluster. Alternator holds stream records back for 10 s.
+const CLUSTER_LAG: Duration = Duration::from_secs(30);
+
 /// The assumed time for endpoints to detect a dead node.
 const SLOW: Duration = Duration::from_secs(5);
 
@@ -56,6 +59,15 @@ pub(crate) struct Store {
 }
 
 impl Target {
+    /// The default of `--max-lag`. None unless growler starts the system.
+    pub(super) fn lag_bound(&self, recovery: Duration) -> Option<Duration> {
+        match self {
+            Self::Bundled(_) => Some(recovery),
+            Self::Cluster(file) => file.is_ours().then_some(recovery.max(CLUSTER_LAG)),
+            Self::Endpoints(_) => None,
+        }
+    }
+
     /// Whether any node is a child process of growler.
     pub(crate) fn runs_nodes(&self) -> bool {
         match self {

@@ -7,16 +7,12 @@ use growler_workloads::tables::TABLE_WAIT;
 use growler_workloads::workload::{Deadline, Options};
 use serde::Serialize;
 
-use super::target::Target;
 use super::values::duration;
 
 /// The default of `--table-wait` for a system that growler starts.
 const OWN_TABLE_WAIT: Duration = Duration::from_secs(30);
 
 const CATCH_UP: Duration = Duration::from_secs(120);
-
-/// The least default of `--max-lag` for a cluster. Alternator holds stream records back for 10 s.
-const CLUSTER_LAG: Duration = Duration::from_secs(30);
 
 /// The default of `--table-wait`, for the help and the audit.
 pub(crate) const TABLE_WAIT_DEFAULT: &str = "10m, or 30s for a system that growler starts";
@@ -72,17 +68,8 @@ pub(crate) struct Deadlines {
 }
 
 impl Waits {
-    pub(crate) fn resolve(
-        self,
-        target: &Target,
-        recovery: Duration,
-        max_staleness: Option<Duration>,
-    ) -> Deadlines {
-        let own_bound = match target {
-            Target::Bundled(_) => Some(recovery),
-            Target::Cluster(file) => file.is_ours().then_some(recovery.max(CLUSTER_LAG)),
-            Target::Endpoints(_) => None,
-        };
+    /// `own_bound` is the default of `--max-lag`, which only a system that growler starts has.
+    pub(crate) fn resolve(self, own_bound: Option<Duration>, max_staleness: Option<Duration>) -> Deadlines {
         let catch_up = match self.max_lag.or(max_staleness).or(own_bound) {
             Some(bound) if self.catch_up.is_none_or(|wait| wait >= bound) => Deadline::bound(bound),
             _ => Deadline::unbounded(self.catch_up.unwrap_or(CATCH_UP)),
@@ -100,7 +87,7 @@ mod tests {
     use growler_store::node::Style;
 
     use super::*;
-    use crate::spec::{Endpoints, Store};
+    use crate::spec::{Endpoints, Store, Target};
 
     #[test]
     fn a_deadline_is_a_bound_only_if_the_user_set_one_or_growler_started_the_system() {
@@ -118,10 +105,10 @@ mod tests {
         ] {
             let waits =
                 Waits { catch_up: catch_up.map(seconds), max_lag: max_lag.map(seconds), ..Waits::default() };
-            let resolved = waits.resolve(target, seconds(10), max_staleness.map(seconds));
+            let resolved = waits.resolve(target.lag_bound(seconds(10)), max_staleness.map(seconds));
             assert_eq!(resolved.catch_up, expected, "{waits:?}");
         }
-        let defaults = Waits::default().resolve(&endpoint, seconds(10), None);
+        let defaults = Waits::default().resolve(endpoint.lag_bound(seconds(10)), None);
         assert!(defaults.tables >= seconds(500));
         assert_eq!(defaults.ttl, duration(TTL_WAIT_DEFAULT).unwrap());
     }

@@ -233,9 +233,17 @@ fn what_needs_growlers_own_client_is_refused() {
 
 #[test]
 fn clients_end_with_growler() {
-    for signal in [Signal::SIGKILL, Signal::SIGINT] {
+    // The wrappers leave the process group.
+    let cases = [
+        (Signal::SIGKILL, ""),
+        (Signal::SIGINT, ""),
+        (Signal::SIGKILL, "timeout 600"),
+        (Signal::SIGINT, "setsid"),
+    ];
+    for (signal, wrapper) in cases {
         let place = Place::new();
-        let running = place.test_run(&format!("{}; true", place.client("silence")), "--time 10m").start();
+        let running =
+            place.test_run(&format!("{wrapper} {}; true", place.client("silence")), "--time 10m").start();
         eventually("a client ignores its input", || place.data.path().join("silent").exists());
         assert!(place.has_clients());
         running.signal(signal);

@@ -5,7 +5,8 @@ use serde_json::json;
 
 use super::protocol::Facility;
 use crate::cluster::{CLIENTS, Grudge, NodeName};
-use crate::fault::{OnLinks, OnProcesses, find};
+use crate::fault::kind::{OnLinks, OnProcesses};
+use crate::fault::registry::find;
 use crate::network::grudge::directions;
 use crate::plan::PlannedFault;
 use crate::stage::Capability;

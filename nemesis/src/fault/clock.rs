@@ -11,7 +11,7 @@ use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse};
+use super::kind::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse};
 use crate::clock::{MAX_DRIFT_PPM, Strobe};
 use crate::cluster::{ClockSetting, ClusterError, NodeName};
 use crate::draw::{Draw, Drawn};
@@ -26,6 +26,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::None, links: OnLinks::None, data: OnData::None },
     draw,
     trials: |site| vec![json!({ "clocks": { &site.node: TRIAL_SKEW } })],
+    fields: &[&["clocks", "strobes"]],
     build: |id, planned| Ok(Box::new(Clock::new(id, planned)?)),
 };
 

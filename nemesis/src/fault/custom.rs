@@ -8,8 +8,8 @@ use rand::seq::IndexedRandom;
 use serde::Deserialize;
 use serde_json::json;
 
+use super::kind::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse};
 use super::targets::Selector;
-use super::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse};
 use crate::cluster::{ClusterError, CustomFaults, NodeName};
 use crate::stage::{Capability, Stage};
 
@@ -21,6 +21,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::None, links: OnLinks::None, data: OnData::None },
     draw: |draw| (Vec::new(), json!({ "name": draw.request.custom.choose(&mut draw.rng) })),
     trials: |site| site.custom.iter().map(|name| json!({ "name": name })).collect(),
+    fields: &[Selector::FIELDS, &["name"]],
     build: |_, planned| {
         let Fields { name } = parse(planned)?;
         let length = Duration::from_nanos(planned.planned[1].saturating_sub(planned.planned[0]));

@@ -9,13 +9,13 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::clock::{Clock, jump, sign};
-use super::network::delay;
-use super::network::partition::Partition;
-use super::process::kill::Kill;
-use super::{
+use super::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, no_trial, one_trial, parse,
     with,
 };
+use super::network::delay;
+use super::network::partition::Partition;
+use super::process::kill::Kill;
 use crate::cluster::{ClockSetting, Cluster, ClusterError, NodeName};
 use crate::draw::{Draw, pick};
 use crate::network::grudge::complete;
@@ -30,6 +30,7 @@ pub(crate) const ZONE: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Down, links: OnLinks::None, data: OnData::None },
     draw: Draw::pick,
     trials: one_trial,
+    fields: &[&["name", "pick"]],
     build: |id, planned| DomainFault::build(id, planned, ZONES, kill),
 };
 
@@ -41,6 +42,7 @@ pub(crate) const CELL: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Down, links: OnLinks::None, data: OnData::None },
     draw: Draw::pick,
     trials: one_trial,
+    fields: &[&["name", "pick"]],
     build: |id, planned| DomainFault::build(id, planned, CELLS, kill),
 };
 
@@ -52,6 +54,7 @@ pub(crate) const REGION: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Down, links: OnLinks::None, data: OnData::None },
     draw: Draw::pick,
     trials: no_trial,
+    fields: &[&["name", "pick"]],
     build: |id, planned| DomainFault::build(id, planned, REGIONS, kill),
 };
 
@@ -63,6 +66,7 @@ pub(crate) const REGION_PARTITION: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::None, links: OnLinks::Cut, data: OnData::None },
     draw: Draw::pick,
     trials: no_trial,
+    fields: &[&["name", "pick", "grudge"]],
     build: |id, planned| DomainFault::build(id, planned, REGIONS, isolate),
 };
 
@@ -76,6 +80,7 @@ pub(crate) const REGION_DELAY: FaultKind = FaultKind {
         (Vec::new(), json!({ "pick": pick(rng), "delay_ms": rng.random_range(REGION_DELAY_MS) }))
     },
     trials: no_trial,
+    fields: &[&["name", "pick", "links", "delay_ms"]],
     build: |id, planned| DomainFault::build(id, planned, REGIONS, slow),
 };
 
@@ -89,6 +94,7 @@ pub(crate) const REGION_CLOCK: FaultKind = FaultKind {
         (Vec::new(), json!({ "pick": pick(rng), "offset_ns": sign(rng) * jump(REGION_JUMP_MS, rng) }))
     },
     trials: no_trial,
+    fields: &[&["name", "pick", "clocks", "offset_ns"]],
     build: |id, planned| DomainFault::build(id, planned, REGIONS, skew),
 };
 

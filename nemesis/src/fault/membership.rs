@@ -13,7 +13,9 @@ use serde_json::{Value, json};
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, no_trial, parse};
+use super::kind::{
+    Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, no_trial, parse,
+};
 use crate::cluster::{ClusterError, Membership, NodeName, Placement};
 use crate::draw::Draw;
 use crate::plan::PlannedFault;
@@ -29,6 +31,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     // `planner::membership` plans whole sequences of changes.
     draw: |_| (Vec::new(), json!({ "change": "join" })),
     trials: no_trial,
+    fields: &[&["change", "pick"]],
     build: |_, planned| {
         let Named { change } = parse(planned)?;
         Ok(Box::new(MembershipChange::new(change, planned)?))
@@ -43,6 +46,7 @@ pub(crate) const REPLACE: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Retired, links: OnLinks::None, data: OnData::Lost },
     draw: Draw::pick,
     trials: no_trial,
+    fields: &[&["pick"]],
     build: |_, planned| Ok(Box::new(MembershipChange::new(Change::Replace, planned)?)),
 };
 

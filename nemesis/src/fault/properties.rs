@@ -1,62 +1,10 @@
-//! The effects that a fault's descriptor declares, and the properties that follow from them and from its needs.
+//! The properties that follow from the effects and the needs in a fault's descriptor.
 //!
 //! Other code tests a [`Property`] instead of a fault's name.
 
-use serde_json::Value;
-
-use super::{FaultKind, find, kinds};
-use crate::cluster::{Grudge, NodeName};
+use super::kind::{Effects, FaultKind, OnData, OnLinks, OnProcesses};
+use super::registry::{find, kinds};
 use crate::stage::Capability;
-
-/// What a fault does to its targets.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Effects {
-    pub(crate) processes: OnProcesses,
-    pub(crate) links: OnLinks,
-    pub(crate) data: OnData,
-}
-
-/// A fault's effect on processes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OnProcesses {
-    None,
-    /// Paused until the heal.
-    Paused,
-    /// Paused and resumed repeatedly.
-    Stuttering,
-    /// Dead until the heal.
-    Down,
-    /// Started again as soon as they are killed.
-    Restarted,
-    /// Killed as a step of a membership change.
-    Retired,
-}
-
-/// A fault's effect on links.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OnLinks {
-    None,
-    /// Nothing crosses the links in its `grudge`.
-    Cut,
-    /// Every byte is late.
-    Delayed,
-    /// Single connections break.
-    Connections,
-    /// Single packets are lost, late, reordered or duplicated.
-    Packets,
-}
-
-/// A fault's effect on stored data.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OnData {
-    None,
-    /// Disk calls fail or are slow.
-    Failing,
-    /// A node loses some or all of its writes.
-    Lost,
-    /// Files are damaged, and the node may never serve again.
-    Corrupted,
-}
 
 /// A property of a kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,6 +31,8 @@ pub enum Property {
     ChangesMembers,
     /// It changes the members or the partitions.
     ChangesPlacement,
+    /// Its effect outlasts its heal: it restarts nodes, or changes the placement.
+    OutlastsHeal,
 }
 
 impl FaultKind {
@@ -112,6 +62,10 @@ impl FaultKind {
             Property::UsesSpares => needs(Capability::Membership),
             Property::ChangesMembers => needs(Capability::Membership) || needs(Capability::Replacement),
             Property::ChangesPlacement => self.has(Property::ChangesMembers) || needs(Capability::Splits),
+            Property::OutlastsHeal => {
+                let restarts = processes == OnProcesses::Restarted && data != OnData::Failing;
+                restarts || self.has(Property::Kills) || self.has(Property::ChangesPlacement)
+            }
         }
     }
 }
@@ -144,28 +98,11 @@ pub fn with_implied(kinds: &[String]) -> Vec<String> {
     kinds.iter().cloned().chain(implied.map(|(_, name)| name.to_owned())).collect()
 }
 
-/// Where `growler doctor --cluster` tries the faults.
-#[derive(Debug)]
-pub struct TrialSite {
-    /// The target.
-    pub node: NodeName,
-    /// All links of the target.
-    pub links: Grudge,
-    /// The names of the cluster's custom faults.
-    pub custom: Vec<String>,
-}
-
-impl TrialSite {
-    /// The detail of each trial of this kind.
-    #[must_use]
-    pub fn details(&self, kind: &FaultKind) -> Vec<Value> {
-        (kind.trials)(self)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::Grudge;
+    use crate::fault::kind::TrialSite;
     use crate::fault::{build, faults};
     use crate::plan::PlannedFault;
 
@@ -195,25 +132,6 @@ mod tests {
             names(|kind| kind.recorded_effects() == ["destroys-data"]),
             ["replace", "power-loss", "corrupt"]
         );
-    }
-
-    /// The reports have only the plan. They would call such a fault untested if no operation fell between its start and its heal.
-    #[test]
-    fn the_reports_know_every_fault_that_outlasts_its_heal() {
-        let plan = include_str!("../../../results/src/plan.rs");
-        let listed =
-            plan.split_once("const LASTING").and_then(|(_, rest)| rest.split_once("\n];")).unwrap().0;
-        for kind in faults() {
-            let restarts =
-                kind.effects.processes == OnProcesses::Restarted && kind.effects.data != OnData::Failing;
-            let lasts = restarts || kind.has(Property::Kills) || kind.has(Property::ChangesPlacement);
-            assert_eq!(
-                listed.contains(&format!("{:?}", kind.name)),
-                lasts,
-                "{} in results/src/plan.rs",
-                kind.name
-            );
-        }
     }
 
     #[test]

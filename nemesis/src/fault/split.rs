@@ -7,7 +7,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, no_trial, parse};
+use super::kind::{
+    Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, no_trial, parse,
+};
 use crate::cluster::ClusterError;
 use crate::draw::Draw;
 use crate::stage::{Capability, Stage};
@@ -20,6 +22,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::None, links: OnLinks::None, data: OnData::None },
     draw: Draw::pick,
     trials: no_trial,
+    fields: &[&["pick"]],
     build: |_, planned| {
         let Fields { pick } = parse(planned)?;
         Ok(Box::new(Split { pick, detail: planned.detail.clone(), ..Split::default() }))

@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::OwnedMutexGuard;
 
-use super::{
+use super::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, no_trial, parse, with,
 };
 use crate::cluster::ClusterError;
@@ -19,6 +19,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::None, links: OnLinks::None, data: OnData::None },
     draw: |_| (Vec::new(), json!({ "factor": FACTOR })),
     trials: no_trial,
+    fields: &[&["factor"]],
     build: |_, planned| {
         let factor = parse::<Fields>(planned)?.factor.unwrap_or(FACTOR);
         if !(2..=MAX_FACTOR).contains(&factor) {

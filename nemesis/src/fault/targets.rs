@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Injected, parse, with};
+use super::kind::{Injected, parse, with};
 use crate::cluster::{ClusterError, NodeName};
 use crate::plan::PlannedFault;
 use crate::stage::{FaultId, Stage};
@@ -39,6 +39,9 @@ pub(crate) struct Selector {
 }
 
 impl Selector {
+    /// The fields of a detail that it reads or records.
+    pub(crate) const FIELDS: &[&str] = &["role", "pick", "like", "leader_known"];
+
     pub(crate) fn new(planned: &PlannedFault) -> Result<Self, String> {
         let fields: Fields = parse(planned)?;
         Ok(Self { fields, targets: planned.targets.clone(), detail: planned.detail.clone(), fixed: false })

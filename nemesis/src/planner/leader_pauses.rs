@@ -8,7 +8,7 @@ use rand::rngs::ChaCha8Rng;
 use serde_json::json;
 
 use crate::draw::{PlanRequest, at_leader};
-use crate::fault::kinds::PAUSE;
+use crate::fault::registry::kinds::PAUSE;
 use crate::plan::{Plan, PlannedFault};
 
 /// Shorter plans need all of their episodes for variety.

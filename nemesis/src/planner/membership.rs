@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::{PlanError, PlanRequest, schedule};
 use crate::cluster::{Cluster, Membership, NodeName};
-use crate::fault::kinds::MEMBERSHIP;
+use crate::fault::registry::kinds::MEMBERSHIP;
 use crate::plan::{Plan, PlannedFault};
 
 /// The random stream of these choices, separate from the rest of the plan.

@@ -10,7 +10,9 @@ use rand::{RngExt, SeedableRng};
 use super::{PlanError, PlanRequest};
 use crate::cluster::NodeName;
 use crate::draw::Draw;
-use crate::fault::{FaultKind, OnData, OnProcesses, Property, find, kinds, known};
+use crate::fault::kind::{FaultKind, OnData, OnProcesses};
+use crate::fault::properties::Property;
+use crate::fault::registry::{find, kinds, known};
 use crate::plan::{Plan, PlannedFault};
 use crate::stage::minority;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::fault::Property;
+use crate::fault::properties::Property;
 use crate::plan::{Plan, PlannedFault};
 
 /// Faults that are this close may overlap in a run, since a heal can be late.

@@ -11,6 +11,7 @@ use nix::sys::{prctl, signal::Signal};
 use nix::unistd::{Pid, getpid, getppid};
 
 use super::Stat;
+use super::proc_stat::ProcStat;
 
 /// Makes the command's process get a SIGKILL once the thread that spawns it is gone. So spawn it on a thread that
 /// lives as long as the process may. SIGKILL also ends a stopped process.
@@ -68,17 +69,13 @@ pub(crate) fn all_processes() -> Vec<Stat> {
 impl Stat {
     pub(crate) fn read(pid: Pid) -> Option<Self> {
         let line = fs::read(format!("/proc/{pid}/stat")).ok()?;
-        // The program's name comes first, in parentheses, and may contain any byte.
-        let after_name = line.rsplit(|byte| *byte == b')').next()?;
-        let fields: Vec<&str> = str::from_utf8(after_name).ok()?.split_ascii_whitespace().take(20).collect();
-        let [state, parent, group, .., threads, _, started] = fields[..] else { return None };
-        let id = |field: &str| field.parse().ok().map(Pid::from_raw);
+        let stat = ProcStat::parse(&line)?;
         Some(Self {
             pid,
-            parent: id(parent)?,
-            group: id(group)?,
-            exited: state == "Z" && threads == "1",
-            started: started.parse().ok()?,
+            parent: Pid::from_raw(stat.parent.cast_signed()),
+            group: Pid::from_raw(stat.group.cast_signed()),
+            exited: stat.is_zombie,
+            started: stat.started_ticks,
         })
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::fault::FaultKind;
+use crate::fault::kind::FaultKind;
 use crate::plan::PlannedFault;
 use crate::stage::FaultId;
 

@@ -4,14 +4,15 @@
 //! is in real-time order. A separate thread swaps the buffer and appends it to the file, so workers never wait for the disk.
 //! Bytes that reached the kernel survive a `kill -9` of the harness, which loses at most the last [`FLUSH_EVERY`].
 //!
-//! An event whose process is not known yet is [held](Recorder::hold) in memory, with all later ones, until it is released.
+//! An event whose process is not known yet is [held](super::held_events) a little longer, with all later ones.
 //!
 //! After a write error, such as a full disk, the file is truncated to its last complete line, nothing more is written, and
 //! [`Recorder::failure`] reports the error. No event may follow a lost one, because a history with a gap proves nothing.
 
-use std::collections::VecDeque;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -20,6 +21,7 @@ use std::time::Duration;
 
 use growler_checker::history::Event;
 
+use super::held_events::{Entry, HeldEvents, Hold, PADDING};
 use crate::text::advice;
 
 /// The longest time that an event stays in memory only, while the disk keeps up.
@@ -73,11 +75,15 @@ pub enum RecordError {
 /// The output: a file, or in tests a disk that fills up.
 trait Sink: Send {
     fn append(&mut self, bytes: &[u8]) -> io::Result<usize>;
+    fn overwrite(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()>;
     fn cut(&mut self, len: u64) -> io::Result<()>;
     fn sync(&mut self) -> io::Result<()>;
 }
 
 impl Sink for File {
+    fn overwrite(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        self.write_all_at(bytes, offset)
+    }
     fn append(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.write(bytes)
     }
@@ -103,8 +109,9 @@ struct Shared {
 struct State {
     /// Complete lines that are not yet written.
     buffer: Vec<u8>,
-    /// The events from the first held one on, each with whether it is held.
-    queue: VecDeque<(Event, bool)>,
+    held: HeldEvents,
+    /// Amended events, each with the place of the provisional line that it has yet to replace.
+    amendments: Vec<(Range<u64>, Event)>,
     next_index: u64,
     last_time: u64,
     ended: bool,
@@ -124,7 +131,7 @@ impl Recorder {
     /// [`RecordError::Io`] when the file exists or cannot be created.
     pub fn create(path: &Path, clock: impl Fn() -> u64 + Send + Sync + 'static) -> Result<Self, RecordError> {
         let file = OpenOptions::new()
-            .append(true)
+            .write(true)
             .create_new(true)
             .open(path)
             .map_err(|e| record_error("create", path, &e))?;
@@ -157,29 +164,37 @@ impl Recorder {
     /// Call it before the first byte of a request is sent, and after the last byte of the response is read. It does not wait
     /// for the disk. After a failure the event is numbered but not stored: see [`Self::failure`].
     pub fn record(&self, event: Event) -> Event {
-        self.add(event, false)
+        self.add(event, Hold::Nothing)
     }
 
     /// As [`Self::record`], but neither this event nor a later one is written before [`Self::release`] or the end.
     #[doc(hidden)]
     pub fn hold(&self, event: Event) -> Event {
-        self.add(event, true)
+        self.add(event, Hold::Anything)
     }
 
-    /// Amends the held event with this index, and returns the events that are written as a result, in order.
+    /// Amends the held event with this index, and returns the events that no longer wait for any, in order.
     #[doc(hidden)]
     pub fn release(&self, index: u64, amend: impl FnOnce(&mut Event)) -> Vec<Event> {
         let mut state = self.shared.lock();
-        if let Ok(place) = state.queue.binary_search_by_key(&index, |(event, _)| event.index) {
-            let (event, is_held) = &mut state.queue[place];
-            amend(event);
-            *is_held = false;
+        if let Some(entry) = state.held.find(index) {
+            amend(&mut entry.event);
+            entry.hold = Hold::Nothing;
+            let amendment = entry.provisional.take().map(|place| (place, entry.event.clone()));
+            state.amendments.extend(amendment);
         }
-        let ready = state.queue.iter().take_while(|(_, is_held)| !is_held).count();
-        self.shared.dequeue(&mut state, ready)
+
+        let mut released = Vec::new();
+        while let Some((event, is_written)) = state.held.pop_released() {
+            if !is_written {
+                self.shared.serialise(&mut state, &event);
+            }
+            released.push(event);
+        }
+        released
     }
 
-    fn add(&self, mut event: Event, is_held: bool) -> Event {
+    fn add(&self, mut event: Event, hold: Hold) -> Event {
         let mut state = self.shared.lock();
         event.index = state.next_index;
         event.time = (self.shared.clock)().max(state.last_time);
@@ -192,8 +207,8 @@ impl Recorder {
             self.shared.fail(&mut state, RecordError::Late);
             return event;
         }
-        if is_held || !state.queue.is_empty() {
-            state.queue.push_back((event.clone(), is_held));
+        if hold != Hold::Nothing || !state.held.entries.is_empty() {
+            state.held.entries.push_back(Entry { event: event.clone(), hold, provisional: None });
         } else {
             self.shared.serialise(&mut state, &event);
         }
@@ -219,6 +234,11 @@ impl Recorder {
         let state = self.shared.lock();
         state.failure.clone().map_or(Ok(state.written), Err)
     }
+}
+
+/// Records an event whose `process` and `client`, and nothing else, [`Recorder::release`] will amend.
+pub fn hold_for_session(recorder: &Recorder, event: Event) -> Event {
+    recorder.add(event, Hold::Session)
 }
 
 impl std::fmt::Debug for Recorder {
@@ -257,11 +277,31 @@ impl Shared {
         }
     }
 
-    /// Moves the first `count` events of the queue to the buffer.
-    fn dequeue(&self, state: &mut State, count: usize) -> Vec<Event> {
-        let events: Vec<_> = state.queue.drain(..count).map(|(event, _)| event).collect();
-        events.iter().for_each(|event| self.serialise(state, event));
-        events
+    /// Moves held events to the buffer: those that are due, or at the end all. Only the writing thread may call it, between
+    /// two batches, when the buffer starts at the end of the file.
+    fn serialise_held(&self, state: &mut State) {
+        let has_ended = state.ended;
+        while let Some(entry) = state.held.first_unwritten() {
+            if !has_ended && !entry.is_due((self.clock)()) {
+                return;
+            }
+            let is_provisional = entry.hold != Hold::Nothing && !has_ended;
+            let event = entry.as_known();
+
+            let start = state.written.bytes + state.buffer.len() as u64;
+            self.serialise(state, &event);
+            if state.failure.is_some() {
+                return;
+            }
+
+            if is_provisional {
+                let line_break = state.buffer.len() - 1;
+                state.buffer.splice(line_break..line_break, [b' '; PADDING]);
+                let end = state.written.bytes + (line_break + PADDING) as u64;
+                state.held.entries[state.held.written].provisional = Some(start..end);
+            }
+            state.held.written += 1;
+        }
     }
 
     /// The writing thread: appends the buffer until the recording ends or a write fails.
@@ -274,11 +314,15 @@ impl Shared {
                 let waited = self.wake.wait_timeout(state, FLUSH_EVERY);
                 state = waited.unwrap_or_else(PoisonError::into_inner).0;
             }
+            self.serialise_held(&mut state);
             std::mem::swap(&mut state.buffer, &mut batch);
+            let amendments = std::mem::take(&mut state.amendments);
             let ended = state.ended;
             drop(state);
 
-            let outcome = append_lines(sink.as_mut(), &mut written, &batch);
+            // A completion must not reach the file before its invocation has the same process.
+            let outcome = amend_lines(sink.as_mut(), &amendments)
+                .and_then(|()| append_lines(sink.as_mut(), &mut written, &batch));
             batch.clear();
             let outcome = match outcome {
                 Ok(()) if ended => sink.sync(),
@@ -296,6 +340,16 @@ impl Shared {
             }
         }
     }
+}
+
+/// Replaces provisional lines by lines of the same length.
+fn amend_lines(sink: &mut dyn Sink, amendments: &[(Range<u64>, Event)]) -> io::Result<()> {
+    for (place, event) in amendments {
+        let mut line = vec![b' '; (place.end - place.start) as usize];
+        serde_json::to_writer(line.as_mut_slice(), event)?;
+        sink.overwrite(place.start, &line)?;
+    }
+    Ok(())
 }
 
 /// Appends complete lines. After an error the sink holds complete lines only.
@@ -332,8 +386,6 @@ fn cut_back(sink: &mut dyn Sink, written: &mut Written, appended: &[u8], e: io::
 impl WriterThread {
     fn end(&self) {
         let mut state = self.shared.lock();
-        let all = state.queue.len();
-        self.shared.dequeue(&mut state, all);
         state.ended = true;
         drop(state);
         self.shared.wake.notify_all();
@@ -370,6 +422,9 @@ mod tests {
     }
 
     impl Sink for Disk {
+        fn overwrite(&mut self, _: u64, _: &[u8]) -> io::Result<()> {
+            Err(io::ErrorKind::Unsupported.into())
+        }
         fn append(&mut self, bytes: &[u8]) -> io::Result<usize> {
             let mut disk = self.bytes.lock().unwrap();
             match bytes.len().min(self.room - disk.len()).min(1000) {

@@ -37,13 +37,16 @@ use crate::set_up::features::Features;
 use crate::tables::{ItemKey, Table};
 use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Journal, Shape};
 use create::CreateGenerator;
+pub(crate) use item_generator::COLD_PREFIX;
 use item_generator::ItemsGenerator;
-pub(crate) use item_generator::{COLD, COLD_PREFIX};
 use long_fork::ForkGenerator;
 use operation_mix::Pattern;
 pub(crate) use operation_mix::{BATCHES, CANCEL, ITEM, Mix, UPSERT};
 pub(crate) use transactions::{LONG_FORK, RW_REGISTER};
 use versions::VersionsGenerator;
+
+/// The number of cold items.
+pub(crate) const COLD: usize = 2048;
 
 // The values of `via`, which say how an operation is sent.
 

@@ -28,6 +28,20 @@ pub(super) fn checked(row: &PlannedRow, seeds: &[u64]) -> anyhow::Result<Argumen
     Ok(arguments)
 }
 
+/// Adds the place of the mistake to a row's error: a default that fails alone in the same way, or else the row.
+pub(super) fn locate(error: anyhow::Error, file: &str, row: &PlannedRow) -> anyhow::Error {
+    for (name, value) in &row.options {
+        let Some(line) = row.default_lines.get(name) else { continue };
+
+        let alone = written(&FlatOptions::from([(name.clone(), value.clone())]));
+        let parsed = alone.and_then(|arguments| arguments.options());
+        if parsed.is_err_and(|own| own.to_string() == error.to_string()) {
+            return error.context(format!("{file}:{line}: [defaults]"));
+        }
+    }
+    error.context(format!("{file}:{}: row `{}`", row.line, row.record.name))
+}
+
 /// The arguments of these options, with only their names and JSON types checked.
 pub(super) fn written(options: &FlatOptions) -> anyhow::Result<Arguments> {
     let mut arguments = Arguments::default();

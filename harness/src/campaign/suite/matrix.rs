@@ -31,6 +31,8 @@ pub(super) struct PlannedRow {
     /// The test's line in the file.
     pub(super) line: usize,
     pub(super) options: FlatOptions,
+    /// The lines of the options whose values are those of `[defaults]`.
+    pub(super) default_lines: BTreeMap<String, usize>,
 }
 
 /// The rows of a file called `name`, each of which will run `seeds` times.
@@ -42,8 +44,7 @@ pub(super) fn rows(
     overrides: &FlatOptions,
 ) -> anyhow::Result<Vec<PlannedRow>> {
     let source = Source { name, text, overrides };
-    let defaults: FlatOptions =
-        source.flat(&file.defaults)?.into_iter().map(|e| (e.option, e.value)).collect();
+    let defaults = source.flat(&file.defaults)?;
     let mut rows: Vec<PlannedRow> = Vec::new();
     let mut names = BTreeSet::new();
     for test in &file.test {
@@ -124,11 +125,13 @@ impl Source<'_> {
         Ok(flat)
     }
 
-    fn rows_of(&self, test: &Test, defaults: &FlatOptions, most: usize) -> anyhow::Result<Vec<PlannedRow>> {
-        let mut options = defaults.clone();
+    fn rows_of(&self, test: &Test, defaults: &[Entry], most: usize) -> anyhow::Result<Vec<PlannedRow>> {
+        let mut options: FlatOptions =
+            defaults.iter().map(|entry| (entry.option.clone(), entry.value.clone())).collect();
         let own = self.flat(&test.options)?;
         let matrix = self.matrix(test, &own)?;
         options.extend(own.into_iter().map(|entry| (entry.option, entry.value)));
+
         let line = line_of(self.text, &test.name);
         let is_set =
             |name: &str| options.contains_key(name) || matrix.iter().any(|(option, _)| option == name);
@@ -136,33 +139,15 @@ impl Source<'_> {
             bail!("{}:{line}: --endpoint cannot replace an endpoint that has a streams-endpoint", self.name);
         }
         options.extend(self.overrides.clone());
+
         let count = matrix.iter().try_fold(1_usize, |n, (_, values)| n.checked_mul(values.len()));
         // Every row has a copy of the options.
         if count.is_none_or(|count| count > most || count.saturating_mul(self.text.len()) > COPIES_MAX) {
             bail!("{}:{line}: the matrix of `{}` has too many combinations", self.name, test.name.get_ref());
         }
-        let row = |combination: Vec<(&str, &Value)>| {
-            let mut name = test.name.get_ref().clone();
-            let mut options = options.clone();
-            for (option, value) in combination {
-                let short = table_entry(option).map_or(option, |(_, key)| key);
-                name = format!("{name} {short}={}", words(&stored(option, value)));
-                options.insert(option.to_owned(), value.clone());
-            }
-            let record = Row {
-                name,
-                test: test.name.get_ref().clone(),
-                options: nested(&options),
-                judge: test.judge,
-                expect_verdict: test.expect_verdict,
-                measure: test.measure.clone(),
-                all_reads: test.all_reads,
-                verdict: None,
-                runs: Vec::new(),
-            };
-            PlannedRow { record, line, options }
-        };
-        Ok(combinations(&matrix).into_iter().map(row).collect())
+
+        let rows = combinations(&matrix).into_iter();
+        Ok(rows.map(|combination| row(test, line, defaults, options.clone(), &combination)).collect())
     }
 
     /// The options of a test's matrix, with their values.
@@ -184,6 +169,38 @@ impl Source<'_> {
         }
         Ok(matrix)
     }
+}
+
+/// The row for one combination of a test's matrix. `options` are those that all its rows share.
+fn row(
+    test: &Test,
+    line: usize,
+    defaults: &[Entry],
+    mut options: FlatOptions,
+    combination: &[(&str, &Value)],
+) -> PlannedRow {
+    let mut name = test.name.get_ref().clone();
+    for &(option, value) in combination {
+        let short = table_entry(option).map_or(option, |(_, key)| key);
+        name = format!("{name} {short}={}", words(&stored(option, value)));
+        options.insert(option.to_owned(), value.clone());
+    }
+
+    let inherited = defaults.iter().filter(|entry| options.get(&entry.option) == Some(&entry.value));
+    let default_lines = inherited.map(|entry| (entry.option.clone(), entry.line)).collect();
+
+    let record = Row {
+        name,
+        test: test.name.get_ref().clone(),
+        options: nested(&options),
+        judge: test.judge,
+        expect_verdict: test.expect_verdict,
+        measure: test.measure.clone(),
+        all_reads: test.all_reads,
+        verdict: None,
+        runs: Vec::new(),
+    };
+    PlannedRow { record, line, options, default_lines }
 }
 
 /// Every combination, the last option changing fastest. An empty matrix has one empty combination.

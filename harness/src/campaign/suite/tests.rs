@@ -257,3 +257,13 @@ fn the_examples_are_suites() {
     }
     assert!(map.map.is_some_and(|map| map.panels.len() == 3));
 }
+
+#[test]
+fn a_wrong_default_is_reported_at_its_own_line() {
+    for wrong in ["tiem = '5s'", "time = 'soon'", "seed = 3"] {
+        refused(
+            &format!("name = 's'\n[defaults]\nkeys = 4\n{wrong}\n[[test]]\nname = 'a'"),
+            &["s.toml:4: [defaults]"],
+        );
+    }
+}

@@ -1,12 +1,8 @@
 //! A user's program that is asked from synchronous code: a line in, a line out, with a deadline and a size limit.
-//!
-//! As for external clients, a watchdog leads its process group, and kills the group when its pipe from growler closes.
 
-use std::collections::VecDeque;
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Write};
 use std::os::fd::{AsFd, BorrowedFd};
-use std::os::unix::process::CommandExt;
-use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command, Stdio};
+use std::process::{Child, ChildStderr, ChildStdin, ChildStdout};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
@@ -14,26 +10,21 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
 
+use crate::platform::output_tail::OutputTail;
+use crate::platform::supervisor::{GRACE, Supervisor};
 use crate::spec::{ClientCommand, Secrets};
 
 /// How long a program may take to be ready. It may have to compile.
 pub(crate) const START: Duration = Duration::from_secs(60);
 /// Bytes of one response.
 const LONGEST_LINE: usize = 1 << 20;
-/// Bytes that are read of a line of stderr.
-const LONGEST_LOG_LINE: u64 = 8 * 1024;
 /// Lines of stderr that a message quotes.
 const TAIL: usize = 5;
 /// Characters that a message quotes of a line.
 const QUOTED: usize = 200;
-/// How long a process gets to exit, and its last words to arrive.
-const GRACE: Duration = Duration::from_secs(1);
-const WATCHDOG: &str = "read -r _; kill -s KILL 0";
 
-/// A running program. Dropping it kills its whole process group.
+/// A running program. Dropping it kills all its processes.
 pub(crate) struct Process {
     /// The subject of sentences about it.
     name: &'static str,
@@ -43,8 +34,7 @@ pub(crate) struct Process {
     /// The last lines of its stderr, once that is closed.
     tail: Receiver<String>,
     secrets: Arc<Secrets>,
-    /// Waited for last, so that the group's id cannot be reused.
-    watchdog: Child,
+    supervisor: Supervisor,
 }
 
 impl Process {
@@ -58,21 +48,18 @@ impl Process {
     }
 
     fn launch(name: &'static str, program: &ClientCommand, secrets: Arc<Secrets>) -> io::Result<Self> {
-        let shell = |script: &str, group: i32| {
-            let mut command = Command::new("/bin/sh");
-            command.args(["-c", script]).stdin(Stdio::piped()).process_group(group);
-            command
-        };
-        let watchdog = shell(WATCHDOG, 0).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
-        let mut command = shell(&program.command, watchdog.id().cast_signed());
-        let mut child =
-            command.current_dir(&program.folder).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-        let pipes = child.stdin.take().zip(child.stdout.take()).zip(child.stderr.take());
-        let ((stdin, stdout), stderr) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
+        let supervisor = Supervisor::start()?;
+        let mut child = supervisor.piped_shell(&program.command).current_dir(&program.folder).spawn()?;
+
+        let stdin = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
+        let stdout = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
+        let stderr = child.stderr.take().ok_or(io::ErrorKind::BrokenPipe)?;
         fcntl(&stdin, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
-        let ((sender, tail), known) = (channel(), Arc::clone(&secrets));
+
+        let (sender, tail) = channel();
+        let known = Arc::clone(&secrets);
         std::thread::Builder::new().spawn(move || sender.send(last_lines(stderr, &known)))?;
-        Ok(Self { name, child, stdin, stdout: BufReader::new(stdout), tail, secrets, watchdog })
+        Ok(Self { name, child, stdin, stdout: BufReader::new(stdout), tail, secrets, supervisor })
     }
 
     /// Sends a line and reads one. The error is a predicate for [`Self::fail`].
@@ -129,25 +116,18 @@ impl Process {
 
     /// Kills the program, and returns a sentence on what it did, with the end of its stderr.
     pub(crate) fn fail(&self, what: &str) -> String {
-        self.kill();
+        self.supervisor.kill();
         match self.tail.recv_timeout(GRACE).unwrap_or_default() {
             tail if tail.is_empty() => format!("{} {what}", self.name),
             tail => format!("{} {what}; its stderr ended with: {tail}", self.name),
         }
     }
-
-    fn kill(&self) {
-        let _ = killpg(Pid::from_raw(self.watchdog.id().cast_signed()), Signal::SIGKILL);
-    }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
-        self.kill();
-        // It may have left the group.
         let _ = self.child.kill();
         let _ = self.child.wait();
-        let _ = self.watchdog.wait();
     }
 }
 
@@ -168,18 +148,12 @@ fn excerpt(line: &[u8], secrets: &Secrets) -> String {
 }
 
 /// Reads to the end, so that the program never blocks on its stderr.
-fn last_lines(stderr: ChildStderr, secrets: &Secrets) -> String {
-    let (mut stderr, mut tail, mut is_new_line) = (BufReader::new(stderr), VecDeque::new(), true);
-    let mut line = Vec::new();
-    while let Ok(1..) = (&mut stderr).take(LONGEST_LOG_LINE).read_until(b'\n', &mut line) {
-        if is_new_line && !line.trim_ascii().is_empty() {
-            tail.push_back(line.clone());
-        }
-        if tail.len() > TAIL {
-            tail.pop_front();
-        }
-        is_new_line = line.ends_with(b"\n");
-        line.clear();
-    }
-    tail.iter().map(|line| excerpt(line, secrets)).collect::<Vec<_>>().join(" | ")
+fn last_lines(mut stderr: ChildStderr, secrets: &Secrets) -> String {
+    let tail = OutputTail::default();
+    let _ = io::copy(&mut stderr, &mut &tail);
+
+    let text = tail.text();
+    let lines: Vec<_> = text.lines().filter(|line| !line.trim().is_empty()).collect();
+    let last = &lines[lines.len().saturating_sub(TAIL)..];
+    last.iter().map(|line| excerpt(line.as_bytes(), secrets)).collect::<Vec<_>>().join(" | ")
 }

@@ -1,5 +1,6 @@
 //! The requests and capacity units that a run is expected to spend.
 
+use std::fmt;
 use std::time::Duration;
 
 use growler_workloads::internal::{Cost, Load, Spending, descriptor, spending};
@@ -20,6 +21,25 @@ pub(crate) const CAP_FLAGS: [&str; 3] = ["--max-requests", "--max-write-units", 
 /// The canary's requests and the probes of a simple workload.
 const SET_UP: Spending = spending(12.0, 7.0, 1.0, 4.0);
 
+/// What limits the requests of a run.
+pub(super) enum Limit {
+    /// Only the server's latency, which is assumed.
+    Latency,
+    Option {
+        flag: String,
+        value: f64,
+    },
+}
+
+impl fmt::Display for Limit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Latency => write!(f, "assuming a latency of {LATENCY:?}; limit them with --rate"),
+            Self::Option { flag, value } => write!(f, "{flag} {value}"),
+        }
+    }
+}
+
 /// Operations a second: given, or assumed.
 fn rate(spec: &TestSpec) -> f64 {
     spec.load.rate.unwrap_or(spec.load.concurrency as f64 / LATENCY.as_secs_f64())
@@ -37,12 +57,12 @@ pub(super) fn operations(spec: &TestSpec) -> f64 {
 }
 
 /// What a run is expected to spend, and what limits that.
-pub(super) fn estimate(spec: &TestSpec) -> (Spending, String) {
+pub(super) fn estimate(spec: &TestSpec) -> (Spending, Limit) {
     let load = &spec.load;
-    let limit = match load.rate {
-        Some(rate) => format!("--rate {}", (rate * 1000.0).round() / 1000.0),
-        None => format!("assuming a latency of {LATENCY:?}; limit them with --rate"),
-    };
+    let limit = load.rate.map_or(Limit::Latency, |rate| Limit::Option {
+        flag: "--rate".to_owned(),
+        value: (rate * 1000.0).round() / 1000.0,
+    });
     capped(uncapped(spec, operations(spec), load.time), limit, load.caps, "")
 }
 
@@ -62,22 +82,23 @@ pub(super) fn uncapped(spec: &TestSpec, operations: f64, time: Duration) -> Spen
 /// Whether a cap is expected to end the load before this time.
 pub(super) fn is_cut_before(spec: &TestSpec, time: Duration) -> bool {
     let total = uncapped(spec, rate(spec) * time.as_secs_f64(), time);
-    capped(total, String::new(), spec.load.caps, "").0.requests < total.requests
+    capped(total, Limit::Latency, spec.load.caps, "").0.requests < total.requests
 }
 
 /// What an hour of such runs, one after the other, is expected to spend under these hourly caps.
-pub(super) fn per_hour(window: &TestSpec, caps: [Option<u64>; 3]) -> (Spending, String) {
+pub(super) fn per_hour(window: &TestSpec, caps: [Option<u64>; 3]) -> (Spending, Limit) {
     let (each, limit) = estimate(window);
     capped(Spending::default().plus(3600.0 / window.load.time.as_secs_f64(), each), limit, caps, "-per-hour")
 }
 
 /// Scales the spending down to the tightest cap, whose flag then replaces `limit`.
-fn capped(total: Spending, mut limit: String, caps: [Option<u64>; 3], suffix: &str) -> (Spending, String) {
+fn capped(total: Spending, mut limit: Limit, caps: [Option<u64>; 3], suffix: &str) -> (Spending, Limit) {
     let uncapped = [total.requests, total.writes + total.failed, total.reads];
     let mut fraction = 1.0;
     for ((cap, flag), uncapped) in caps.into_iter().zip(CAP_FLAGS).zip(uncapped) {
         if let Some(cap) = cap.filter(|cap| (*cap as f64) < fraction * uncapped) {
-            (fraction, limit) = (cap as f64 / uncapped, format!("{flag}{suffix} {cap}"));
+            fraction = cap as f64 / uncapped;
+            limit = Limit::Option { flag: format!("{flag}{suffix}"), value: cap as f64 };
         }
     }
     (Spending::default().plus(fraction, total), limit)

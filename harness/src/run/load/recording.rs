@@ -5,6 +5,7 @@
 //! events at once, and with their worker's number.
 
 use growler_checker::history::{Event, EventType, Number, Process};
+use growler_results::internal::hold_for_session;
 use growler_workloads::workload::Generator;
 
 use super::process_ids::Processes;
@@ -46,7 +47,8 @@ impl Load {
 
     fn append(&self, generator: &mut dyn Generator, event: Event) -> Event {
         let is_held = self.session_step.is_some();
-        let recorded = if is_held { self.recorder.hold(event) } else { self.recorder.record(event) };
+        let recorded =
+            if is_held { hold_for_session(&self.recorder, event) } else { self.recorder.record(event) };
         generator.update(&recorded);
         if let Some(feed) = self.feed.as_ref().filter(|_| !is_held) {
             feed.send(recorded.clone());

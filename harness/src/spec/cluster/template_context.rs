@@ -14,6 +14,7 @@ use minijinja::{Environment, UndefinedBehavior, Value};
 use serde::Serialize;
 
 use super::Vars;
+use super::template_size::check_size;
 
 /// The variables that describe one node, or leave one out.
 const OF_NODE: [&str; 8] = ["node", "index", "ip", "address", "port", "data", "log", "peers"];
@@ -122,6 +123,7 @@ impl Variables {
 
     /// Renders a template. An undefined variable is an error.
     pub(crate) fn fill(&self, template: &str) -> anyhow::Result<String> {
+        check_size(template)?;
         environment().render_str(template, Value::from(Serde(self))).map_err(|e| {
             let known: Vec<&str> = self.own.address.keys().map(String::as_str).collect();
             let ports = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
@@ -142,6 +144,40 @@ pub(super) fn environment() -> Environment<'static> {
 
 /// Whether a template uses a variable of the node for which it is rendered.
 pub(super) fn names_node(template: &str) -> bool {
+    if check_size(template).is_err() {
+        return false;
+    }
+
     let used = environment().template_from_str(template).map(|template| template.undeclared_variables(false));
     used.is_ok_and(|used| OF_NODE.iter().any(|name| used.contains(*name)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_chain_in_a_template_overflows_the_stack() {
+        let place = Variables::example(&["n1".to_owned()], 0, &Ports::new(), &Vars::default());
+        let chains = [
+            ("{{ index", " + index", " }}"),
+            ("{{ '}}'", "|lower", " }}"),
+            ("{{ ", "not ", "index }}"),
+            ("{{ ", "-", "index }}"),
+            ("{{ node", "[0]", " }}"),
+            ("{% if index %}", "{% elif index %}", "{% endif %}"),
+        ];
+
+        for (start, link, end) in chains {
+            for length in [50, 100, 120, 248, 100_000] {
+                let template = [start, &link.repeat(length), end].concat();
+                let is_rendered = place.fill(&template).is_ok();
+                names_node(&template);
+                assert!(if is_rendered { length < 100_000 } else { length > 50 }, "{length} times {link}");
+            }
+        }
+
+        let long = "{{ '{{' }} {{ node }} it's {% raw %}{{ {% endraw %}".repeat(1000);
+        assert!(place.fill(&long).is_ok());
+    }
 }

@@ -100,6 +100,7 @@ impl Vars {
         if self.0.is_empty() {
             return Ok(command);
         }
+        super::template_size::check_size(&command)?;
         let filled =
             environment().render_str(&command, context! { vars => minijinja::Value::from(Serde(self)) });
         filled.map_err(|e| anyhow!("`{command}`: {}; a client's command has only `vars`", e.kind()))

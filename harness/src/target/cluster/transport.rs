@@ -11,12 +11,10 @@ use std::time::Duration;
 use async_trait::async_trait;
 use growler_nemesis::network::switch::SwitchNetwork;
 use nix::errno::Errno;
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
 use tokio::net::TcpStream;
-use tokio::process::Command;
 use tokio::time::timeout;
 
+use crate::platform::supervisor::{DaemonStarter, shell};
 use crate::spec::ClusterFile;
 use crate::target::endpoints::resolve;
 use crate::target::probe_client::ProbeClient;
@@ -101,17 +99,6 @@ pub(super) trait Transport: Send + Sync {
     async fn page(&self, url: &str) -> Result<String, Failure>;
 }
 
-/// Kills a process group when it is dropped.
-struct Group(Option<Pid>);
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        if let Some(group) = self.0 {
-            let _ = killpg(group, Signal::SIGKILL);
-        }
-    }
-}
-
 pub(super) struct Shell {
     file: Arc<ClusterFile>,
     /// Holds the output of running commands.
@@ -168,25 +155,21 @@ impl Transport for Shell {
         };
         let lost = |e: std::io::Error| Failure::new(FailureKind::Indeterminate, format!("`{shown}`: {e}"));
 
-        let mut shell = Command::new("sh");
+        let mut shell = shell(command);
         if let Some((switch, node)) = self.switch.as_ref().zip(inside) {
-            switch.run_on(node, shell.as_std_mut());
+            switch.run_on(node, &mut shell);
         }
         let stdout = self.output_file().map_err(not_run)?;
         let stderr = self.output_file().map_err(not_run)?;
-        shell.args(["-c", command]).current_dir(self.file.folder()).process_group(0).kill_on_drop(true);
-        shell.stdin(Stdio::null());
+        shell.current_dir(self.file.folder()).stdin(Stdio::null());
         shell.stdout(stdout.try_clone().map_err(not_run)?).stderr(stderr.try_clone().map_err(not_run)?);
 
-        let mut child = shell.spawn().map_err(not_run)?;
-        let mut group = Group(child.id().map(|id| Pid::from_raw(id.cast_signed())));
-        let Ok(ended) = timeout(self.file.deadline, child.wait()).await else {
+        // A process that it leaves in the background may be the node itself.
+        let process = DaemonStarter::spawn(shell).map_err(not_run)?;
+        let Some(status) = process.wait(self.file.deadline).await.map_err(lost)? else {
             let reason = format!("`{shown}` timed out after {:?} and was stopped", self.file.deadline);
             return Err(Failure::new(FailureKind::Indeterminate, reason));
         };
-        let status = ended.map_err(lost)?;
-        // A process that it left in the background may be the node itself.
-        group.0 = None;
 
         let output = Output { stdout: read(stdout).map_err(lost)?, stderr: read(stderr).map_err(lost)? };
         if status.success() {

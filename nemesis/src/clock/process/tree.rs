@@ -12,6 +12,8 @@ use std::time::{Duration, Instant};
 use nix::libc::ESRCH;
 use nix::unistd::Pid;
 
+use crate::platform::proc_stat::ProcStat;
+
 /// A process, held by its directory in `/proc`, which never comes to mean another one with the same id.
 #[derive(Debug)]
 pub(super) struct Process {
@@ -48,50 +50,29 @@ impl Process {
 
     /// Its name for messages, unless it has ended.
     pub(super) fn name_if_alive(&self) -> Option<String> {
-        match Stat::read(&self.path("stat")) {
-            Ok(stat) => (!stat.ended).then(|| format!("process {} ({})", self.pid, stat.name.escape_debug())),
+        match read_stat(&self.path("stat")) {
+            Ok(stat) => {
+                (!stat.is_exiting).then(|| format!("process {} ({})", self.pid, stat.name.escape_debug()))
+            }
             Err(e) => (!is_gone(&e)).then(|| format!("process {}", self.pid)),
         }
     }
 }
 
-/// What `/proc/PID/stat` says.
-#[derive(Debug)]
-struct Stat {
-    name: String,
-    parent: u32,
-    group: u32,
-    ended: bool,
-}
-
-impl Stat {
-    fn read(path: &Path) -> io::Result<Self> {
-        let bytes = fs::read(path)?;
-        let text = String::from_utf8_lossy(&bytes);
-        let parse = || {
-            let (name, rest) = text.split_once('(')?.1.rsplit_once(") ")?;
-            let fields: Vec<&str> = rest.split(' ').collect();
-            let number = |at: usize| fields.get(at)?.parse::<u32>().ok();
-            // Without memory, and without other threads.
-            let ended = *fields.get(20)? == "0" && number(17)? <= 1;
-            Some(Self { name: name.to_owned(), parent: number(1)?, group: number(2)?, ended })
-        };
-        // A process that is being reaped has the group -1.
-        parse().ok_or_else(|| io::ErrorKind::NotFound.into())
-    }
+fn read_stat(path: &Path) -> io::Result<ProcStat> {
+    ProcStat::parse(&fs::read(path)?).ok_or_else(|| io::ErrorKind::NotFound.into())
 }
 
 /// All visible processes, as they were when first seen.
 #[derive(Debug, Default)]
-pub(super) struct ProcessTable(BTreeMap<u32, Stat>);
+pub(super) struct ProcessTable(BTreeMap<u32, ProcStat>);
 
 impl ProcessTable {
     pub(super) fn refresh(&mut self) -> io::Result<()> {
         let pids = ids(Path::new("/proc"))?;
         let mut known = std::mem::take(&mut self.0);
         for pid in pids {
-            let stat =
-                known.remove(&pid).or_else(|| Stat::read(Path::new(&format!("/proc/{pid}/stat"))).ok());
+            let stat = known.remove(&pid).or_else(|| read_stat(Path::new(&format!("/proc/{pid}/stat"))).ok());
             self.0.extend(stat.map(|stat| (pid, stat)));
         }
         Ok(())
@@ -125,7 +106,7 @@ impl Tree {
             for (&pid, stat) in &table.0 {
                 if self.belongs(pid, stat) && !self.contains(pid) {
                     // The table may describe an earlier process with this id.
-                    match Process::open(pid).and_then(|p| Ok((Stat::read(&p.path("stat"))?, p))) {
+                    match Process::open(pid).and_then(|p| Ok((read_stat(&p.path("stat"))?, p))) {
                         Ok((stat, process)) if self.belongs(pid, &stat) => self.members.push(process),
                         Err(e) if !is_gone(&e) => return Err(e),
                         _ => (),
@@ -138,7 +119,7 @@ impl Tree {
         }
     }
 
-    fn belongs(&self, pid: u32, stat: &Stat) -> bool {
+    fn belongs(&self, pid: u32, stat: &ProcStat) -> bool {
         self.root.is_some_and(|(root, _)| root == pid || root == stat.group) || self.contains(stat.parent)
     }
 

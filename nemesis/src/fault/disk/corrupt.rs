@@ -12,11 +12,11 @@ use serde_json::json;
 
 use crate::cluster::{ClusterError, Corruption, NodeName};
 use crate::draw::{Draw, Drawn, PlanRequest};
-use crate::fault::process::kill::Kill;
-use crate::fault::targets::Selector;
-use crate::fault::{
+use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial, parse, with,
 };
+use crate::fault::process::kill::Kill;
+use crate::fault::targets::Selector;
 use crate::plan::{Plan, PlannedFault};
 use crate::stage::{Capability, FaultId, Stage, minority};
 
@@ -29,6 +29,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Down, links: OnLinks::None, data: OnData::Corrupted },
     draw,
     trials: one_trial,
+    fields: &[Selector::FIELDS, &["damage", "seed"]],
     build: |id, planned| Ok(Box::new(Corrupt::new(id, planned)?)),
 };
 

@@ -13,10 +13,10 @@ use serde_json::json;
 use super::counters::{self, Counts};
 use crate::cluster::{ClusterError, DiskErrors, NodeName, ProcessState};
 use crate::draw::{Draw, Drawn};
-use crate::fault::targets::Selector;
-use crate::fault::{
+use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial, parse,
 };
+use crate::fault::targets::Selector;
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
 
@@ -29,6 +29,7 @@ pub(crate) const FULL: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Restarted, links: OnLinks::None, data: OnData::Failing },
     draw: Draw::processes,
     trials: one_trial,
+    fields: &[Selector::FIELDS],
     build: |id, planned| FailingDisk::build(id, planned, DiskErrors { full: true, ..DiskErrors::default() }),
 };
 
@@ -41,6 +42,7 @@ pub(crate) const ERROR: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Restarted, links: OnLinks::None, data: OnData::Failing },
     draw: draw_error,
     trials: one_trial,
+    fields: &[Selector::FIELDS, &["eio_every", "sync_delay_ms"]],
     build: |id, planned| FailingDisk::build(id, planned, parse::<Fields>(planned)?.errors()?),
 };
 

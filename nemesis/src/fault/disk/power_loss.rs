@@ -13,10 +13,11 @@ use serde_json::json;
 use super::counters::{self, Counts};
 use crate::cluster::{ClusterError, NodeName};
 use crate::draw::Drawn;
-use crate::fault::process::kill::Kill;
-use crate::fault::{
+use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial, parse, with,
 };
+use crate::fault::process::kill::Kill;
+use crate::fault::targets::Selector;
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, Stage};
 
@@ -29,6 +30,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Down, links: OnLinks::None, data: OnData::Lost },
     draw: |draw| with_tear(draw.processes(), &mut draw.rng),
     trials: one_trial,
+    fields: &[Selector::FIELDS, &["tear"]],
     build: |id, planned| {
         let Fields { tear } = parse(planned)?;
         Ok(Box::new(PowerLoss { kill: Kill::new(id, planned)?, tear, disks: BTreeMap::new() }))

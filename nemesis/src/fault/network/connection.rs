@@ -7,7 +7,7 @@ use serde_json::json;
 use super::degraded_links::{Degradation, DegradedLinks};
 use crate::cluster::{Flaw, Grudge};
 use crate::draw::{Draw, Drawn};
-use crate::fault::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
+use crate::fault::kind::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
 use crate::stage::Capability;
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -19,6 +19,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::None, links: OnLinks::Connections, data: OnData::None },
     draw,
     trials: |site| vec![json!({ "links": site.links, "flaw": "reset" })],
+    fields: &[&["links", "flaw"]],
     build: |id, planned| {
         let Fields { links, flaw } = parse(planned)?;
         Ok(DegradedLinks::fault(id, planned, links, Degradation::Flawed(flaw)))

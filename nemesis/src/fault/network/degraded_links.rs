@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use super::link_targets::on_links;
 use super::traffic::Traffic;
 use crate::cluster::{ClusterError, Flaw, Grudge, Impairment};
-use crate::fault::{Evidence, Fault, Injected, as_planned};
+use crate::fault::kind::{Evidence, Fault, Injected, as_planned};
 use crate::plan::PlannedFault;
 use crate::stage::{FaultId, Stage};
 

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::degraded_links::{Degradation, DegradedLinks};
 use crate::cluster::Grudge;
-use crate::fault::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
+use crate::fault::kind::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
 use crate::stage::Capability;
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -20,6 +20,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
         (targets, json!({ "links": links, "delay_ms": draw.rng.random_range(DELAY_MS) }))
     },
     trials: |site| vec![json!({ "links": site.links, "delay_ms": 20 })],
+    fields: &[&["links", "delay_ms"]],
     build: |id, planned| {
         let Fields { links, delay_ms } = parse(planned)?;
         Ok(DegradedLinks::fault(id, planned, links, Degradation::Late(delay_ms)))

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use crate::cluster::{CLIENTS, Grudge, NodeName};
-use crate::fault::{Injected, with};
+use crate::fault::kind::{Injected, with};
 use crate::network::grudge::directions;
 
 /// Keeps the planned targets if each is on a link and each link has one. Otherwise they are replaced by nodes of which that is

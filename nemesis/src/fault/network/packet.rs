@@ -8,7 +8,7 @@ use serde_json::json;
 use super::degraded_links::{Degradation, DegradedLinks};
 use crate::cluster::{Grudge, Impairment};
 use crate::draw::{Draw, Drawn};
-use crate::fault::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
+use crate::fault::kind::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
 use crate::network::grudge::directions;
 use crate::stage::Capability;
 
@@ -20,6 +20,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::None, links: OnLinks::Packets, data: OnData::None },
     draw,
     trials: |site| vec![json!({ "links": site.links, "loss": 0.5 })],
+    fields: &[&["links", "loss", "delay_ms", "jitter_ms", "reorder", "duplicate"]],
     build: |id, planned| {
         let (Fields { links }, impairment) = (parse(planned)?, parse(planned)?);
         check(&links, impairment).map_err(|e| format!("invalid detail for the packet fault: {e}"))?;

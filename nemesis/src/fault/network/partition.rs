@@ -10,10 +10,10 @@ use super::link_targets::on_links;
 use super::traffic::{LinkCounters, Traffic};
 use crate::cluster::{CLIENTS, ClusterError, Grudge};
 use crate::draw::{Draw, Drawn, at_leader};
-use crate::fault::targets::Selector;
-use crate::fault::{
+use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse, with,
 };
+use crate::fault::targets::Selector;
 use crate::network::grudge::{bridge, complete, halves, isolate, majorities_ring, merge, one_way};
 use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
@@ -27,6 +27,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::None, links: OnLinks::Cut, data: OnData::None },
     draw,
     trials: |site| vec![json!({ "grudge": site.links })],
+    fields: &[Selector::FIELDS, &["grudge", "clients"]],
     build: |id, planned| Ok(Box::new(Partition::new(id, planned)?)),
 };
 

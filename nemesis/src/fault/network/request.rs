@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::cluster::{ClusterError, Mishap, Mishaps};
 use crate::draw::{Draw, Drawn};
-use crate::fault::{
+use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, as_planned, parse,
 };
 use crate::stage::{Capability, FaultId, Stage};
@@ -24,6 +24,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::None, links: OnLinks::None, data: OnData::None },
     draw,
     trials: |_| vec![json!({ "mishaps": [Mishap::AnswerLost], "every": 1 })],
+    fields: &[&["mishaps", "every", "delay_ms"]],
     build: |id, planned| {
         let fields = parse(planned)?;
         let (before, met) = (BTreeMap::new(), BTreeMap::new());

@@ -6,8 +6,10 @@ use serde_json::json;
 
 use crate::cluster::{ClusterError, NodeName, ProcessState};
 use crate::draw::Draw;
+use crate::fault::kind::{
+    Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial,
+};
 use crate::fault::targets::Selector;
-use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -18,6 +20,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Restarted, links: OnLinks::None, data: OnData::None },
     draw: Draw::processes,
     trials: one_trial,
+    fields: &[Selector::FIELDS],
     build: |id, planned| {
         Ok(Box::new(Restart {
             id,

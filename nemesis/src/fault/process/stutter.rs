@@ -8,8 +8,10 @@ use tokio::time::sleep;
 
 use crate::cluster::{ClusterError, NodeName};
 use crate::draw::Draw;
+use crate::fault::kind::{
+    Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial,
+};
 use crate::fault::targets::Selector;
-use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
 /// The length of each pause.
@@ -25,6 +27,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Stuttering, links: OnLinks::None, data: OnData::None },
     draw: Draw::processes,
     trials: one_trial,
+    fields: &[Selector::FIELDS],
     build: |id, planned| {
         Ok(Box::new(Stutter { id, selector: Selector::new(planned)?, nodes: Vec::new(), stops: 0 }))
     },

@@ -5,8 +5,10 @@ use async_trait::async_trait;
 use serde_json::json;
 
 use crate::cluster::{ClusterError, NodeName};
+use crate::fault::kind::{
+    Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial,
+};
 use crate::fault::targets::Selector;
-use crate::fault::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial};
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -17,6 +19,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     effects: Effects { processes: OnProcesses::Restarted, links: OnLinks::None, data: OnData::None },
     draw: |draw| (draw.request.nodes.clone(), json!({ "shape": "rolling" })),
     trials: one_trial,
+    fields: &[Selector::FIELDS],
     build: |id, planned| {
         Ok(Box::new(Upgrade {
             id,

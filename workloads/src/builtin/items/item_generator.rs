@@ -7,6 +7,7 @@
 //! indexed table, and every other batch, goes to *cold* items, which are not written again for a long time. A batch returns
 //! no old images, so cold items are read before they are reused.
 
+use super::COLD;
 use super::{BATCH, GET, Mix, NEVER_WRITTEN, Offered, QUERY, SCAN, TXN, read, write};
 use crate::generator::prelude::*;
 use crate::generator::together;
@@ -23,8 +24,6 @@ const MOST_TOGETHER: usize = 4;
 /// One write in so many is a removal, where there are any.
 const REMOVAL: u32 = 8;
 
-/// The number of cold items.
-pub(crate) const COLD: usize = 2048;
 /// Cold items per partition.
 const COLD_GROUP: usize = 64;
 

@@ -3,13 +3,13 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::process::{ChildStderr, Command};
+use tokio::io::AsyncWriteExt;
 
-/// How much of the command's standard error is kept for the warning.
-const STDERR_BYTES_MAX: usize = 2048;
+use crate::platform::output_tail::OutputTail;
+use crate::platform::supervisor::{DaemonStarter, shell};
+
+/// A longer line of standard error is not quoted. A cut could split a secret.
+const QUOTED_BYTES_MAX: usize = 2048;
 
 /// The time limit for reading what an exited command left in its pipe.
 const LAST_OUTPUT: Duration = Duration::from_millis(20);
@@ -52,58 +52,40 @@ pub(super) fn run(command: &str, input: &[u8], limit: Duration) -> Result<(), St
 }
 
 async fn supervise(command: &str, input: &[u8], limit: Duration) -> Result<(), String> {
-    let mut shell = Command::new("sh");
-    // In a group of its own, it is not interrupted by Ctrl-C, and can be killed with its children.
-    shell.args(["-c", command]).process_group(0);
-    shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
-    let mut child = shell.spawn().map_err(|e| format!("could not be started: {e}"))?;
-    let group = child.id().and_then(|id| i32::try_from(id).ok()).map(Pid::from_raw);
-    let (stdin, mut stderr, mut said) = (child.stdin.take(), child.stderr.take(), Vec::new());
-    let write = async {
-        if let Some(mut stdin) = stdin {
-            // A command need not read its input.
-            let _ = stdin.write_all(input).await;
-        }
+    let mut command = shell(command);
+    command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
+    // It may deliver the alarm in the background.
+    let mut process = DaemonStarter::spawn(command).map_err(|e| format!("could not be started: {e}"))?;
+    let mut stdin = process.child.stdin.take().expect("it is piped");
+    let mut stderr = process.child.stderr.take().expect("it is piped");
+
+    let tail = OutputTail::default();
+    let write = async move {
+        // A command need not read its input.
+        let _ = stdin.write_all(input).await;
     };
     let pipes = async {
-        tokio::join!(write, read(&mut stderr, &mut said));
+        tokio::join!(write, tail.follow(&mut stderr));
         std::future::pending().await
     };
     let status = tokio::select! {
         biased;
-        status = child.wait() => Some(status),
-        () = tokio::time::sleep(limit) => None,
+        status = process.wait(limit) => status,
         never = pipes => never,
     };
-    let failure = match status {
-        Some(Ok(status)) if status.success() => return Ok(()),
-        Some(Ok(status)) => format!("failed ({status})"),
-        Some(Err(e)) => format!("could not be waited for: {e}"),
-        None => {
-            // The shell is not reaped yet, so the group's id is still its own.
-            let _ = group.map(|group| killpg(group, Signal::SIGKILL));
-            let _ = child.kill().await;
-            format!("was killed after {limit:.1?} (--alarm-timeout)")
-        }
-    };
-    let _ = tokio::time::timeout(LAST_OUTPUT, read(&mut stderr, &mut said)).await;
-    let said = String::from_utf8_lossy(&said);
-    // The first line may have been cut, inside a secret.
-    let whole = if said.len() < STDERR_BYTES_MAX { &said } else { said.split_once('\n').map_or("", |s| s.1) };
-    Err(match whole.trim().lines().next_back() {
-        Some(line) => format!("{failure}: {line}"),
-        None => failure,
-    })
-}
 
-/// Reads to the end, and keeps the last bytes.
-async fn read(stderr: &mut Option<ChildStderr>, said: &mut Vec<u8>) {
-    let Some(stderr) = stderr else { return };
-    let mut chunk = [0; 4096];
-    while let Ok(length @ 1..) = stderr.read(&mut chunk).await {
-        said.extend(&chunk[..length]);
-        said.drain(..said.len().saturating_sub(STDERR_BYTES_MAX));
-    }
+    let failure = match status {
+        Ok(Some(status)) if status.success() => return Ok(()),
+        Ok(Some(status)) => format!("failed ({status})"),
+        Ok(None) => format!("was killed after {limit:.1?} (--alarm-timeout)"),
+        Err(e) => format!("could not be waited for: {e}"),
+    };
+
+    let _ = tokio::time::timeout(LAST_OUTPUT, tail.follow(&mut stderr)).await;
+    Err(match tail.text().trim().lines().next_back() {
+        Some(line) if line.len() < QUOTED_BYTES_MAX => format!("{failure}: {line}"),
+        _ => failure,
+    })
 }
 
 #[cfg(test)]

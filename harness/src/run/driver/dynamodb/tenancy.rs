@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use growler_checker::internal::ErrorClass;
 use growler_workloads::SharedTable;
 use growler_workloads::dynamodb::{Caps, Client};
 use growler_workloads::internal::PrepareError;
@@ -27,8 +28,6 @@ use crate::target::{Connector, System};
 
 /// Windows whose keys may wait for their removal.
 const BACKLOG_MAX: usize = 32;
-
-pub(super) const TABLE_MISSING: &str = "ResourceNotFoundException";
 
 /// The state that the windows of a watch share.
 pub(crate) struct Tenancy {
@@ -129,7 +128,11 @@ impl Tenancy {
             let avoided = self.health.avoided();
             waiting.retain(|node| !avoided.contains(node));
             let failures = join_all(waiting.iter().map(|node| self.prober.probe(*node, Access::Write))).await;
-            if failures.iter().flatten().any(|failure| failure.error == TABLE_MISSING) {
+            if failures
+                .iter()
+                .flatten()
+                .any(|failure| ErrorClass::of(&failure.error) == ErrorClass::MissingTable)
+            {
                 return true;
             }
             waiting = waiting

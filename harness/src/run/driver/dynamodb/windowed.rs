@@ -20,7 +20,7 @@ use serde_json::Value;
 
 use super::DynamoDb;
 use super::tear_down::TEAR_DOWN;
-use super::tenancy::{TABLE_MISSING, Tenancy};
+use super::tenancy::Tenancy;
 use crate::run::Run;
 use crate::run::driver::adaptation;
 use crate::run::driver::carried_registers::{self, Carrying, is_carried};

@@ -1,28 +1,20 @@
 //! One client process: a line in, a line out, each with a deadline and a size limit.
-//!
-//! A parent-death signal would reach only the shell, not what the command starts. So a watchdog leads the client's process
-//! group, and kills the group when its pipe from growler closes: also after `kill -9`.
 
 use std::io;
-use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::log::Log;
+use crate::platform::supervisor::{GRACE, Supervisor};
 use crate::spec::ClientCommand;
 
 /// Bytes of one response.
 const LONGEST_LINE: u64 = 1 << 20;
-/// How long a process gets to exit, and its last words to arrive.
-const GRACE: Duration = Duration::from_secs(1);
-const WATCHDOG: &str = "read -r _; kill -s KILL 0";
 
 /// How a client broke the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,38 +26,30 @@ pub(super) enum Breach {
     UnusableResult,
 }
 
-/// A running client. Dropping it kills its whole process group.
+/// A running client. Dropping it kills all its processes.
 pub(super) struct Process {
     child: Child,
     stdin: Option<ChildStdin>,
     stdout: BufReader<ChildStdout>,
     stderr: JoinHandle<()>,
-    group: Pid,
-    /// Never waited for, so that the group's id cannot be reused.
-    _watchdog: Child,
+    /// None once it has been killed.
+    supervisor: Option<Supervisor>,
 }
 
 impl Process {
     pub(super) fn spawn(client: &ClientCommand, log: &Arc<Log>) -> io::Result<Self> {
-        let shell = |script: &str, group: i32| {
-            let mut command = Command::new("/bin/sh");
-            command.args(["-c", script]).stdin(Stdio::piped()).process_group(group);
-            command
-        };
-        let watchdog = shell(WATCHDOG, 0).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
-        let group = watchdog.id().ok_or(io::ErrorKind::NotFound)?.cast_signed();
-        let mut command = shell(&client.command, group);
-        let mut child =
-            command.current_dir(&client.folder).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-        let (stdout, stderr) =
-            child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
+        let supervisor = Supervisor::start()?;
+        let mut command = Command::from(supervisor.piped_shell(&client.command));
+        let mut child = command.current_dir(&client.folder).kill_on_drop(true).spawn()?;
+
+        let stdout = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
+        let stderr = child.stderr.take().ok_or(io::ErrorKind::BrokenPipe)?;
         Ok(Self {
             stdin: child.stdin.take(),
             stdout: BufReader::new(stdout),
             stderr: tokio::spawn(Arc::clone(log).follow(stderr)),
             child,
-            group: Pid::from_raw(group),
-            _watchdog: watchdog,
+            supervisor: Some(supervisor),
         })
     }
 
@@ -103,16 +87,20 @@ impl Process {
         self.kill().await;
     }
 
-    /// Kills the group, and waits for the rest of its log.
+    /// Kills its processes, and waits for the rest of its log.
     pub(super) async fn kill(mut self) {
-        let _ = killpg(self.group, Signal::SIGKILL);
+        if let Some(supervisor) = self.supervisor.take() {
+            supervisor.stop().await;
+        }
         let _ = timeout(GRACE, async { tokio::join!(self.child.wait(), &mut self.stderr) }).await;
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
-        let _ = killpg(self.group, Signal::SIGKILL);
+        if let Some(supervisor) = self.supervisor.take() {
+            supervisor.stop_in_background();
+        }
         self.stderr.abort();
     }
 }

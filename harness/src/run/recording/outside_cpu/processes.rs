@@ -4,18 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
+use growler_nemesis::internal::ProcStat;
+
 pub(super) struct Processes {
     /// Our id in the PID namespace of that mount.
     pub(super) own_id: u32,
-    all: BTreeMap<u32, Process>,
-}
-
-/// Times are in clock ticks.
-struct Process {
-    parent: u32,
-    own: u64,
-    /// Of the children that it has waited for.
-    reaped: u64,
+    all: BTreeMap<u32, ProcStat>,
 }
 
 impl Processes {
@@ -24,7 +18,7 @@ impl Processes {
         let own_id = fs::read_link(proc.join("self")).ok()?.to_str()?.parse().ok()?;
         let process = |entry: fs::DirEntry| {
             let id: u32 = entry.file_name().to_str()?.parse().ok()?;
-            Some((id, Process::parse(&fs::read(entry.path().join("stat")).ok()?)?))
+            Some((id, ProcStat::parse(&fs::read(entry.path().join("stat")).ok()?)?))
         };
         let all: BTreeMap<_, _> = fs::read_dir(proc).ok()?.flatten().filter_map(process).collect();
         all.contains_key(&own_id).then_some(Self { own_id, all })
@@ -52,26 +46,25 @@ impl Processes {
 
     /// The clock ticks that this process, `servers` and the descendants of both have used since `before`.
     pub(super) fn ticks_since(&self, before: &Self, servers: &BTreeSet<u32>) -> u64 {
-        let [now, then] =
-            [self, before].map(|times| times.tree(servers.iter().copied().chain([self.own_id])));
-        // The whole tree's time includes short commands, but falls when a process ends that none of ours waits for.
-        let whole = |times: &Self, tree: &BTreeSet<u32>| -> u64 {
-            tree.iter().filter_map(|id| times.all.get(id)).map(|process| process.own + process.reaped).sum()
-        };
-        let own = |times: &Self, id: &u32| times.all.get(id).map_or(0, |process| process.own);
-        let growth = now.iter().map(|id| own(self, id).saturating_sub(own(before, id))).sum();
-        whole(self, &now).saturating_sub(whole(before, &then)).max(growth)
-    }
-}
+        let roots = servers.iter().copied().chain([self.own_id]);
+        let tree = self.tree(roots.clone());
+        let earlier_tree = before.tree(roots);
 
-impl Process {
-    fn parse(stat: &[u8]) -> Option<Self> {
-        // The program's name is in parentheses, and may contain any byte.
-        let after_name = str::from_utf8(stat.rsplit(|byte| *byte == b')').next()?).ok()?;
-        let fields: Vec<&str> = after_name.split_ascii_whitespace().take(15).collect();
-        let sum = |at: usize| fields.get(at..at + 2)?.iter().map(|time| time.parse::<u64>().ok()).sum();
-        let (own, reaped): (Option<u64>, Option<u64>) = (sum(11), sum(13));
-        Some(Self { parent: fields.get(1)?.parse().ok()?, own: own?, reaped: reaped? })
+        // The whole tree's time includes short commands, but falls when a process ends that none of ours waits for.
+        let of_tree = self.total_ticks(&tree).saturating_sub(before.total_ticks(&earlier_tree));
+        let of_living = tree.iter().map(|&id| self.own_ticks(id).saturating_sub(before.own_ticks(id))).sum();
+        of_tree.max(of_living)
+    }
+
+    fn own_ticks(&self, id: u32) -> u64 {
+        self.all.get(&id).map_or(0, |process| process.own_ticks)
+    }
+
+    fn total_ticks(&self, ids: &BTreeSet<u32>) -> u64 {
+        ids.iter()
+            .filter_map(|id| self.all.get(id))
+            .map(|process| process.own_ticks + process.reaped_ticks)
+            .sum()
     }
 }
 
@@ -88,7 +81,8 @@ pub(super) mod tests {
             fs::write(file, text).unwrap();
         };
         for [id, parent, own, reaped] in processes {
-            let stat = format!("{id} (a) 1 (b) S {parent} 1 1 0 -1 0 7 7 7 7 {own} 0 0 {reaped} 20 0");
+            let stat =
+                format!("{id} (a) 1 (b) S {parent} 1 1 0 -1 0 7 7 7 7 {own} 0 0 {reaped} 20 0 1 0 5 4096");
             write(&format!("proc/{id}/stat"), &stat);
         }
         files.iter().for_each(|(name, text)| write(name, text));

@@ -1,0 +1,157 @@
+//! Reads the file of `--plan`. An unknown field gets only a warning, because the plans of every release must open.
+
+use std::ops::Range;
+use std::path::Path;
+
+use anyhow::{Context, bail};
+use growler_nemesis::internal::detail_fields;
+use growler_nemesis::{Plan, TOLD};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::names::{What, proposal};
+
+/// A plan that ends at such a time was not written in nanoseconds. `[0, 1]` is a way to write "at once".
+pub(crate) const WRONG_UNIT_NS: Range<u64> = 2..1_000_000;
+
+const PLAN_FIELDS: [&str; 4] = ["schema", "seed", "faults", "main_start_ns"];
+const FAULT_FIELDS: [&str; 9] =
+    ["fault", "targets", "detail", "planned", "when", "actual", "outcome", "reason", "evidence"];
+
+/// A generated plan may repeat a mistake in every fault.
+const WARNINGS_MAX: usize = 10;
+
+pub(super) struct PlanFile {
+    pub(super) plan: Plan,
+    pub(super) main_start_ns: Option<u64>,
+    pub(super) warnings: Vec<String>,
+}
+
+impl PlanFile {
+    pub(super) fn read(path: &Path) -> anyhow::Result<Self> {
+        let is_name = path.extension().is_none() && path.components().count() == 1 && !path.exists();
+        if is_name && let Some(name) = path.to_str() {
+            What::Recipes.check(name).context("--plan: there is no such file, and")?;
+        }
+
+        let text = std::fs::read(path).with_context(|| format!("--plan {}", path.display()))?;
+        // Editors on Windows add a byte order mark.
+        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
+        let mut plan: Plan = serde_json::from_slice(text).with_context(|| {
+            format!("{} is not a fault plan, with times in whole nanoseconds", path.display())
+        })?;
+
+        // Growler cannot repeat external faults.
+        plan.faults.retain(|fault| fault.fault != TOLD);
+        if plan.faults.is_empty() {
+            bail!("{} has no faults: use --faults none", path.display());
+        }
+        check_unit(&plan, path)?;
+
+        let written: Value = serde_json::from_slice(text).context("--plan")?;
+        let main_start_ns =
+            Option::deserialize(&written["main_start_ns"]).context("--plan: main_start_ns")?;
+        Ok(Self { plan, main_start_ns, warnings: ignored_fields(&written) })
+    }
+}
+
+/// Rejects times that are plainly not nanoseconds.
+fn check_unit(plan: &Plan, path: &Path) -> anyhow::Result<()> {
+    let last = plan.faults.iter().map(|fault| fault.planned).max_by_key(|[start, end]| *start.max(end));
+    if let Some([start, end]) = last.filter(|[start, end]| WRONG_UNIT_NS.contains(start.max(end))) {
+        let [from, to] = [start, end].map(|seconds| seconds * 1_000_000_000);
+        bail!(
+            "{}: `planned` is in nanoseconds, so the plan ends after {end} ns; for {start} s to {end} s, write [{from}, {to}]",
+            path.display()
+        );
+    }
+    Ok(())
+}
+
+fn ignored_fields(plan: &Value) -> Vec<String> {
+    let mut warnings = unknown_fields(plan, &PLAN_FIELDS, "the plan");
+
+    for (index, fault) in plan["faults"].as_array().into_iter().flatten().enumerate() {
+        let kind = fault["fault"].as_str().unwrap_or_default();
+        let Some(fields) = detail_fields(kind) else { continue };
+
+        let place = format!("fault {index} ({kind})");
+        warnings.extend(unknown_fields(fault, &FAULT_FIELDS, &place));
+        warnings.extend(unknown_fields(&fault["detail"], &fields, &format!("the detail of {place}")));
+    }
+
+    warnings.truncate(WARNINGS_MAX);
+    warnings
+}
+
+/// A warning for each field of this object that is not known.
+fn unknown_fields(object: &Value, known: &[&str], place: &str) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (name, _) in object.as_object().into_iter().flatten() {
+        if !known.contains(&name.as_str()) {
+            let hint = proposal(name, known);
+            warnings.push(format!(
+                "--plan: the unknown field `{}` in {place} is ignored; {hint}",
+                name.escape_debug()
+            ));
+        }
+    }
+    warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_nemesis::internal::Property;
+    use growler_nemesis::{Capabilities, PlanRequest, faults, recipes};
+    use growler_results::internal::LASTING_FAULTS;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_misspelt_field_is_named_at_every_level() {
+        let fault = json!({"fault": "kill", "target": ["n1"], "detail": {"afterlog": {}, "tear": 1}});
+        let warnings = ignored_fields(&json!({"main_start": 0, "faults": [fault]}));
+
+        assert_eq!(warnings.len(), 4, "{warnings:?}");
+        for (warning, name) in warnings.iter().zip(["`main_start_ns`", "`targets`", "`after_log`", "`tear`"])
+        {
+            assert!(warning.contains(name), "{warning}");
+        }
+    }
+
+    #[test]
+    fn generated_plans_have_only_known_fields() {
+        for kind in faults() {
+            let request = PlanRequest {
+                seed: 1,
+                kinds: vec![kind.name.to_owned()],
+                nodes: (1..=5).map(|number| format!("n{number}")).collect(),
+                window: [0, 300_000_000_000],
+                min_window_ns: 1_000_000_000,
+                cover: 0.4,
+                can: Capabilities { roles: true, peer_links: true, most_away: usize::MAX },
+                custom: vec!["own".to_owned()],
+                zones: Vec::new(),
+            };
+
+            let of_recipes = recipes().iter().map(|recipe| recipe.plan(&request));
+            for plan in of_recipes.chain([Plan::random(&request)]) {
+                assert_eq!(ignored_fields(&json!(plan.unwrap())), [""; 0]);
+            }
+        }
+    }
+
+    /// Reports have only the plan. They would call such a fault untested if no operation fell between its start and its heal.
+    #[test]
+    fn reports_know_every_fault_that_outlasts_its_heal() {
+        for kind in faults() {
+            assert_eq!(
+                LASTING_FAULTS.contains(&kind.name),
+                Property::OutlastsHeal.holds_for(kind.name),
+                "{}",
+                kind.name
+            );
+        }
+    }
+}
