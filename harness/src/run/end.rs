@@ -37,16 +37,8 @@ pub(crate) struct Finished {
 /// Checks, judges and reports.
 pub(crate) async fn finish(mut run: Run) -> Finished {
     run.progress.phase("check", "");
-    if let Err(e) = run.recorder.finish() {
-        push_once(&mut run.notes.environment, e.to_string());
-    }
-    if let Some(plan) = &run.notes.plan
-        && let Err(e) = run.folder.write_json(&run.folder.plan_json(), plan)
-    {
-        push_once(&mut run.notes.environment, e.to_string());
-    }
-    run.notes.internal.extend(crate::panics::seen());
-    run.notes.environment.extend(run.custom.as_ref().and_then(|custom| custom.finish()));
+    end_recording(&mut run);
+
     let history = read_back(&mut run);
     let pace = Pace::after(run.clock.elapsed()).limited_to(run.spec.options.check_time);
     let evaluation = check(&run, history, &pace).await;
@@ -54,6 +46,7 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
         let contradiction = fail_fast::contradiction(alarm, &evaluation.checks(), history.events().len());
         run.notes.internal.extend(contradiction);
     }
+
     let mut input = VerdictInput {
         stats: OpCounts::of(history.events()),
         failures: FailureReason::table(history.events(), is_refusal),
@@ -67,22 +60,48 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
     if model_failure(&run).is_some() {
         input.expectations.relax();
     }
-    let placement = run.test.placement.take().filter(|_| run.notes.shortage.is_none());
-    if let Some((name, check)) = placement.as_ref().map(growler_results::verdict::FinalPlacement::report) {
-        input.add_check(name, check);
-    }
-    run.test.placement = placement;
+    check_placement(&mut run, &mut input);
     measure_sensitivity(&run, history, &mut input, &pace).await;
-    let late = run.interrupt.requested().then(|| interrupted_during("check", run.interrupt.why()));
-    if let Some(end) = &mut input.run {
-        end.interrupted = end.interrupted.take().or(late);
+
+    if run.interrupt.requested()
+        && let Some(end) = &mut input.run
+    {
+        end.interrupted.get_or_insert_with(|| interrupted_during("check", run.interrupt.why()));
     }
+
     let ended = input.run.as_ref().map(|end| (&run.test, end));
     let assessment = Assessment::new(&run.spec.options.slo, history.operations(), ended, Some(&plan(&run)));
     update_baseline(&mut run, &mut input, &assessment);
+
     let results = write_down(&mut run, input, &assessment, history);
     run.progress.finish();
     Finished { results, folder: run.folder.path().to_owned() }
+}
+
+/// Writes the rest of the history and the plan, and notes what failed in the background.
+fn end_recording(run: &mut Run) {
+    if let Err(e) = run.recorder.finish() {
+        push_once(&mut run.notes.environment, e.to_string());
+    }
+    if let Some(plan) = &run.notes.plan
+        && let Err(e) = run.folder.write_json(&run.folder.plan_json(), plan)
+    {
+        push_once(&mut run.notes.environment, e.to_string());
+    }
+    run.notes.internal.extend(crate::panics::seen());
+    run.notes.environment.extend(run.custom.as_ref().and_then(|custom| custom.finish()));
+}
+
+fn check_placement(run: &mut Run, input: &mut VerdictInput) {
+    // On an exhausted machine, a placement that did not settle shows nothing about the system.
+    if run.notes.shortage.is_some() {
+        run.test.placement = None;
+    }
+
+    if let Some(placement) = &run.test.placement {
+        let (name, report) = placement.report();
+        input.add_check(name, report);
+    }
 }
 
 /// Carries out `--baseline-update`. If that fails, so does the run.
@@ -158,20 +177,15 @@ async fn check(run: &Run, history: &'static History<'static>, pace: &Pace) -> Ev
 
 /// All that happened in the run, and that bears on its verdict.
 fn end(run: &mut Run, history: &History<'_>, evaluation: &Evaluation) -> RunEnd {
-    let (mut not_recovered, mut crashed) = (misses(run), run.notes.crashes.clone());
+    let mut not_recovered = misses(run);
+    let mut crashed = run.notes.crashes.clone();
     if let Some(shortage) = run.notes.shortage.clone() {
-        // What happens on a machine that has no more to give shows nothing about the system.
-        let (late, dead) = (std::mem::take(&mut not_recovered), std::mem::take(&mut crashed));
-        let mut excused: Vec<_> =
-            dead.iter().map(|c| format!("node {} crashed: {}", c.node, c.reason)).collect();
-        excused.extend(
-            (!late.is_empty()).then(|| format!("{} recovery probes missed their deadline", late.len())),
-        );
-        if !excused.is_empty() {
-            push_once(&mut run.notes.environment, shortage);
-            run.notes.warnings.push(format!("not counted against the store: {}", excused.join("; ")));
-        }
+        // Failures on an exhausted machine show nothing about the system.
+        note_excused(run, shortage, not_recovered.len());
+        not_recovered.clear();
+        crashed.clear();
     }
+
     run.notes.warnings.extend(untested(&run.spec));
     if let Some(faults) = run.notes.plan.as_ref().filter(|_| readers::clients(&run.spec) > 0) {
         let unread = readers::unread_nodes(faults, &plan(run), history.operations());
@@ -181,6 +195,7 @@ fn end(run: &mut Run, history: &History<'_>, evaluation: &Evaluation) -> RunEnd 
         // Only then may an endpoint's URL hold a password, and messages about the target quote it.
         run.notes.environment.iter_mut().for_each(|why| *why = without_secrets(why));
     }
+
     RunEnd {
         coverage: coverage(run, history, evaluation),
         not_recovered,
@@ -195,6 +210,22 @@ fn end(run: &mut Run, history: &History<'_>, evaluation: &Evaluation) -> RunEnd 
             .map(|phase| interrupted_during(&phase, run.interrupt.why())),
         internal: std::mem::take(&mut run.notes.internal),
         told: Vec::new(),
+    }
+}
+
+/// Notes the crashes and late recoveries that a shortage excuses.
+fn note_excused(run: &mut Run, shortage: String, late_probes: usize) {
+    let mut excused = Vec::new();
+    for crash in &run.notes.crashes {
+        excused.push(format!("node {} crashed: {}", crash.node, crash.reason));
+    }
+    if late_probes > 0 {
+        excused.push(format!("{late_probes} recovery probes missed their deadline"));
+    }
+
+    if !excused.is_empty() {
+        push_once(&mut run.notes.environment, shortage);
+        run.notes.warnings.push(format!("not counted against the store: {}", excused.join("; ")));
     }
 }
 
@@ -254,11 +285,13 @@ fn coverage(run: &Run, history: &History<'_>, evaluation: &Evaluation) -> Covera
         return Coverage::default();
     }
 
-    let (events, operations) = (history.events(), history.operations());
+    let events = history.events();
+    let operations = history.operations();
     let set_up = PhaseKind::SetUp.find(&run.test.timings);
     let before = set_up.map_or(events.len(), |phase| events.partition_point(|e| e.time < phase.end_ns));
     let of_load = &operations[operations.partition_point(|operation| operation.call < before)..];
     let events = &events[before..];
+
     let functions = run.driver.as_ref().map_or_else(Vec::new, |driver| driver.functions());
     let functions: Vec<String> = functions.iter().map(|f| (*f).to_owned()).collect();
     let options = &run.spec.options;
@@ -270,6 +303,7 @@ fn coverage(run: &Run, history: &History<'_>, evaluation: &Evaluation) -> Covera
     let shared = if run.spec.workload.name == crate::spec::API { &[] } else { of_load };
     covered.exposure =
         is_builtin.then(|| Exposure::of(shared, anomalies.flat_map(|anomaly| &anomaly.dropped)));
+
     let min_exposure = can_race(run, &covered).then_some(options.min_exposure);
     Coverage {
         min_exposure,

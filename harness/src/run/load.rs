@@ -70,6 +70,17 @@ pub struct Counters {
     pub open: AtomicU64,
 }
 
+impl Counters {
+    fn count(&self, completion: EventType) {
+        let counter = match completion {
+            EventType::Ok => &self.ok,
+            EventType::Fail => &self.fail,
+            EventType::Info | EventType::Invoke => &self.info,
+        };
+        counter.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
 struct Source {
     generator: Box<dyn Generator>,
     scheduled: ScheduledEvents,
@@ -213,11 +224,13 @@ impl Load {
             if !self.prepare(&executor).await {
                 return;
             }
+
             let intended = match self.next_arrival(&mut mode).await {
                 Arrival::Now => None,
                 Arrival::At(ns) => Some(ns),
                 Arrival::ModeChanged => continue,
             };
+
             match self.begin(client, &mut processes, home, intended) {
                 NextRequest::Done => return,
                 // Arrivals pace an open loop. A pause here or below would queue the next ones, and count as their latency.
@@ -375,22 +388,19 @@ impl Load {
         session: Option<u64>,
         processes: &mut Processes,
     ) {
-        let (ops, mut exchanges): (Vec<_>, _) =
-            (begun.iter().map(|event| event.index).collect(), exchange::take());
+        let ops: Vec<_> = begun.iter().map(|event| event.index).collect();
+        let mut exchanges = exchange::take();
         let observation = self.exchanges.as_ref().and_then(|recorder| recorder.observe(&mut exchanges));
         let events = completions(begun, completion, observation);
+
         let is_new_session = self.session_step.is_some() && processes.enter(session);
         let mut source = self.source.lock();
         for (&invocation, event) in ops.iter().zip(events) {
-            let counter = match event.kind {
-                EventType::Ok => &self.counters.ok,
-                EventType::Fail => &self.counters.fail,
-                EventType::Info | EventType::Invoke => &self.counters.info,
-            };
-            counter.fetch_add(1, Ordering::Relaxed);
+            self.counters.count(event.kind);
             self.record_completion(&mut source, (invocation, event), processes, is_new_session);
         }
         drop(source);
+
         self.completed.notify_waiters();
         if let Some(log) = &self.exchanges {
             log.record(ops, exchanges);
@@ -428,16 +438,21 @@ pub(crate) fn completions(
     mut first: Completion,
     mut observation: Option<Observation>,
 ) -> Vec<Event> {
-    let others = std::mem::take(&mut first.with);
-    let alike = begun.iter().skip(1 + others.len());
-    let alike: Vec<_> =
-        alike.map(|event| Completion { value: event.value.to_value(), ..first.clone() }).collect();
-    let api = observation.as_ref().map(Observation::without_calls);
-    let line = |(invoked, completion)| {
-        let event = ended(invoked, completion);
-        Event { value: event.value.derived_from(observation.take().or_else(|| api.clone())), ..event }
-    };
-    begun.into_iter().zip(std::iter::once(first).chain(others).chain(alike)).map(line).collect()
+    // An operation without a result of its own ends as the first did, and keeps the value that it was invoked with.
+    let mut others = std::mem::take(&mut first.with);
+    for invocation in begun.iter().skip(1 + others.len()) {
+        others.push(Completion { value: invocation.value.to_value(), ..first.clone() });
+    }
+
+    let api_only = observation.as_ref().map(Observation::without_calls);
+    let results = std::iter::once(first).chain(others);
+    let mut events = Vec::with_capacity(begun.len());
+    for (invocation, completion) in begun.into_iter().zip(results) {
+        let mut event = ended(invocation, completion);
+        event.value = event.value.derived_from(observation.take().or_else(|| api_only.clone()));
+        events.push(event);
+    }
+    events
 }
 
 fn ended(invoked: Event, completion: Completion) -> Event {

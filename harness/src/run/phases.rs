@@ -65,6 +65,7 @@ impl Run {
         let mut halting = JoinSet::new();
         self.follow_watch(&load, &control, &mut halting);
         let mut workers = start(&load, scene, self.spec.load.concurrency)?;
+
         let warm_up_end = self.clock.elapsed() + self.spec.load.warm_up;
         let main_end = warm_up_end + self.spec.load.time - self.spec.load.warm_up;
         let plan = faults::plan_for(&self.spec, Some(&*scene.system.cluster()), nanoseconds(warm_up_end))?;
@@ -75,6 +76,7 @@ impl Run {
         let main_end = surge::load_end(&self.spec, &plan, main_end);
         let nemesis = self.new_nemesis(plan, scene).observed_by(bursts).controlling(surges);
         let in_force = nemesis.in_force();
+
         let (due, phase_end) = watch::channel(Some(warm_up_end));
         let theirs = scene.system.is_foreign() && !self.spec.target.capabilities().peer_links;
         let display =
@@ -105,7 +107,8 @@ impl Run {
         self.end_phase(PhaseKind::Main, began);
 
         let began = self.begin_phase(PhaseKind::Recovery, "healing");
-        let (roster, interrupt) = (scene.probes.roster.clone(), self.interrupt.clone());
+        let roster = scene.probes.roster.clone();
+        let interrupt = self.interrupt.clone();
         halting.spawn(async move {
             if going {
                 interrupt.wait().await;
@@ -154,19 +157,32 @@ impl Run {
         let wait = lagging.map_or(Duration::ZERO, |_| self.spec.deadlines.catch_up.wait);
         let detail = lagging.map(|what| format!("waiting up to {wait:?} for {what} to catch up"));
         let began = self.begin_phase(PhaseKind::FinalReads, &detail.unwrap_or_default());
+
         scene.driver.begin_final_reads();
         load.begin_final_reads();
         control.tell_workers(Mode::Go);
-        let restores = if self.spec.workload.needs_archive() { FINAL_RESTORES } else { 0 };
-        let wait = wait.saturating_add(self.spec.deadlines.tables.saturating_mul(restores));
-        let beyond = if alarmed { Duration::ZERO } else { READING.saturating_add(wait) };
-        let (sparing, within) = (self.spare_endpoints(control), self.spec.recovery.saturating_add(beyond));
+
+        let within = self.final_reads_limit(wait, alarmed);
+        let sparing = self.spare_endpoints(control);
         tokio::select! {
             () = self.final_reads(load, workers, within) => (),
             () = sparing => (),
         }
+
         self.note_catch_up(lagging, began);
         self.end_phase(PhaseKind::FinalReads, began);
+    }
+
+    /// How long the final reads may stall, if replicas get this time to catch up.
+    fn final_reads_limit(&self, catch_up: Duration, alarmed: bool) -> Duration {
+        // The violation is already found, so nothing slow is waited for.
+        if alarmed {
+            return self.spec.recovery;
+        }
+
+        let restores = if self.spec.workload.needs_archive() { FINAL_RESTORES } else { 0 };
+        let restoring = self.spec.deadlines.tables.saturating_mul(restores);
+        self.spec.recovery.saturating_add(READING).saturating_add(catch_up).saturating_add(restoring)
     }
 
     /// Lets the load run until then. False if the run must end early.
@@ -271,20 +287,29 @@ impl Run {
         workers: &mut JoinSet<()>,
         tasks: &mut JoinSet<()>,
     ) -> anyhow::Result<(Arc<Bursts>, Arc<Surges>)> {
-        let (spec, nodes, settings) = (&self.spec, load.nodes().len(), burst::Settings::of(&self.spec));
+        let spec = &self.spec;
+        let nodes = load.nodes().len();
+        let settings = burst::Settings::of(spec);
         let bursts =
             Bursts::start(load, settings, &scene.before, workers, |node| scene.driver.executor(node))?;
-        let (first, all) = (nodes * settings.clients, settings.all(nodes));
+
+        // Extra clients are numbered in this order: bursts, surges, noise, readers.
+        let first_surging = nodes * settings.clients;
+        let all = settings.all(nodes);
         let member = |extra: usize, executor| -> Member {
             let processes = Processes::of_extra(extra as u64, all as u64, load.concurrency(), &scene.before);
             (load.concurrency() + 1 + extra as u64, processes, executor)
         };
+
         let first_reader = all - settings.readers;
         let reading = (first_reader..).zip(reading).map(|(extra, executor)| member(extra, executor));
         readers::start(load, spec.seeds.stream("readers"), reading.collect(), workers);
-        let surging =
-            (first..first_reader).map(|extra| Ok(member(extra, scene.driver.executor(extra % nodes)?)));
-        let mut surging = surging.collect::<anyhow::Result<Vec<_>>>()?;
+
+        let mut surging = Vec::new();
+        for extra in first_surging..first_reader {
+            surging.push(member(extra, scene.driver.executor(extra % nodes)?));
+        }
+
         let noisy = surging.split_off(surge::clients(spec));
         if !noisy.is_empty() {
             let crowd = Crowd::start(load, Purpose::Noise, spec.seeds.stream("noise"), noisy, workers);
@@ -295,6 +320,7 @@ impl Run {
                 self.test.neighbours.get_or_insert_default(),
             ));
         }
+
         let crowd = Crowd::start(load, Purpose::Surge, spec.seeds.stream("surges"), surging, workers);
         Ok((bursts, Arc::new(Surges { load: Arc::clone(load), crowd, rate: spec.load.rate })))
     }
@@ -337,6 +363,7 @@ impl Run {
             let check = self.probe_all(probes).await;
             self.test.timings.recoveries.extend(check.missed().then_some(check));
         }
+
         let missed = Recovery::missed;
         if !self.test.timings.recoveries.iter().any(missed) {
             return self.can_end_without(probes);
@@ -345,11 +372,13 @@ impl Run {
             self.notes.warnings.extend(probes.refusals.lock().of_loss());
             return true;
         }
+
         let gone = system.gone().await;
         let refusals = probes.refusals.lock().clone();
         if gone.is_empty() && !unbroken && !refusals.are_throttling() {
             return true;
         }
+
         let (missed, kept) = std::mem::take(&mut self.test.timings.recoveries).into_iter().partition(missed);
         self.test.timings.recoveries = kept;
         self.notes.environment.push(match gone.is_empty() {

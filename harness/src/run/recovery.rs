@@ -8,6 +8,7 @@
 //! Corrupted nodes, non-members and the endpoints that a watch avoids are left out.
 //! The canary items have their own table, and are not in the history.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -113,20 +114,49 @@ impl Probes {
     ) -> Recovery {
         let deadline_ns = healed_ns.saturating_add(nanoseconds(self.deadline));
         *self.refusals.lock() = Refusals::default();
+        let (mut parts, mut pending) = self.start_probes(is_probed);
+
+        let left = Duration::from_nanos(deadline_ns.saturating_sub(self.clock.now_ns()));
+        let all_served = async {
+            while let Some(served) = pending.join_next().await {
+                if let Ok((slot, acked_ns)) = served {
+                    parts[slot].acked_ns = Some(acked_ns);
+                }
+            }
+        };
+        let is_cut_short = tokio::select! {
+            biased;
+            () = all_served => false,
+            () = cut_short => true,
+            () = tokio::time::sleep(left) => false,
+        };
+
+        // The system has recovered when its last part has.
+        let times: Option<Vec<u64>> = parts.iter().map(|part| part.acked_ns).collect();
+        let recovered_ns = times.and_then(|times| times.into_iter().max());
+        let cut_short_ns = (is_cut_short && recovered_ns.is_none()).then(|| self.clock.now_ns());
+        Recovery { healed_ns, deadline_ns, recovered_ns, cut_short_ns, per: parts }
+    }
+
+    /// Starts a probe for each node, partition and kind of request. Each returns the index of its part, and when it was served.
+    fn start_probes(&self, is_probed: impl Fn(&str) -> bool) -> (Vec<PartRecovery>, JoinSet<(usize, u64)>) {
+        let mut parts = Vec::new();
         let mut pending = JoinSet::new();
-        let mut per = Vec::new();
+
         for (node, name) in self.nodes.iter().enumerate().filter(|(_, name)| is_probed(name)) {
             let limit = ProbeLimit::new();
             for (key, partition) in &self.keys {
                 for &service in self.services {
-                    let (slot, probes, key) = (per.len(), self.clone(), key.clone());
-                    let asked = service.name().to_owned();
-                    per.push(PartRecovery {
+                    let slot = parts.len();
+                    parts.push(PartRecovery {
                         node: name.clone(),
                         partition: partition.clone(),
-                        asked,
+                        asked: service.name().to_owned(),
                         acked_ns: None,
                     });
+
+                    let probes = self.clone();
+                    let key = key.clone();
                     let limit = limit.clone();
                     pending.spawn(async move {
                         limit.until_served(|| probes.is_served(node, &key, service)).await;
@@ -135,27 +165,7 @@ impl Probes {
                 }
             }
         }
-        tokio::pin!(cut_short);
-        let left = Duration::from_nanos(deadline_ns.saturating_sub(self.clock.now_ns()));
-        let deadline = tokio::time::sleep(left);
-        tokio::pin!(deadline);
-        let mut interrupted = false;
-        loop {
-            tokio::select! {
-                biased;
-                done = pending.join_next() => match done {
-                    Some(Ok((slot, acked_ns))) => per[slot].acked_ns = Some(acked_ns),
-                    Some(Err(_)) => (),
-                    None => break,
-                },
-                () = &mut cut_short => { interrupted = true; break; }
-                () = &mut deadline => break,
-            }
-        }
-        let recovered_ns =
-            per.iter().map(|a| a.acked_ns).collect::<Option<Vec<_>>>().and_then(|all| all.into_iter().max());
-        let cut_short_ns = (interrupted && recovered_ns.is_none()).then(|| self.clock.now_ns());
-        Recovery { healed_ns, deadline_ns, recovered_ns, cut_short_ns, per }
+        (parts, pending)
     }
 
     async fn is_served(&self, node: usize, key: &str, service: Service) -> bool {
@@ -191,25 +201,23 @@ impl ProbeLimit {
 
 /// Describes what an endpoint stopped serving while no fault was active, with its errors.
 pub(crate) fn unserved(missed: &[Recovery], refusals: &Refusals) -> String {
-    let silent =
-        |r: &Recovery| r.per.iter().filter(|part| part.acked_ns.is_none()).cloned().collect::<Vec<_>>();
-    let mut parts: Vec<_> = missed.iter().flat_map(silent).map(|part| (part.asked, part.node)).collect();
-    parts.sort_unstable();
-    parts.dedup();
-    let all: Vec<_> = parts.chunk_by(|one, other| one.0 == other.0).collect();
-    let told = all.iter().map(|same| {
-        let nodes: Vec<_> = same.iter().map(|(_, node)| node.as_str()).collect();
-        format!("no {} was served by {}", same[0].0, nodes.join(", "))
-    });
+    let mut silent_nodes: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for part in missed.iter().flat_map(|recovery| &recovery.per) {
+        if part.acked_ns.is_none() {
+            silent_nodes.entry(&part.asked).or_default().insert(&part.node);
+        }
+    }
+
+    let mut clauses = Vec::new();
+    for (request, nodes) in silent_nodes {
+        clauses.push(format!("no {request} was served by {}", Vec::from_iter(nodes).join(", ")));
+    }
+
     let counts = match refusals.counts() {
         none if none.is_empty() => "none of their requests completed".to_owned(),
         counts => format!("their requests ended with {counts}"),
     };
-    format!(
-        "{}, with no injected fault active: {}; {counts}",
-        refusals.headline(),
-        told.collect::<Vec<_>>().join("; ")
-    )
+    format!("{}, with no injected fault active: {}; {counts}", refusals.headline(), clauses.join("; "))
 }
 
 #[cfg(test)]

@@ -237,18 +237,9 @@ impl Client {
         // While the process is out of its place, a cancelled call kills it.
         let mut process = self.process.take().expect("it was started");
         self.last_id += 1;
-        let reply = process.exchange(&call.line(self.last_id), within).await.and_then(|line| {
-            let reply = call.reply(self.last_id, &line).and_then(|reply| {
-                if !matches!(call.function(), "set-up" | "tear-down") {
-                    self.launcher.sessions.follow(&mut self.session, &line, matches!(reply, Reply::Ok(_)))?;
-                }
-                Ok(reply)
-            });
-            reply.map_err(|why| {
-                (breach(call, self.last_id, &line), format!("sent {} ({why})", self.quote(&line)))
-            })
-        });
-        let reply = match reply {
+        let response = process.exchange(&call.line(self.last_id), within).await;
+
+        let reply = match response.and_then(|line| self.accept(call, &line)) {
             Ok(reply) => reply,
             Err((breach, what)) => {
                 // The call may have opened a session that it never reported.
@@ -257,8 +248,29 @@ impl Client {
                 return Err(self.failed(Trouble::Breach(breach), format!("{what} at `{}`", call.function())));
             }
         };
-        (self.process, self.back_off) = (Some(process), BACK_OFF.0);
+
+        self.process = Some(process);
+        self.back_off = BACK_OFF.0;
         Ok(reply)
+    }
+
+    /// Parses the response to the last call, or says how it broke the protocol.
+    fn accept(&mut self, call: &Call, line: &[u8]) -> Result<Reply, (Breach, String)> {
+        let reply = call.reply(self.last_id, line).map_err(|why| self.reject(call, line, &why))?;
+
+        // Only operations belong to a session.
+        if !matches!(call.function(), "set-up" | "tear-down") {
+            let is_ok = matches!(reply, Reply::Ok(_));
+            self.launcher
+                .sessions
+                .follow(&mut self.session, line, is_ok)
+                .map_err(|why| self.reject(call, line, &why))?;
+        }
+        Ok(reply)
+    }
+
+    fn reject(&self, call: &Call, line: &[u8], why: &str) -> (Breach, String) {
+        (breach(call, self.last_id, line), format!("sent {} ({why})", self.quote(line)))
     }
 
     /// Ends its process or connection.
