@@ -15,7 +15,7 @@ mod own_fault;
 mod signal;
 mod support;
 mod template_context;
-mod template_size;
+mod template_engine;
 mod vars;
 mod written_node;
 

@@ -9,12 +9,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
+use minijinja::Value;
 use minijinja::value::Serde;
-use minijinja::{Environment, UndefinedBehavior, Value};
 use serde::Serialize;
 
 use super::Vars;
-use super::template_size::check_size;
+use super::template_engine::{check_size, environment};
 
 /// The variables that describe one node, or leave one out.
 const OF_NODE: [&str; 8] = ["node", "index", "ip", "address", "port", "data", "log", "peers"];
@@ -134,12 +134,6 @@ impl Variables {
             anyhow!("`{template}`: {}; the node {} has the ports: {ports}{vars}", e.kind(), self.own.node)
         })
     }
-}
-
-pub(super) fn environment() -> Environment<'static> {
-    let mut environment = Environment::new();
-    environment.set_undefined_behavior(UndefinedBehavior::Strict);
-    environment
 }
 
 /// Whether a template uses a variable of the node for which it is rendered.

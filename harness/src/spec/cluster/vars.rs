@@ -10,7 +10,7 @@ use minijinja::context;
 use minijinja::value::Serde;
 use serde::{Deserialize, Serialize};
 
-use super::template_context::environment;
+use super::template_engine::{check_size, environment};
 use crate::spec::{Secrets, proposal};
 
 /// A number with fewer digits is taken for a count, such as `num_tokens`.
@@ -100,7 +100,7 @@ impl Vars {
         if self.0.is_empty() {
             return Ok(command);
         }
-        super::template_size::check_size(&command)?;
+        check_size(&command)?;
         let filled =
             environment().render_str(&command, context! { vars => minijinja::Value::from(Serde(self)) });
         filled.map_err(|e| anyhow!("`{command}`: {}; a client's command has only `vars`", e.kind()))

@@ -1,13 +1,20 @@
-//! Rejects templates that would overflow the stack.
+//! The template engine, and the limits that keep it from overflowing the stack.
 //!
-//! The template engine limits nested brackets and blocks. It recurses without a limit over chains, such as `a + a + …`,
+//! The engine limits nested brackets and blocks. It recurses without a limit over chains, such as `a + a + …`,
 //! `not not …` and `elif`. Plain text and strings may have any length.
 
 use anyhow::{bail, ensure};
+use minijinja::{Environment, UndefinedBehavior};
 
 /// The most names, literals and operators in one tag.
 const TOKENS_MAX: usize = 250;
 const ELIFS_MAX: usize = 100;
+
+pub(super) fn environment() -> Environment<'static> {
+    let mut environment = Environment::new();
+    environment.set_undefined_behavior(UndefinedBehavior::Strict);
+    environment
+}
 
 pub(super) fn check_size(template: &str) -> anyhow::Result<()> {
     let mut elifs = 0;
