@@ -61,6 +61,7 @@ pub mod internal {
         pub use crate::model::api::{FINAL_READS, anomaly_name, outcome};
         pub use crate::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus, Cases};
     }
+    pub use crate::accounting::checks::RuleSource;
     pub use crate::accounting::final_coverage::FinalCoverage;
     pub use crate::accounting::impossible_values::without_impossible_values;
     /// What reports draw of a finding.
@@ -71,14 +72,15 @@ pub mod internal {
     pub use crate::collections::index_sort::IndexSort;
     pub use crate::convergence::faults::{Fault, faults};
     pub use crate::dynamodb::diagnosis::diagnose_findings;
+    pub use crate::dynamodb::error_class::{ClientFailure, ErrorClass};
     pub use crate::evaluation::{
         DISCARDED_RESULT, Finished, Obstacle, Plan, Progress, obstacles, obstacles_with_baseline, with_run,
     };
     pub use crate::finding::{Op, facts};
     pub use crate::history::json_line::numbers::{as_given, unmarked};
-    pub use crate::history::payload::CustomCall;
+    pub use crate::history::payload::{CustomCall, is_request};
     pub use crate::invariants::transfers::serial::{BANK_PROMISES, check_of_transfers};
-    pub use crate::model::descriptor::instead_of_staleness;
+    pub use crate::model::descriptor::{ModelKind, instead_of_staleness};
     pub use crate::verdict::Report;
     pub use crate::verdict::interim::Interim;
     pub use crate::verdict::status::CheckStatus;

@@ -16,6 +16,7 @@ mod custom;
 mod names;
 mod objectives;
 mod options;
+mod plan_file;
 mod planted_bugs;
 mod regions;
 mod resolve;
@@ -43,15 +44,16 @@ pub(crate) use baseline::{API, BaselineOptions, case_plan, sweep_of};
 pub(crate) use bounds::Bounds;
 pub(crate) use client::{ClientCommand, UserClient};
 pub(crate) use cluster::{
-    Addresses, ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Member, Node, Variables, Vars, needs,
+    Addresses, ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Member, Node, Variables, needs,
 };
 pub(crate) use custom::{CUSTOM, PROPOSE};
 pub(crate) use growler_results::secrets::redacted;
 pub(crate) use names::{What, proposal, workloads};
 pub(crate) use objectives::check_operations;
 pub(crate) use options::TestOptions;
+pub(crate) use plan_file::WRONG_UNIT_NS;
 pub(crate) use regions::is_region;
-pub(crate) use resolve::{WRONG_UNIT_NS, check_anomalies};
+pub(crate) use resolve::check_anomalies;
 pub(crate) use restores::Restores;
 pub(crate) use secrets::Secrets;
 pub(crate) use seeds::{Seeds, any_seed};
@@ -101,8 +103,8 @@ pub(crate) struct TestSpec {
 pub(crate) struct Faults {
     /// Their names.
     pub(crate) kinds: Vec<String>,
-    /// Those that were asked for and that the target cannot take: a sentence each. None without `--skip-impossible`.
-    pub(crate) skipped: Vec<String>,
+    /// A sentence for each kind that is skipped, and for each field of the plan that is ignored.
+    pub(crate) warnings: Vec<String>,
     /// The least time for which a fault is in force.
     pub(crate) window: Duration,
     /// The faults themselves, where they are not drawn from the seed.
@@ -149,7 +151,10 @@ impl TestSpec {
 
     /// The secrets that a client may know: those in these commands and URLs, the environment and the cluster file's variables.
     pub(crate) fn secrets<'t>(&self, texts: impl Iterator<Item = &'t str>) -> Secrets {
-        self.target.cluster().into_iter().fold(Secrets::of(texts), |secrets, file| secrets.with(&file.vars))
+        self.target
+            .cluster()
+            .into_iter()
+            .fold(Secrets::of(texts), |secrets, file| secrets.with(&file.vars.secrets()))
     }
 
     /// The name of the test: the first level of the folder of runs.

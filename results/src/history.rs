@@ -4,16 +4,19 @@
 //! [`Recorder`] appends, and [`read_history`] reads plain or compressed files. Even if the harness crashes, the file is
 //! a prefix of the full history, and all its complete lines are valid.
 
+mod held_events;
 mod order;
+mod read_error;
 mod reader;
 mod source;
 pub(crate) mod timestamp;
-mod writer;
+pub(crate) mod writer;
 
 use std::path::{Path, PathBuf};
 
 pub use order::{Contradiction, Order};
-pub use reader::{ReadError, ReadHistory, read_history};
+pub use read_error::ReadError;
+pub use reader::{ReadHistory, read_history};
 pub(crate) use reader::{place, read_lines, reason};
 pub(crate) use source::{BOM, EVENT_BYTES_MAX, Source, TOO_LONG, skip_bom};
 pub use writer::{RecordError, Recorder, Written};

@@ -77,11 +77,20 @@ pub mod internal {
         AppFile, AppFinding, AppFolder, Baseline, CommandResult, Coverage, DeviationRecord, ExchangeRecord,
         FindingStatus, Tally, failed_tests,
     };
-    pub use crate::baseline::{Change, Changes, Digest, Failure, Gate, Record, case_outcomes};
+    pub use crate::baseline::{Change, Changes, Digest, Failure, Gate, Record, case_outcomes, rerun_note};
     pub use crate::files::baseline_file::BaselineFile;
+    pub use crate::files::directory::ResultDirectory;
     pub use crate::files::node_log::capture_time;
+    pub use crate::files::phase_kind::PhaseKind;
     pub use crate::formats::broadcast::broadcast_as_set;
+    pub use crate::history::writer::hold_for_session;
     pub use crate::repro::suite::SuiteRepro;
+    pub use crate::text::escape::{json_file, json_line};
+    pub use crate::text::redaction::known::{SecretSet, masked, masked_json, masked_output};
+    pub use crate::text::redaction::supplied::redacted_arguments;
     pub use crate::text::values;
     pub use crate::verdict::input::VerdictInput;
+
+    /// The faults whose effect outlasts their heal.
+    pub const LASTING_FAULTS: &[&str] = &crate::plan::LASTING;
 }

@@ -1,14 +1,14 @@
 //! What a history's responses can prove, whatever its checks find.
 
 use crate::accounting::final_coverage::FinalCoverage;
+use crate::dynamodb::error_class::ClientFailure;
 use crate::finding::{Note, NoteKind};
 use crate::history::{Event, History, Outcome};
-use crate::model::built_in;
-use crate::model::descriptor::FinalState;
+use crate::model::descriptor_of;
 use crate::promise::{constrains_final_state, reads_may_lag};
 
 /// The error of an operation whose client reported success, with a result that no history can hold.
-pub const DISCARDED_RESULT: &str = "client-unusable-result";
+pub const DISCARDED_RESULT: &str = ClientFailure::UnusableResult.name();
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Responses {
@@ -32,7 +32,7 @@ impl Responses {
         };
 
         if constrains_final_state(model, promise) {
-            let state = built_in(model).map_or(FinalState::MarkedRequests, |model| model.final_state);
+            let state = descriptor_of(model).final_state;
 
             responses.set_final_reads(FinalCoverage::of_history(state, reads_may_lag(promise), history));
         }

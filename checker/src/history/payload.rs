@@ -16,6 +16,32 @@ pub(crate) fn is_argument(f: &str) -> bool {
     f == TRANSACTION || UPDATES.contains(&f)
 }
 
+/// The functions whose invocation holds a whole request, and whose `ok` holds the response. A history is read before its
+/// model is known, so these names belong to the format.
+pub(crate) const REQUEST_FUNCTIONS: [&str; 15] = [
+    "CreateTable",
+    "PutItem",
+    "UpdateItem",
+    "DeleteItem",
+    "GetItem",
+    "Query",
+    "Scan",
+    "BatchWriteItem",
+    "BatchGetItem",
+    "TransactWriteItems",
+    "TransactGetItems",
+    "ExecuteStatement",
+    "BatchExecuteStatement",
+    "ExecuteTransaction",
+    "GetRecords",
+];
+
+/// Whether the values of this function are a request and its response.
+#[must_use]
+pub fn is_request(f: &str) -> bool {
+    REQUEST_FUNCTIONS.contains(&f)
+}
+
 /// The function of a transaction.
 pub const TRANSACTION: &str = "txn";
 
@@ -72,13 +98,6 @@ impl<'v> CustomCall<'v> {
         let fields = value.as_object()?;
         let call = Self { argument: fields.get("argument")?, result: fields.get("result") };
         (fields.len() == 1 + usize::from(call.result.is_some())).then_some(call)
-    }
-
-    /// Reads an operation, with its result if it is `ok`.
-    #[must_use]
-    pub fn of_operation(operation: &super::Operation<'v>) -> Option<Self> {
-        let invoked = Self::of(&operation.invocation.value).filter(|call| call.result.is_none())?;
-        Some(Self { result: operation.result().and_then(Self::of).and_then(|call| call.result), ..invoked })
     }
 
     /// The value of its event.

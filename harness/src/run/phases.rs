@@ -11,6 +11,7 @@ use growler_checker::history::{Event, EventType, Process};
 use growler_nemesis::cluster::NemesisEvent;
 use growler_nemesis::internal::Property;
 use growler_nemesis::{Nemesis, Plan};
+use growler_results::internal::PhaseKind;
 use growler_results::test_file::{Pacing, Recovery, StoppedEarly};
 use growler_workloads::internal::{TableKind, table_kind};
 use growler_workloads::workload::{Description, Executor};
@@ -27,7 +28,7 @@ use super::load::{Crowd, Load, Member, Mode, Purpose};
 use super::load::{noise, readers, recording, scheduler_lag};
 use super::recording::marks::Marks;
 use super::recovery::{self, Probes};
-use super::{FINAL_READS, NOTABLE_WAIT, Run, faults};
+use super::{NOTABLE_WAIT, Run, faults};
 use crate::clock::nanoseconds;
 use crate::spec::TestSpec;
 use crate::target::{OwnCluster, System};
@@ -64,6 +65,7 @@ impl Run {
         let mut halting = JoinSet::new();
         self.follow_watch(&load, &control, &mut halting);
         let mut workers = start(&load, scene, self.spec.load.concurrency)?;
+
         let warm_up_end = self.clock.elapsed() + self.spec.load.warm_up;
         let main_end = warm_up_end + self.spec.load.time - self.spec.load.warm_up;
         let plan = faults::plan_for(&self.spec, Some(&*scene.system.cluster()), nanoseconds(warm_up_end))?;
@@ -74,6 +76,7 @@ impl Run {
         let main_end = surge::load_end(&self.spec, &plan, main_end);
         let nemesis = self.new_nemesis(plan, scene).observed_by(bursts).controlling(surges);
         let in_force = nemesis.in_force();
+
         let (due, phase_end) = watch::channel(Some(warm_up_end));
         let theirs = scene.system.is_foreign() && !self.spec.target.capabilities().peer_links;
         let display =
@@ -87,11 +90,11 @@ impl Run {
 
         halting.spawn(following);
 
-        let began = self.begin_phase("warm-up", "");
+        let began = self.begin_phase(PhaseKind::WarmUp, "");
         let going = self.until(warm_up_end, scene, &load, &control).await;
-        self.end_phase("warm-up", began);
+        self.end_phase(PhaseKind::WarmUp, began);
 
-        let began = self.begin_phase("main", "");
+        let began = self.begin_phase(PhaseKind::Main, "");
         due.send_replace(Some(main_end));
         let nemesis = tokio::spawn(nemesis.run(control.faults_end()));
         let main = async { going && self.until(main_end, scene, &load, &control).await };
@@ -101,10 +104,11 @@ impl Run {
         control.end_faults();
         // The remaining time is unknown from here on.
         due.send_replace(None);
-        self.end_phase("main", began);
+        self.end_phase(PhaseKind::Main, began);
 
-        let began = self.begin_phase("recovery", "healing");
-        let (roster, interrupt) = (scene.probes.roster.clone(), self.interrupt.clone());
+        let began = self.begin_phase(PhaseKind::Recovery, "healing");
+        let roster = scene.probes.roster.clone();
+        let interrupt = self.interrupt.clone();
         halting.spawn(async move {
             if going {
                 interrupt.wait().await;
@@ -116,7 +120,7 @@ impl Run {
         if going && !self.test.heal_failed {
             self.await_placement(scene).await;
         }
-        self.end_phase("recovery", began);
+        self.end_phase(PhaseKind::Recovery, began);
 
         going &= !self.interrupt.requested();
         let alarmed = self.heed(&control);
@@ -152,20 +156,33 @@ impl Run {
         let lagging = lagging(self.spec.workload);
         let wait = lagging.map_or(Duration::ZERO, |_| self.spec.deadlines.catch_up.wait);
         let detail = lagging.map(|what| format!("waiting up to {wait:?} for {what} to catch up"));
-        let began = self.begin_phase(FINAL_READS, &detail.unwrap_or_default());
+        let began = self.begin_phase(PhaseKind::FinalReads, &detail.unwrap_or_default());
+
         scene.driver.begin_final_reads();
         load.begin_final_reads();
         control.tell_workers(Mode::Go);
-        let restores = if self.spec.workload.needs_archive() { FINAL_RESTORES } else { 0 };
-        let wait = wait.saturating_add(self.spec.deadlines.tables.saturating_mul(restores));
-        let beyond = if alarmed { Duration::ZERO } else { READING.saturating_add(wait) };
-        let (sparing, within) = (self.spare_endpoints(control), self.spec.recovery.saturating_add(beyond));
+
+        let within = self.final_reads_limit(wait, alarmed);
+        let sparing = self.spare_endpoints(control);
         tokio::select! {
             () = self.final_reads(load, workers, within) => (),
             () = sparing => (),
         }
+
         self.note_catch_up(lagging, began);
-        self.end_phase(FINAL_READS, began);
+        self.end_phase(PhaseKind::FinalReads, began);
+    }
+
+    /// How long the final reads may stall, if replicas get this time to catch up.
+    fn final_reads_limit(&self, catch_up: Duration, alarmed: bool) -> Duration {
+        // The violation is already found, so nothing slow is waited for.
+        if alarmed {
+            return self.spec.recovery;
+        }
+
+        let restores = if self.spec.workload.needs_archive() { FINAL_RESTORES } else { 0 };
+        let restoring = self.spec.deadlines.tables.saturating_mul(restores);
+        self.spec.recovery.saturating_add(READING).saturating_add(catch_up).saturating_add(restoring)
     }
 
     /// Lets the load run until then. False if the run must end early.
@@ -270,20 +287,29 @@ impl Run {
         workers: &mut JoinSet<()>,
         tasks: &mut JoinSet<()>,
     ) -> anyhow::Result<(Arc<Bursts>, Arc<Surges>)> {
-        let (spec, nodes, settings) = (&self.spec, load.nodes().len(), burst::Settings::of(&self.spec));
+        let spec = &self.spec;
+        let nodes = load.nodes().len();
+        let settings = burst::Settings::of(spec);
         let bursts =
             Bursts::start(load, settings, &scene.before, workers, |node| scene.driver.executor(node))?;
-        let (first, all) = (nodes * settings.clients, settings.all(nodes));
+
+        // Extra clients are numbered in this order: bursts, surges, noise, readers.
+        let first_surging = nodes * settings.clients;
+        let all = settings.all(nodes);
         let member = |extra: usize, executor| -> Member {
             let processes = Processes::of_extra(extra as u64, all as u64, load.concurrency(), &scene.before);
             (load.concurrency() + 1 + extra as u64, processes, executor)
         };
+
         let first_reader = all - settings.readers;
         let reading = (first_reader..).zip(reading).map(|(extra, executor)| member(extra, executor));
         readers::start(load, spec.seeds.stream("readers"), reading.collect(), workers);
-        let surging =
-            (first..first_reader).map(|extra| Ok(member(extra, scene.driver.executor(extra % nodes)?)));
-        let mut surging = surging.collect::<anyhow::Result<Vec<_>>>()?;
+
+        let mut surging = Vec::new();
+        for extra in first_surging..first_reader {
+            surging.push(member(extra, scene.driver.executor(extra % nodes)?));
+        }
+
         let noisy = surging.split_off(surge::clients(spec));
         if !noisy.is_empty() {
             let crowd = Crowd::start(load, Purpose::Noise, spec.seeds.stream("noise"), noisy, workers);
@@ -294,6 +320,7 @@ impl Run {
                 self.test.neighbours.get_or_insert_default(),
             ));
         }
+
         let crowd = Crowd::start(load, Purpose::Surge, spec.seeds.stream("surges"), surging, workers);
         Ok((bursts, Arc::new(Surges { load: Arc::clone(load), crowd, rate: spec.load.rate })))
     }
@@ -336,6 +363,7 @@ impl Run {
             let check = self.probe_all(probes).await;
             self.test.timings.recoveries.extend(check.missed().then_some(check));
         }
+
         let missed = Recovery::missed;
         if !self.test.timings.recoveries.iter().any(missed) {
             return self.can_end_without(probes);
@@ -344,11 +372,13 @@ impl Run {
             self.notes.warnings.extend(probes.refusals.lock().of_loss());
             return true;
         }
+
         let gone = system.gone().await;
         let refusals = probes.refusals.lock().clone();
         if gone.is_empty() && !unbroken && !refusals.are_throttling() {
             return true;
         }
+
         let (missed, kept) = std::mem::take(&mut self.test.timings.recoveries).into_iter().partition(missed);
         self.test.timings.recoveries = kept;
         self.notes.environment.push(match gone.is_empty() {

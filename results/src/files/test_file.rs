@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use growler_checker::finding::Note;
 use growler_checker::history::{Key, Operation};
+use growler_checker::internal::ModelKind;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -15,6 +16,7 @@ pub use super::outside_cpu::{BusyPeriod, OutsideCpu};
 use crate::baseline::Gate;
 use crate::history::timestamp;
 use crate::series::percentile;
+use crate::text::redaction::known::masked;
 use crate::text::secrets::redacted;
 use crate::verdict::figures::Metric;
 use crate::verdict::{Expectations, FinalPlacement, RunEnd};
@@ -391,8 +393,7 @@ pub static PROGRAM: std::sync::OnceLock<String> = std::sync::OnceLock::new();
 
 /// The command that checks a run again. None if no command has its model.
 pub(crate) fn check_line(test: Option<&TestFile>, folder: &str) -> Option<String> {
-    let of_program =
-        test.filter(|test| test.program.is_some() && growler_checker::model::find(&test.model).is_none());
+    let of_program = test.filter(|test| test.program.is_some() && ModelKind::of(&test.model).is_custom());
     let program = of_program.map_or(Some("growler"), TestFile::program)?;
     Some(shell_line(program, &["check".to_owned(), folder.to_owned()]))
 }
@@ -408,6 +409,7 @@ fn shell_line(program: &str, arguments: &[String]) -> String {
 
 /// Quotes a word for a POSIX shell, if necessary.
 pub(crate) fn shell_quoted(word: &str) -> String {
+    let word = &*masked(word);
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_=+./:,@%".contains(c);
     if !word.is_empty() && word.chars().all(plain) {
         word.to_owned()
