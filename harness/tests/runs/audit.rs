@@ -1,13 +1,11 @@
 //! `growler audit` from the command line: what counts as not offered, and that every output has the same verdict.
 
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Output;
 
 use serde_json::Value;
 
-use crate::runs::clean::answering;
+use crate::support::http::{answering, intercepting};
 use crate::support::ports::reserve_address;
 use crate::support::store::Store;
 use crate::support::{code, growler, json, latest, stderr, stdout};
@@ -42,52 +40,7 @@ fn answers(audit: &Value) -> Vec<&str> {
 /// A proxy that responds with `error` to requests that contain any of `parts`, and forwards the rest.
 fn rejecting(store: &Store, parts: &'static [&'static str], error: &'static str) -> String {
     let matches = move |request: &str| parts.iter().any(|part| request.contains(part));
-    intercepting(store, matches, "400 Bad Request", &format!(r#"{{"__type":"x#{error}"}}"#))
-}
-
-/// A proxy that gives this response to the requests that match, and forwards the rest.
-fn intercepting(
-    store: &Store,
-    matches: impl Fn(&str) -> bool + Copy + Send + 'static,
-    status: &str,
-    body: &str,
-) -> String {
-    let own = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    let backend = store.url().trim_start_matches("http://").to_owned();
-    let serve = move |client: TcpStream, backend: &str, own: &str| {
-        let mut server = BufReader::new(TcpStream::connect(backend).ok()?);
-        let mut client = BufReader::new(client);
-        loop {
-            let request = message(&mut client)?;
-            let response = if matches(&request) {
-                own.to_owned()
-            } else {
-                server.get_mut().write_all(request.as_bytes()).ok()?;
-                message(&mut server)?
-            };
-            client.get_mut().write_all(response.as_bytes()).ok()?;
-        }
-    };
-    std::thread::spawn(move || {
-        for client in listener.incoming().map_while(Result::ok) {
-            let (backend, own) = (backend.clone(), own.clone());
-            std::thread::spawn(move || -> Option<()> { serve(client, &backend, &own) });
-        }
-    });
-    url
-}
-
-/// One HTTP request or response.
-fn message(stream: &mut BufReader<TcpStream>) -> Option<String> {
-    let mut text = String::new();
-    while !text.ends_with("\r\n\r\n") {
-        stream.read_line(&mut text).ok().filter(|read| *read > 0)?;
-    }
-    let length = text.to_lowercase().split_once("content-length: ")?.1.lines().next()?.parse().ok()?;
-    stream.take(length).read_to_string(&mut text).ok()?;
-    Some(text)
+    intercepting(store.url(), matches, 400, &format!(r#"{{"__type":"x#{error}"}}"#))
 }
 
 #[test]
@@ -139,7 +92,7 @@ fn a_missing_feature_passes_only_beside_a_tested_guarantee() {
 #[test]
 fn a_server_that_deletes_no_expired_item_is_waited_for_as_long_as_the_user_says() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
-    let url = answering(store.url(), "UpdateTimeToLive", "200 OK", "{}");
+    let url = answering(store.url(), "UpdateTimeToLive", 200, "{}");
     let (result, output) = audit(&url, out.path(), &["--only", "ttl", "--ttl-wait", "300ms"], "vacuous");
     assert_eq!(answers(&result), ["not-shown"]);
     assert!(stdout(&output).contains("still present after 300ms"), "{}", stdout(&output));
@@ -150,7 +103,7 @@ fn a_sweep_that_precedes_the_load_is_checked() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     // An item whose expiry time was extended is gone after the first sweep. The items of the load are unharmed.
     let is_swept = |request: &str| request.contains(".GetItem") && request.contains("witness-3");
-    let url = intercepting(&store, is_swept, "200 OK", "{}");
+    let url = intercepting(store.url(), is_swept, 200, "{}");
     let options = ["--only", "ttl", "--time", "2m", "--max-requests", "500", "--timeout", "30s"];
     let (result, output) = audit(&url, out.path(), &options, "violation");
     assert_eq!(result["promises"][0]["anomalies"], serde_json::json!({"early-expiry": 1}), "{result}");
@@ -161,7 +114,7 @@ fn a_sweep_that_precedes_the_load_is_checked() {
 #[test]
 fn an_ignored_remove_fails_the_audit_and_breaks_neither_locks_nor_indexes() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
-    let url = intercepting(&store, |request| request.contains("REMOVE "), "200 OK", "{}");
+    let url = intercepting(store.url(), |request| request.contains("REMOVE "), 200, "{}");
     let options = "--only mutex,index --time 2m --max-requests 3000 --timeout 30s --min-ok 1 --min-exposure 0 \
                    --min-sensitivity 0";
     let (result, _) = audit(&url, out.path(), &Vec::from_iter(options.split_whitespace()), "violation");

@@ -1,52 +1,19 @@
 //! Tables that runs leave behind, and `growler clean`, which removes them.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
-use std::io::{BufRead, BufReader, Write};
-use std::net::{TcpListener, TcpStream};
-
+use crate::support::http::answering;
 use crate::support::store::Store;
 use crate::support::{TestRun, code, eventually, growler, json, latest, run, stderr, stdout};
 
 /// Passes requests on to `target`, but denies `DeleteTable`.
 fn denying(target: &str) -> String {
     let body = r#"{"__type":"com.amazon.coral.service#AccessDeniedException","message":"not you"}"#;
-    answering(target, "DeleteTable", "400 Bad Request", body)
-}
-
-/// Passes requests on to `target`, but answers those of one operation itself.
-pub(super) fn answering(target: &str, operation: &'static str, status: &str, body: &str) -> String {
-    let target = target.trim_start_matches("http://").to_owned();
-    let answer = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    std::thread::spawn(move || {
-        for client in listener.incoming().map_while(Result::ok) {
-            let (target, answer) = (target.clone(), answer.clone());
-            std::thread::spawn(move || pass_on(client, &target, operation, &answer));
-        }
-    });
-    url
-}
-
-/// Everything that one connection asks, until either side closes it.
-fn pass_on(client: TcpStream, target: &str, operation: &str, answer: &str) -> Option<()> {
-    let (mut answers, mut requests) = (client.try_clone().ok()?, BufReader::new(client));
-    let mut server = TcpStream::connect(target).ok()?;
-    let mut served = BufReader::new(server.try_clone().ok()?);
-    loop {
-        let request = message(&mut requests)?;
-        if request.windows(operation.len()).any(|part| part == operation.as_bytes()) {
-            answers.write_all(answer.as_bytes()).ok()?;
-        } else {
-            server.write_all(&request).ok()?;
-            answers.write_all(&message(&mut served)?).ok()?;
-        }
-    }
+    answering(target, "DeleteTable", 400, body)
 }
 
 /// The store as one that does not say when a table was made: all tables of a test are of this very moment.
 fn silent_of_age(store: &Store) -> String {
-    answering(store.url(), "DescribeTable", "200 OK", r#"{"Table":{"TableStatus":"ACTIVE"}}"#)
+    answering(store.url(), "DescribeTable", 200, r#"{"Table":{"TableStatus":"ACTIVE"}}"#)
 }
 
 /// Makes a table with a key of strings.
@@ -83,29 +50,6 @@ fn cleaned_with_code(expected: i32, url: &str, watch: &str) -> String {
     let finished = run(&["clean", "--endpoint", url, "--yes", "--watch", watch]);
     assert_eq!(code(finished.status), expected, "{}{}", stdout(&finished), stderr(&finished));
     stdout(&finished)
-}
-
-/// One HTTP message with its body, as it came.
-fn message(from: &mut impl BufRead) -> Option<Vec<u8>> {
-    let (mut message, mut length) = (Vec::new(), 0);
-    loop {
-        let mut line = String::new();
-        if from.read_line(&mut line).ok()? == 0 {
-            return None;
-        }
-        message.extend(line.as_bytes());
-        match line.trim().split_once(':') {
-            Some((name, value)) if name.eq_ignore_ascii_case("content-length") => {
-                length = value.trim().parse().ok()?;
-            }
-            None if line.trim().is_empty() => break,
-            _ => (),
-        }
-    }
-    let mut body = vec![0; length];
-    from.read_exact(&mut body).ok()?;
-    message.extend(body);
-    Some(message)
 }
 
 #[test]
@@ -207,7 +151,7 @@ fn what_the_server_says_to_be_young_is_kept_whatever_its_name_says() {
     make(&store, "growler-20200101T000000000Z-register");
     let made = |at: &str| {
         let body = format!(r#"{{"Table":{{"TableStatus":"ACTIVE","CreationDateTime":{at}}}}}"#);
-        answering(store.url(), "DescribeTable", "200 OK", &body)
+        answering(store.url(), "DescribeTable", 200, &body)
     };
     let said = cleaned(&made(&format!("{}.25", now() - 120)), "1h");
     assert!(said.contains("kept: it is 2 min old"), "{said}");

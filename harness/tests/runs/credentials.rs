@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::Arc;
@@ -12,6 +11,7 @@ use parking_lot::Mutex;
 use serde_json::json;
 use tempfile::TempDir;
 
+use crate::support::http::{self, Message};
 use crate::support::store::Store;
 use crate::support::{SKIP_SENSITIVITY, TestRun, code, growler, json, latest, stderr, stdout};
 
@@ -112,49 +112,16 @@ struct Log {
 
 impl Gateway {
     fn start(store: &Store, expiry: Expiry) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let gateway = Self { url: format!("http://{}", listener.local_addr().unwrap()), log: Arc::default() };
-        let (store, log) = (store.url().to_owned(), Arc::clone(&gateway.log));
-        std::thread::spawn(move || {
-            for stream in listener.incoming().map_while(Result::ok) {
-                let (store, log) = (store.clone(), Arc::clone(&log));
-                std::thread::spawn(move || serve(stream, &store, expiry, &log));
+        let log = Arc::new(Mutex::new(Log::default()));
+        let shared = Arc::clone(&log);
+        let url = http::proxy(store.url(), move |request, store| {
+            let rejection = shared.lock().rejection(&request.headers, expiry);
+            match rejection {
+                Some(body) => Some(Message::response(400, &body)),
+                None => store.exchange(request),
             }
         });
-        gateway
-    }
-}
-
-/// One HTTP message: its headers, and all of its bytes.
-fn message(stream: &mut BufReader<TcpStream>) -> Option<(BTreeMap<String, String>, Vec<u8>)> {
-    let mut head = String::new();
-    while !head.ends_with("\r\n\r\n") {
-        stream.read_line(&mut head).ok().filter(|read| *read > 0)?;
-    }
-    let headers = head.lines().filter_map(|line| line.split_once(": "));
-    let headers: BTreeMap<_, _> =
-        headers.map(|(name, value)| (name.to_lowercase(), value.to_owned())).collect();
-    let mut body = vec![0; headers.get("content-length").map_or(0, |length| length.parse().unwrap())];
-    stream.read_exact(&mut body).ok()?;
-    Some((headers, [head.into_bytes(), body].concat()))
-}
-
-fn serve(stream: TcpStream, store: &str, expiry: Expiry, log: &Mutex<Log>) -> Option<()> {
-    let mut client = BufReader::new(stream);
-    let mut store = BufReader::new(TcpStream::connect(store.trim_start_matches("http://")).ok()?);
-    loop {
-        let (headers, request) = message(&mut client)?;
-        let rejection = log.lock().rejection(&headers, expiry);
-        let response = match rejection {
-            Some(body) => {
-                format!("HTTP/1.1 400 -\r\ncontent-length: {}\r\n\r\n{body}", body.len()).into_bytes()
-            }
-            None => {
-                store.get_mut().write_all(&request).ok()?;
-                message(&mut store)?.1
-            }
-        };
-        client.get_mut().write_all(&response).ok()?;
+        Self { url, log }
     }
 }
 
@@ -280,18 +247,11 @@ fn a_credential_process_outranks_old_keys_with_any_cli_or_none() {
 
 /// A server that refuses every request: its URL, and their first lines.
 fn refusing_server() -> (String, Arc<Mutex<Vec<String>>>) {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (url, lines) =
-        (format!("http://{}", listener.local_addr().unwrap()), Arc::<Mutex<Vec<_>>>::default());
+    let lines = Arc::new(Mutex::new(Vec::new()));
     let log = Arc::clone(&lines);
-    std::thread::spawn(move || {
-        for mut stream in listener.incoming().map_while(Result::ok).map(BufReader::new) {
-            let Some((_, request)) = message(&mut stream) else { continue };
-            log.lock().extend(String::from_utf8_lossy(&request).lines().next().map(str::to_owned));
-            let _ = stream
-                .get_mut()
-                .write_all(b"HTTP/1.1 403 -\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
-        }
+    let url = http::server(move |request| {
+        log.lock().push(request.start_line.clone());
+        Message::response(403, "")
     });
     (url, lines)
 }

@@ -3,8 +3,6 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::BTreeSet;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,6 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::support::fixture::recorded_run;
+use crate::support::http::{self, Message};
 use crate::support::ports::reserve_address;
 use crate::support::store::Store;
 use crate::support::{TestRun, code, eventually, json, latest, run, stderr, stdout};
@@ -197,72 +196,51 @@ fn a_spent_cap_ends_the_load_and_says_nothing_against_the_endpoint() {
 
 /// A server that makes a table some time after it was asked to, whether or not anybody waits for the answer.
 struct Slow {
-    address: String,
+    url: String,
     tables: Arc<Mutex<BTreeSet<String>>>,
     asked: Arc<AtomicBool>,
 }
 
 impl Slow {
     fn start(makes_after: Duration) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = listener.local_addr().unwrap().to_string();
-        let slow = Self { address, tables: Arc::default(), asked: Arc::default() };
-        let (tables, asked) = (Arc::clone(&slow.tables), Arc::clone(&slow.asked));
-        std::thread::spawn(move || {
-            for stream in listener.incoming().map_while(Result::ok) {
-                let (tables, asked) = (Arc::clone(&tables), Arc::clone(&asked));
-                std::thread::spawn(move || answer(stream, makes_after, &tables, &asked));
-            }
+        let tables = Arc::new(Mutex::default());
+        let asked = Arc::new(AtomicBool::new(false));
+        let url = http::server({
+            let tables = Arc::clone(&tables);
+            let asked = Arc::clone(&asked);
+            move |request| answer(request, makes_after, &tables, &asked)
         });
-        slow
+        Self { url, tables, asked }
     }
 }
 
-/// Answers one request, and closes the connection.
-fn answer(stream: TcpStream, makes_after: Duration, tables: &Mutex<BTreeSet<String>>, asked: &AtomicBool) {
-    let mut reader = BufReader::new(stream.try_clone().unwrap());
-    let (mut operation, mut length) = (String::new(), 0);
-    loop {
-        let mut line = String::new();
-        if reader.read_line(&mut line).unwrap_or(0) <= 2 {
-            break;
-        }
-        let (name, value) = line.trim().split_once(':').unwrap_or_default();
-        match name.to_ascii_lowercase().as_str() {
-            "x-amz-target" => value.rsplit('.').next().unwrap_or_default().clone_into(&mut operation),
-            "content-length" => length = value.trim().parse().unwrap(),
-            _ => {}
-        }
-    }
-    let mut body = vec![0; length];
-    if reader.read_exact(&mut body).is_err() {
-        return;
-    }
-    let body: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
-    let table = body["TableName"].as_str().unwrap_or_default().to_owned();
-    let (status, text) = match operation.as_str() {
+fn answer(
+    request: &Message,
+    makes_after: Duration,
+    tables: &Mutex<BTreeSet<String>>,
+    asked: &AtomicBool,
+) -> Message {
+    let table = request.json()["TableName"].as_str().unwrap_or_default().to_owned();
+    match request.operation() {
         "CreateTable" => {
             asked.store(true, Ordering::SeqCst);
             std::thread::sleep(makes_after);
             tables.lock().unwrap().insert(table);
-            ("200 OK", "{}")
+            Message::response(200, "{}")
         }
-        "DeleteTable" if tables.lock().unwrap().remove(&table) => ("200 OK", "{}"),
-        _ => {
-            ("400 Bad Request", r#"{"__type":"com.amazonaws.dynamodb.v20120810#ResourceNotFoundException"}"#)
-        }
-    };
-    let mut stream = stream;
-    let head = format!("HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: {}\r\n\r\n", text.len());
-    let _ = stream.write_all(format!("{head}{text}").as_bytes());
+        "DeleteTable" if tables.lock().unwrap().remove(&table) => Message::response(200, "{}"),
+        _ => Message::response(
+            400,
+            r#"{"__type":"com.amazonaws.dynamodb.v20120810#ResourceNotFoundException"}"#,
+        ),
+    }
 }
 
 #[test]
 fn a_table_that_is_made_after_the_user_interrupted_is_removed_too() {
     let slow = Slow::start(Duration::from_millis(500));
     let out = tempfile::tempdir().unwrap();
-    let url = format!("http://{}", slow.address);
-    let running = TestRun::new(&out).endpoint(&url).start();
+    let running = TestRun::new(&out).endpoint(&slow.url).start();
     eventually("a table is asked for", || slow.asked.load(Ordering::SeqCst));
     running.signal(Signal::SIGINT);
     let (status, said) = running.wait();

@@ -104,9 +104,9 @@ struct Mutant {
 }
 
 impl Experiment {
-    async fn start() -> Self {
+    fn start() -> Self {
         let (store, proxy) = (Store::start(&["--nodes", "1", "--set", "partitions=2"]), Arc::default());
-        Self { url: proxy::start(store.url(), &proxy).await, _store: store, proxy, outcomes: BTreeMap::new() }
+        Self { url: proxy::start(store.url(), &proxy), _store: store, proxy, outcomes: BTreeMap::new() }
     }
 
     /// Runs so many operations and the final reads. In the second half each is repeated for every new mutation of its responses.
@@ -192,7 +192,7 @@ impl Experiment {
 }
 
 async fn mutate_loads(workloads: &[(&str, usize)], covered: &[&str]) {
-    let mut experiment = Experiment::start().await;
+    let mut experiment = Experiment::start();
     for (workload, operations) in workloads {
         exchange::capturing(experiment.mutate_load(workload, *operations)).await;
     }
@@ -235,7 +235,7 @@ async fn mutations_of_batches_and_transactions_are_noticed() {
 /// A consumer has state, so each mutation gets a run of its own.
 #[tokio::test]
 async fn mutations_of_streams_are_noticed() {
-    let mut experiment = Experiment::start().await;
+    let mut experiment = Experiment::start();
     for run in 0.. {
         let mut session = Session::set_up(&experiment.url, "stream", &format!("t{run}-")).await;
         experiment.proxy.lock().armed = true;
@@ -258,7 +258,7 @@ async fn mutations_of_streams_are_noticed() {
 
 #[tokio::test]
 async fn mutations_of_descriptions_are_noticed() {
-    let (mut experiment, mut mutations) = (Experiment::start().await, mutations::Mutations::default());
+    let (mut experiment, mut mutations) = (Experiment::start(), mutations::Mutations::default());
     for workload in ["index", "stream", "ttl"] {
         let set_up = async { (Session::set_up(&experiment.url, workload, "t-").await, exchange::take()) };
         let (session, mut exchanges) = exchange::capturing(set_up).await;

@@ -1,14 +1,13 @@
 //! `--slo` in runs, rechecks, bare histories and suites.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
-use std::io::Write;
-use std::net::TcpStream;
 use std::path::Path;
 
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use crate::support::hostile::{Habit, Hostile};
+use crate::support::http;
 use crate::support::ports::reserve_address;
 use crate::support::{Running, TestRun, code, eventually, json as read, latest, run, stderr, stdout};
 
@@ -155,9 +154,7 @@ fn a_missed_objective_raises_an_alarm_and_the_alert_rules_use_exported_metrics()
     let is_firing = |metrics: &str, kind| metrics.contains(&format!("firing{{key=\"{kind}:max<1ns\"}} 1"));
     // If growler is always short of CPU, no window can prove the miss, and that is an alarm too.
     eventually("an alarm", || {
-        let mut stream = TcpStream::connect(&address).unwrap();
-        stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n").unwrap();
-        metrics = std::io::read_to_string(stream).unwrap();
+        metrics = http::get(&address, "/metrics").body;
         is_firing(&metrics, "objective") || is_firing(&metrics, "unmeasured")
     });
     let rules = include_str!("../../../examples/prometheus/alerts.yml");

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-use crate::runs::clean::answering;
+use crate::support::http::answering;
 use crate::support::store::Store;
 use crate::support::{TestRun, code, latest, run, stderr, stdout};
 
@@ -17,13 +17,13 @@ fn test(url: &str, out: &Path, options: &str) -> Output {
 }
 
 fn rejecting(url: &str, operation: &'static str, error: &str) -> String {
-    answering(url, operation, "400 Bad Request", &format!(r#"{{"__type":"x#{error}"}}"#))
+    answering(url, operation, 400, &format!(r#"{{"__type":"x#{error}"}}"#))
 }
 
 #[test]
 fn a_stream_that_never_catches_up_is_unknown_without_a_bound_also_when_checked_again() {
     let store = Store::start(&["--nodes", "1"]);
-    let url = answering(store.url(), "GetRecords", "200 OK", r#"{"Records":[],"NextShardIterator":"i"}"#);
+    let url = answering(store.url(), "GetRecords", 200, r#"{"Records":[],"NextShardIterator":"i"}"#);
     for (option, exit, words) in
         [("--catch-up", 2, "Undelivered changes ("), ("--max-lag", 1, "lost-stream-record")]
     {
@@ -38,7 +38,7 @@ fn a_stream_that_never_catches_up_is_unknown_without_a_bound_also_when_checked_a
 #[test]
 fn a_table_that_stays_creating_is_waited_for_with_progress_and_removed() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
-    let url = answering(store.url(), "DescribeTable", "200 OK", r#"{"Table":{"TableStatus":"CREATING"}}"#);
+    let url = answering(store.url(), "DescribeTable", 200, r#"{"Table":{"TableStatus":"CREATING"}}"#);
     let ran = test(&url, out.path(), "--table-wait 3s");
     assert!(code(ran.status) == 4 && stdout(&ran).contains("CreateTable within 3s"), "{ran:?}");
     assert!(
@@ -69,7 +69,7 @@ fn a_table_that_was_not_created_is_not_left_behind() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let undeletable = rejecting(store.url(), "DeleteTable", "AccessDeniedException");
     let rejected = rejecting(&undeletable, "CreateTable", "QuotaOfThisServerException");
-    let garbled = answering(&undeletable, "CreateTable", "200 OK", "no JSON");
+    let garbled = answering(&undeletable, "CreateTable", 200, "no JSON");
     for url in [rejected, garbled] {
         let ran = test(&url, out.path(), "");
         assert!(code(ran.status) == 4 && !stdout(&ran).contains("growler clean"), "{ran:?}");

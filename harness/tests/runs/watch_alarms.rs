@@ -1,7 +1,7 @@
 //! What a watch does around its windows: metrics, the alarm command, retention and hourly caps. Also the warning that
 //! sends a long test to `growler watch`.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -14,6 +14,7 @@ use tempfile::TempDir;
 
 use super::shortages::Disk;
 use crate::support::hostile::{Habit, Hostile};
+use crate::support::http::{self, Connection, Message};
 use crate::support::{code, eventually, exists, growler, json, run, stderr};
 
 /// A watch with short windows, in a directory of its own.
@@ -67,20 +68,17 @@ impl Watch {
         rest.unwrap()
     }
 
-    fn connect(&mut self) -> TcpStream {
-        TcpStream::connect(self.after("metrics: http://").trim_end_matches("/metrics")).unwrap()
+    fn metrics_address(&mut self) -> String {
+        self.after("metrics: http://").trim_end_matches("/metrics").to_owned()
     }
 
-    fn get(&mut self, path: &str) -> String {
-        let (mut stream, mut response) = (self.connect(), String::new());
-        stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: a\r\n\r\n").as_bytes()).unwrap();
-        stream.read_to_string(&mut response).unwrap();
-        response
+    fn get(&mut self, path: &str) -> Message {
+        http::get(&self.metrics_address(), path)
     }
 
     /// The sum of the series that begin so.
     fn metric(&mut self, series: &str) -> f64 {
-        let text = self.get("/metrics");
+        let text = self.get("/metrics").body;
         let lines = text.lines().filter(|line| line.starts_with(series));
         lines.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
     }
@@ -120,52 +118,28 @@ enum Mode {
 
 /// An endpoint in front of the server, and the switch for its mode.
 fn front(server: &Hostile) -> (String, Arc<Mutex<Mode>>) {
-    let (listener, mode) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::new(Mutex::new(Mode::Serves)));
-    let front = (format!("http://{}", listener.local_addr().unwrap()), Arc::clone(&mode));
-    let address = server.url().trim_start_matches("http://").to_owned();
-    std::thread::spawn(move || {
-        for client in listener.incoming().map_while(Result::ok) {
-            let (server, mode) = (TcpStream::connect(&address).unwrap(), Arc::clone(&mode));
-            std::thread::spawn(move || relay(client, server, &mode));
-        }
+    let switch = Arc::new(Mutex::new(Mode::Serves));
+    let shared = Arc::clone(&switch);
+    let url = http::proxy(server.url(), move |request, server| {
+        let mode = *shared.lock().unwrap();
+        relay(request, server, mode)
     });
-    front
+    (url, switch)
 }
 
-fn relay(client: TcpStream, server: TcpStream, mode: &Mutex<Mode>) -> Option<()> {
-    let (mut client, mut server) = (BufReader::new(client), BufReader::new(server));
-    loop {
-        let (request, mode) = (message(&mut client)?, *mode.lock().unwrap());
-        let is_write =
-            [".PutItem", ".DeleteItem", ".BatchWriteItem"].iter().any(|name| request.contains(name));
-        let is_denied = if is_write {
-            mode == Mode::DeniesWrites
-        } else {
-            mode == Mode::DeniesReads && request.contains(".GetItem") && !request.contains("probe-")
-        };
-        let response = match mode {
-            Mode::Dead => return None,
-            _ if is_denied && request.contains(r#"-watch""#) => {
-                let body = r#"{"__type":"x#AccessDeniedException"}"#;
-                format!("HTTP/1.1 400 X\r\ncontent-length: {}\r\n\r\n{body}", body.len())
-            }
-            _ => {
-                server.get_mut().write_all(request.as_bytes()).ok()?;
-                message(&mut server)?
-            }
-        };
-        client.get_mut().write_all(response.as_bytes()).ok()?;
+fn relay(request: &Message, server: &mut Connection, mode: Mode) -> Option<Message> {
+    let is_denied = match request.operation() {
+        "PutItem" | "DeleteItem" | "BatchWriteItem" => mode == Mode::DeniesWrites,
+        "GetItem" => mode == Mode::DeniesReads && !request.body.contains("probe-"),
+        _ => false,
+    };
+    match mode {
+        Mode::Dead => None,
+        _ if is_denied && request.body.contains(r#"-watch""#) => {
+            Some(Message::response(400, r#"{"__type":"x#AccessDeniedException"}"#))
+        }
+        _ => server.exchange(request),
     }
-}
-
-fn message(reader: &mut impl BufRead) -> Option<String> {
-    let mut text = String::new();
-    while !text.ends_with("\r\n\r\n") {
-        reader.read_line(&mut text).ok().filter(|length| *length > 0)?;
-    }
-    let length = text.to_lowercase().split_once("content-length: ")?.1.lines().next()?.parse().ok()?;
-    reader.take(length).read_to_string(&mut text).ok()?;
-    Some(text)
 }
 
 /// Waits for the resolution of the only outage, and returns its firing.
@@ -312,11 +286,11 @@ fn a_hanging_command_is_killed_with_its_children_and_reported() {
 #[test]
 fn metrics_are_served_beside_a_silent_client_and_old_passing_windows_go() {
     let mut watch = Watch::start(Habit::Honest, &["--keep-passing", "1"]);
-    let mut silent = watch.connect();
+    let mut silent = TcpStream::connect(watch.metrics_address()).unwrap();
     let first = watch.window(1);
     eventually("the first window is removed", || !first.exists());
-    assert!(watch.get("/metrics").contains("content-type: application/openmetrics-text"));
-    assert!(watch.get("/").starts_with("HTTP/1.1 404"));
+    assert!(watch.get("/metrics").headers["content-type"].starts_with("application/openmetrics-text"));
+    assert_eq!(watch.get("/").status(), 404);
     for series in [
         r#"growler_operations_total{function="write",outcome="ok"}"#,
         r#"growler_operation_duration_seconds_count{function="read"}"#,
@@ -324,7 +298,7 @@ fn metrics_are_served_beside_a_silent_client_and_old_passing_windows_go() {
         "growler_last_window_timestamp_seconds",
         "growler_endpoint_up",
     ] {
-        assert!(watch.metric(series) > 0.0, "{series}: {}", watch.get("/metrics"));
+        assert!(watch.metric(series) > 0.0, "{series}: {}", watch.get("/metrics").body);
     }
     // Returns only once growler has closed the connection.
     let _ = silent.read_to_end(&mut Vec::new());

@@ -5,12 +5,13 @@
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
+use super::http::{self, Message};
 use super::wire::Lie;
 
 /// What is wrong with a server.
@@ -89,16 +90,8 @@ impl Hostile {
     }
 
     fn serving(state: State, lying: Option<Lying>) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
-        let state = Arc::new(Mutex::new(state));
-        std::thread::spawn(move || {
-            for stream in listener.incoming().map_while(Result::ok) {
-                let (state, lying) = (Arc::clone(&state), lying.clone());
-                std::thread::spawn(move || serve(stream, &state, lying.as_ref()));
-            }
-        });
-        Self { url }
+        let state = Mutex::new(state);
+        Self { url: http::listen(move |stream| serve(stream, &state, lying.as_ref())) }
     }
 
     pub fn url(&self) -> &str {
@@ -185,35 +178,19 @@ fn serve(stream: TcpStream, state: &Mutex<State>, lying: Option<&Lying>) {
             return;
         }
         let body = if habit == Habit::WebPage { WEB_PAGE.to_owned() } else { body.to_string() };
-        let mut text = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n", body.len());
+        let mut response = Message::response(status, &body);
         for (name, value) in headers {
-            text += &format!("{name}: {value}\r\n");
+            response = response.with_header(name, &value);
         }
-        if writer.write_all(format!("{text}\r\n{body}").as_bytes()).is_err() {
+        if writer.write_all(response.text().as_bytes()).is_err() {
             return;
         }
     }
 }
 
 fn read(reader: &mut impl BufRead) -> Option<Asked> {
-    let (mut operation, mut length) = (String::new(), 0);
-    loop {
-        let mut line = String::new();
-        match reader.read_line(&mut line) {
-            Ok(0) | Err(_) => return None,
-            Ok(_) if line.trim().is_empty() => break,
-            Ok(_) => {}
-        }
-        let (name, value) = line.trim().split_once(':').unwrap_or_default();
-        match name.to_ascii_lowercase().as_str() {
-            "x-amz-target" => value.rsplit('.').next().unwrap_or_default().clone_into(&mut operation),
-            "content-length" => length = value.trim().parse().ok()?,
-            _ => {}
-        }
-    }
-    let mut body = vec![0; length];
-    reader.read_exact(&mut body).ok()?;
-    Some(Asked { operation, body: serde_json::from_slice(&body).ok()? })
+    let request = Message::read(reader)?;
+    Some(Asked { operation: request.operation().to_owned(), body: serde_json::from_str(&request.body).ok()? })
 }
 
 /// An item as it has been: what it holds, and how often it was written.

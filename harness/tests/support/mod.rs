@@ -3,6 +3,7 @@
 
 pub mod fixture;
 pub mod hostile;
+pub mod http;
 #[path = "../../../tools/test-support/oracle_scale.rs"]
 pub mod oracle_scale;
 #[path = "../../../tools/test-support/ports.rs"]

@@ -1,6 +1,6 @@
 //! `growler store` in the background, and requests to it as any client would send them.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{BufRead, BufReader};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, ExitStatus, Stdio};
@@ -9,6 +9,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 
+use super::http::{self, Message};
 use super::ports::bind_without_listening;
 use super::{eventually, growler};
 
@@ -94,41 +95,25 @@ impl Store {
 
     /// One request to one node, with these headers besides.
     pub fn ask(&self, node: usize, operation: &str, body: &str, headers: &[(&str, &str)]) -> Answer {
-        let more: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
         let api = if ["GetShardIterator", "GetRecords"].contains(&operation) { "Streams" } else { "" };
-        let head = format!(
-            "X-Amz-Target: DynamoDB{api}_20120810.{operation}\r\n\
-             Content-Type: application/x-amz-json-1.0\r\n\
-             Authorization: AWS4-HMAC-SHA256 Credential=x/20260101/us-east-1/dynamodb/aws4_request, \
-             SignedHeaders=host, Signature=0\r\nX-Amz-Date: 20260101T000000Z\r\n{more}"
-        );
-        self.exchange(node, "POST /", &head, body)
+        let authorization = "AWS4-HMAC-SHA256 Credential=x/20260101/us-east-1/dynamodb/aws4_request, \
+                             SignedHeaders=host, Signature=0";
+        let mut request = Message::request("POST", "/", body)
+            .with_header("x-amz-target", &format!("DynamoDB{api}_20120810.{operation}"))
+            .with_header("content-type", "application/x-amz-json-1.0")
+            .with_header("authorization", authorization)
+            .with_header("x-amz-date", "20260101T000000Z");
+        for (name, value) in headers {
+            request = request.with_header(name, value);
+        }
+
+        let response = http::send(&self.urls[node], request);
+        Answer { status: response.status(), body: response.json(), headers: Vec::from_iter(response.headers) }
     }
 
     /// What a node says of itself.
     pub fn status(&self, node: usize) -> Value {
-        self.exchange(node, "GET /growler/status", "", "").body
-    }
-
-    fn exchange(&self, node: usize, line: &str, head: &str, body: &str) -> Answer {
-        let address = self.urls[node].trim_start_matches("http://");
-        let mut stream = TcpStream::connect(address).unwrap();
-        let request = format!(
-            "{line} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n{head}Content-Length: {}\r\n\r\n{body}",
-            body.len()
-        );
-        stream.write_all(request.as_bytes()).unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).unwrap();
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-        let mut lines = head.lines();
-        let status = lines.next().unwrap().split_whitespace().nth(1).unwrap().parse().unwrap();
-        let header = |line: &str| {
-            let (name, value) = line.split_once(':').unwrap();
-            (name.to_lowercase(), value.trim().to_owned())
-        };
-        let body = serde_json::from_str(body).unwrap_or_else(|e| panic!("{answer}: {e}"));
-        Answer { status, headers: lines.map(header).collect(), body }
+        http::get(&self.urls[node], "/growler/status").json()
     }
 }
 

@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::{TcpListener, TcpStream};
 
 use super::mutations::Mutations;
+use crate::support::http::{self, Connection, Message};
 
 #[derive(Default)]
 pub(super) struct State {
@@ -22,54 +21,17 @@ pub(super) struct State {
 }
 
 /// Starts it in front of a server, and returns its URL.
-pub(super) async fn start(upstream: &str, state: &Arc<Mutex<State>>) -> String {
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    let (upstream, state) = (upstream.to_owned(), Arc::clone(state));
-    let http = reqwest::Client::builder().no_proxy().build().unwrap();
-    tokio::spawn(async move {
-        while let Ok((stream, _)) = listener.accept().await {
-            tokio::spawn(serve(BufReader::new(stream), http.post(&upstream), Arc::clone(&state)));
-        }
-    });
-    url
+pub(super) fn start(upstream: &str, state: &Arc<Mutex<State>>) -> String {
+    let state = Arc::clone(state);
+    http::proxy(upstream, move |request, upstream| {
+        let (status, response) = respond(upstream, request, &state);
+        Some(Message::response(status, &response.to_string()))
+    })
 }
 
-async fn serve(
-    mut stream: BufReader<TcpStream>,
-    upstream: reqwest::RequestBuilder,
-    state: Arc<Mutex<State>>,
-) -> Option<()> {
-    loop {
-        let (mut forward, mut api, mut body, mut line) =
-            (upstream.try_clone()?, String::new(), Vec::new(), String::new());
-        while line != "\r\n" {
-            line.clear();
-            stream.read_line(&mut line).await.ok().filter(|read| *read > 0)?;
-            match line.trim_end().split_once(": ") {
-                Some(("content-length", length)) => body.resize(length.parse().unwrap(), 0),
-                Some((name, value)) => forward = forward.header(name, value),
-                None => {}
-            }
-            if line.starts_with("x-amz-target") {
-                api = line.trim_end().rsplit('.').next()?.to_owned();
-            }
-        }
-        stream.read_exact(&mut body).await.ok()?;
-        let (status, response) = respond(forward, &api, serde_json::from_slice(&body).unwrap(), &state).await;
-        let response = response.to_string();
-        let response = format!("HTTP/1.1 {status} -\r\ncontent-length: {}\r\n\r\n{response}", response.len());
-        stream.write_all(response.as_bytes()).await.ok()?;
-    }
-}
-
-async fn respond(
-    forward: reqwest::RequestBuilder,
-    api: &str,
-    mut request: Value,
-    state: &Mutex<State>,
-) -> (u16, Value) {
+fn respond(upstream: &mut Connection, original: &Message, state: &Mutex<State>) -> (u16, Value) {
+    let api = original.operation();
+    let mut request = original.json();
     let is_write = ["Put", "Update", "Delete", "Write"].iter().any(|verb| api.contains(verb));
     let replayed = {
         let State { writes, replay, .. } = &mut *state.lock();
@@ -80,7 +42,7 @@ async fn respond(
         Some(response) => response,
         None => {
             let unprocessed = withhold(&mut request);
-            let (status, mut response) = send(&forward, &request).await;
+            let (status, mut response) = send(upstream, original, &request);
             response.as_object_mut().unwrap().extend(unprocessed);
             state.lock().writes.extend(is_write.then(|| (status, response.clone())));
             (status, response)
@@ -88,7 +50,7 @@ async fn respond(
     };
     if let Some(cursor) = response.get("LastEvaluatedKey").filter(|_| state.lock().armed) {
         request["ExclusiveStartKey"] = cursor.clone();
-        let is_last = send(&forward, &request).await.1["Count"] == 0;
+        let is_last = send(upstream, original, &request).1["Count"] == 0;
         state.lock().mutations.is_last_page = is_last;
     }
     let mut state = state.lock();
@@ -108,9 +70,10 @@ async fn respond(
     (status, response)
 }
 
-async fn send(upstream: &reqwest::RequestBuilder, request: &Value) -> (u16, Value) {
-    let response = upstream.try_clone().unwrap().body(request.to_string()).send().await.unwrap();
-    (response.status().as_u16(), serde_json::from_slice(&response.bytes().await.unwrap()).unwrap())
+/// Forwards a request with another body.
+fn send(upstream: &mut Connection, original: &Message, body: &Value) -> (u16, Value) {
+    let response = upstream.exchange(&Message { body: body.to_string(), ..original.clone() }).unwrap();
+    (response.status(), response.json())
 }
 
 /// Leaves two items of some batches unprocessed, as a busy server may. Returns the response's member that says so.
