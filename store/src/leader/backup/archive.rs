@@ -69,7 +69,8 @@ pub(crate) struct Unreadable {
 /// A restore holds it from its last look at the manifest until its table is in the catalogue. A deletion holds it from its
 /// search for such tables until the manifest has changed. So the later of the two sees the earlier.
 pub(crate) struct RestoreLock {
-    _held: Option<Box<dyn DiskLock>>,
+    /// Deletions go through this handle, whose jobs keep the lock.
+    pub(super) archive: Archive,
 }
 
 /// One node's access to the archive.
@@ -77,21 +78,24 @@ pub(crate) struct RestoreLock {
 pub(crate) struct Archive {
     world: World,
     disk: Arc<dyn Disk>,
+    restore_lock: Option<Arc<dyn DiskLock>>,
 }
 
 impl Archive {
     pub(crate) fn new(world: World, disk: Arc<dyn Disk>) -> Self {
-        Self { world, disk }
+        Self { world, disk, restore_lock: None }
     }
 
     async fn blocking<T: Send + 'static>(
         &self,
         job: impl FnOnce(&dyn Disk) -> Result<T, ArchiveError> + Send + 'static,
     ) -> Result<T, ArchiveError> {
-        let (disk, stopped) = (self.disk.clone(), || {
-            Err(failed(Path::new("."))(io::Error::other("the node is shutting down")))
-        });
-        self.world.blocking(move || job(&*disk)).await.unwrap_or_else(stopped)
+        let disk = self.disk.clone();
+        // A request is cancelled when its client disconnects, but its job goes on.
+        let lock = self.restore_lock.clone();
+
+        let outcome = self.world.blocking(move || (job(&*disk), lock).0).await;
+        outcome.unwrap_or_else(|| Err(failed(Path::new("."))(io::Error::other("the node is shutting down"))))
     }
 
     /// Reads a segment or a part of a snapshot.
@@ -183,7 +187,7 @@ impl Archive {
             Err(ArchiveError::Io(_, error)) if is_read_only(&error) => None,
             outcome => if_present(outcome)?,
         };
-        Ok(RestoreLock { _held: held })
+        Ok(RestoreLock { archive: Self { restore_lock: held.map(Arc::from), ..self.clone() } })
     }
 
     /// Stores a manifest, with the segment that it adds, if it is the next revision. Returns it if so.

@@ -141,10 +141,10 @@ impl Backups for Archiver {
             return Err(Exception::BackupInUse.error(format!("Backup {id} is being created")));
         }
 
-        let Some(_lock) = self.exclude_restores(id).await? else {
+        let Some(lock) = self.exclude_restores(id).await? else {
             return Err(Exception::BackupInUse.error(format!("Backup {id} is being restored")));
         };
-        self.archive.remove(id).await.map_err(|error| BackendError::Unknown(error.to_string()))?;
+        lock.archive.remove(id).await.map_err(|error| BackendError::Unknown(error.to_string()))?;
         Ok(backup)
     }
 
@@ -183,9 +183,9 @@ impl Backups for Archiver {
                         .error("A restore of this table is in progress"));
                 }
                 let entry = self.change(&entry, |archiving| set(archiving, series.clone())).await?;
-                let stored = match days {
-                    Some(_) => self.cut(&entry, series, HEARTBEAT).await.map(drop),
-                    None => self.remove_recovery(&entry, series).await,
+                let stored = match lock {
+                    Some(lock) => self.remove_recovery(&entry, series, lock).await,
+                    None => self.cut(&entry, series, HEARTBEAT).await.map(drop),
                 };
                 stored.map_err(|error| {
                     BackendError::Unknown(format!("the setting has changed, the archive not yet: {error}"))

@@ -25,9 +25,9 @@ impl Archiver {
 
     async fn remove_if_unused(&self, series: &str) -> Result<(), BackendError> {
         if !self.is_written(series).await?
-            && let Some(_lock) = self.exclude_restores(series).await?
+            && let Some(lock) = self.exclude_restores(series).await?
         {
-            self.archive.remove(series).await?;
+            lock.archive.remove(series).await?;
         }
         Ok(())
     }
@@ -40,10 +40,10 @@ impl Archiver {
             return Ok(());
         }
 
-        let Some(_lock) = self.exclude_restores(&manifest.series).await? else { return Ok(()) };
+        let Some(lock) = self.exclude_restores(&manifest.series).await? else { return Ok(()) };
         manifest.snapshots.drain(..expired);
         let kept = format!("{:010}", manifest.snapshots[0].first);
-        if let Some(manifest) = self.archive.commit(manifest, None).await? {
+        if let Some(manifest) = lock.archive.commit(manifest, None).await? {
             self.archive.remove_data(&manifest.series, move |name| *name < *kept).await?;
         }
         Ok(())
@@ -66,9 +66,14 @@ impl Archiver {
         Ok(())
     }
 
-    /// Deletes a table's continuous series, and those that it replaced. The caller has excluded restores from `series`.
-    pub(super) async fn remove_recovery(&self, entry: &Table, series: &str) -> Result<(), BackendError> {
-        self.archive.remove(series).await?;
+    /// Deletes a table's continuous series, and those that it replaced.
+    pub(super) async fn remove_recovery(
+        &self,
+        entry: &Table,
+        series: &str,
+        lock: RestoreLock,
+    ) -> Result<(), BackendError> {
+        lock.archive.remove(series).await?;
         let (readable, unreadable) = self.archive.manifests().await?;
         for earlier in readable.into_iter().chain(unreadable.into_iter().filter_map(|series| series.origin)) {
             if (earlier.table_id, earlier.table_created_ms) == (entry.id, entry.created_ms())

@@ -1,9 +1,10 @@
 //! What outlives a table: its backups, and every write that it acknowledged.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use growler_store::world::Clock;
+use growler_store::world::{Clock, Disk};
 use serde_json::{Value, json};
 
 use super::{available, backup, recovery, restorable, restore, restored, to_latest, to_time, with_recovery};
@@ -170,4 +171,33 @@ async fn a_restore_that_races_the_end_of_recovery_is_rejected_or_completes() {
         let restore = ("RestoreTableToPointInTime", to_latest("copy"));
         race(&store, restore, ("UpdateContinuousBackups", recovery(None)), delay).await;
     }
+}
+
+#[tokio::test]
+async fn a_deletion_whose_client_has_disconnected_still_excludes_restores() {
+    let store = with_recovery(1, 1).await;
+    let arn = backup(&store).await;
+    available(&store, &arn).await;
+    store.sleep(2000).await;
+
+    // The job that follows the write lock removes the manifest.
+    let series = arn.as_str().unwrap().rsplit('/').next().unwrap();
+    let write_lock = PathBuf::from(format!("{series}.lock"));
+    let archive = store.archives["a"].clone();
+    let jobs = &store.simulation.jobs;
+    jobs.stall_when(move || archive.lock(&write_lock).is_err());
+
+    let removal = tokio::select! {
+        biased;
+        response = store.call("a1", "DeleteBackup", json!({"BackupArn": arn})) => panic!("{response}"),
+        job = store.simulation.eventually("the removal", async || jobs.take_stalled()) => job,
+    };
+    store.sleep(100).await;
+
+    let request = json!({"BackupArn": arn, "TargetTableName": "copy"});
+    let resume = async {
+        store.sleep(500).await;
+        removal();
+    };
+    join(store.rejects("a1", "RestoreTableFromBackup", request, "BackupNotFound"), resume).await;
 }

@@ -8,6 +8,7 @@
 
 pub(crate) mod client;
 pub(crate) mod followed;
+pub(crate) mod jobs;
 pub(crate) mod leader;
 pub(crate) mod process;
 pub(crate) mod quorum;
@@ -30,7 +31,7 @@ use growler_store::member::{Member, MemberError, Plan};
 use growler_store::mutation::{Action, Mutation};
 use growler_store::node::{Clients, Node};
 use growler_store::peer::Secret;
-use growler_store::world::{Clock, Crash, ManualClock, Mono, OneThread, Rng, SimDisk, SimNet, World};
+use growler_store::world::{Clock, Crash, ManualClock, Mono, Rng, SimDisk, SimNet, World};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -41,6 +42,7 @@ pub(crate) const LONG: Duration = Duration::from_secs(60);
 pub(crate) struct Simulation {
     pub(crate) time: ManualClock,
     pub(crate) net: SimNet,
+    pub(crate) jobs: Arc<jobs::Jobs>,
     passing: JoinHandle<()>,
 }
 
@@ -54,7 +56,7 @@ impl Simulation {
     pub(crate) fn begin() -> Self {
         let time = ManualClock::new(Mono(1_000_000_000), 1_700_000_000_000_000_000);
         let passing = tokio::spawn(time.clone().pass());
-        Self { time, net: SimNet::default(), passing }
+        Self { time, net: SimNet::default(), jobs: Arc::default(), passing }
     }
 
     /// The world of a node that begins to live.
@@ -64,7 +66,7 @@ impl Simulation {
             disk: Arc::new(disk),
             net: self.net.join(name),
             rng: Rng::new(7, name),
-            spawn: Arc::new(OneThread),
+            spawn: self.jobs.clone(),
         }
     }
 
@@ -89,7 +91,7 @@ impl Simulation {
 pub(crate) struct Cluster<M: Member> {
     pub(crate) simulation: Simulation,
     pub(crate) names: Vec<String>,
-    options: M::Options,
+    pub(crate) options: M::Options,
     bugs: Bugs,
     secret: Secret,
     /// What every node is started with.
