@@ -125,7 +125,8 @@ impl Member for QuorumMember {
 
         let view = View::new(ring.clone(), &stored.roster, stored.pledged.as_ref(), &options);
         let cluster = Cluster::new(me, ring, view, options.quorum, membership, peers);
-        let node = Arc::new(QuorumNode { world, options, cluster, replica });
+        let awaits_catalogue = foundation.nonce.is_some().into();
+        let node = Arc::new(QuorumNode { world, options, cluster, replica, awaits_catalogue });
         let is_restart = stored.is_restart();
         let topology = Arc::new(Topology::new(&foundation, stored, node.clone()));
         let service = PeerService { node: node.clone(), topology: topology.clone() };

@@ -1,5 +1,7 @@
 //! The state that all work of one quorum node shares.
 
+use std::sync::atomic::AtomicBool;
+
 use super::cluster::Cluster;
 use super::options::Options;
 use super::replica::Replica;
@@ -14,4 +16,6 @@ pub(crate) struct QuorumNode {
     pub(crate) options: Options,
     pub(crate) cluster: Cluster,
     pub(crate) replica: Replica,
+    /// Whether this node is no founder, and has not fetched the catalogue from a node with data since it started.
+    pub(crate) awaits_catalogue: AtomicBool,
 }

@@ -71,6 +71,8 @@ impl Backend for QuorumStore {
         start: Option<&str>,
         limit: usize,
     ) -> Result<(Vec<String>, bool), BackendError> {
+        self.node.require_catalogue()?;
+
         let mut names = self.node.table_names();
         names.retain(|name| start.is_none_or(|start| name.as_str() > start));
         let more = names.len() > limit;

@@ -4,6 +4,7 @@
 //! random peer bring it to those that were away.
 
 use std::io;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -24,8 +25,28 @@ impl QuorumNode {
     }
 
     pub(crate) fn table(&self, name: &str) -> Result<TableEntry, BackendError> {
+        self.require_catalogue()?;
+
         let found = self.replica.tables(|tables| tables.live(name).cloned());
         found.ok_or_else(|| BackendError::TableNotFound(name.to_owned()))
+    }
+
+    /// Fails on a joining node that knows of no table only because no peer has responded yet.
+    pub(crate) fn require_catalogue(&self) -> Result<(), BackendError> {
+        if self.awaits_catalogue.load(Ordering::Acquire)
+            && self.replica.tables(|tables| tables.entries().next().is_none())
+            && !self.has_partitions(self.cluster.me())
+        {
+            let why = String::from("this node is joining, and does not know the tables yet");
+            return Err(BackendError::Unavailable(why));
+        }
+        Ok(())
+    }
+
+    /// A node that joins copies the catalogue before it gets partitions.
+    fn has_partitions(&self, node: &str) -> bool {
+        let view = self.cluster.view();
+        view.placements().iter().flat_map(|place| &place.replicas).any(|replica| replica == node)
     }
 
     /// Exchanges catalogues with all nodes that are up.
@@ -45,6 +66,11 @@ impl QuorumNode {
             if let Err(error) = self.replica.merge_table(entry) {
                 tracing::warn!(%error, "a table could not be noted");
             }
+        }
+
+        // Another joining node may know as little as this one.
+        if self.has_partitions(node) {
+            self.awaits_catalogue.store(false, Ordering::Release);
         }
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_store::admin::{AdminRequest, ClusterView};
-use growler_store::api::Backend;
+use growler_store::api::{Backend, BackendError};
 use growler_store::bugs::{Bug, Bugs};
 use growler_store::deployment::Deployment;
 use growler_store::member::Member;
@@ -387,6 +387,23 @@ async fn the_first_of_two_nodes_is_replaced_when_it_is_removed_by_name() {
     remove(&cluster, "n2", "n1").await.unwrap();
     settled(&cluster, &["n2", "n3"]).await;
     assert_eq!(missing(&cluster, "n3", 0..20).await, [0; 0]);
+}
+
+#[tokio::test]
+async fn a_joining_node_denies_no_table_before_it_has_the_catalogue() {
+    let mut cluster =
+        QuorumCluster::deployed(3, options(Quorum::Sloppy), Deployment::default(), Bugs::NONE).await;
+    // It is admitted, but its requests for the catalogue time out.
+    cluster.options.request_timeout = Duration::ZERO;
+    cluster.join("n4").await;
+
+    let node = cluster.node("n4");
+    let described = node.describe_table("things").await;
+    assert!(matches!(described, Err(BackendError::Unavailable(_))), "{described:?}");
+    assert!(node.list_tables(None, 10).await.is_err());
+
+    cluster.eventually("the catalogue", async || node.describe_table("things").await.ok()).await;
+    assert!(matches!(node.describe_table("other").await, Err(BackendError::TableNotFound(_))));
 }
 
 #[tokio::test]
