@@ -243,3 +243,30 @@ fn an_invocation_that_waits_for_its_session_keeps_nothing_off_the_disk() {
     assert_eq!(recorder.finish().unwrap().events, 5);
     assert_eq!(read_history(&path).unwrap().events, expected);
 }
+
+#[test]
+fn a_reader_never_sees_a_provisional_invocation_with_its_completion() {
+    const LATER: u64 = 50_000;
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("history.jsonl");
+    let began = Instant::now();
+    let recorder = Recorder::create(&path, move || began.elapsed().as_nanos() as u64).unwrap();
+
+    let slow = hold_for_session(&recorder, write(0, 0));
+    for process in 1..=LATER {
+        recorder.record(write(process, process));
+    }
+    while fs::read_to_string(&path).unwrap().lines().count() as u64 <= LATER {
+        assert!(began.elapsed() < Duration::from_secs(90), "the events stay in memory");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+
+    // The operation completes while the reader is between its two lines.
+    let reader = std::thread::spawn(move || read_history(&path).unwrap().events);
+    std::thread::sleep(Duration::from_millis(5));
+    recorder.record(Event { kind: EventType::Ok, ..write(0, 0) });
+    recorder.release(slow.index, |_| ());
+    recorder.finish().unwrap();
+
+    growler_checker::history::pair(&reader.join().unwrap()).unwrap();
+}

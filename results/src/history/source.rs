@@ -9,7 +9,7 @@
 //!
 //! Each error says what to do if the history is genuine.
 
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
@@ -68,7 +68,7 @@ impl Source {
             path.to_owned()
         };
         let opened = File::open(&file).map_err(|e| refuse(format!("cannot open the history: {e}")))?;
-        let mut input = BufReader::with_capacity(BUFFER_BYTES, opened);
+        let mut input = BufReader::with_capacity(BUFFER_BYTES, up_to_current_end(opened));
         let head = input.fill_buf().map_err(|e| refuse(format!("cannot read the history: {e}")))?;
         if let Some((_, advice)) = UNSUPPORTED.iter().find(|(magic, _)| head.starts_with(magic)) {
             return Err(refuse((*advice).to_owned()));
@@ -83,6 +83,13 @@ impl Source {
         };
         Ok(Self { file, compressed, text })
     }
+}
+
+/// Leaves out what a live run appends from now on. That could be the completion of an invocation whose provisional line has
+/// already been read, and the two would not pair. A pipe has no length, and is read to its end.
+fn up_to_current_end(file: File) -> io::Take<File> {
+    let regular = file.metadata().ok().filter(Metadata::is_file);
+    file.take(regular.map_or(u64::MAX, |metadata| metadata.len()))
 }
 
 pub(crate) fn skip_bom(text: &mut impl BufRead) {
