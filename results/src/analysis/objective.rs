@@ -68,37 +68,51 @@ impl Assessment {
             is_broken,
             is_interrupted,
         };
+        let failed_requests = run.and_then(|(test, end)| failed_requests(operations, test, end, plan));
+
+        // A busy machine changes how the figures are judged, and not the figures.
+        let unexcused = test.filter(|_| seen.was_busy()).map(|test| {
+            let quiet = TestFile { outside_cpu: None, ..test.clone() };
+            let seen = Observations { test: Some(&quiet), ..seen };
+            Box::new(Self::judge(objectives, &seen, failed_requests.clone()))
+        });
+        Self { unexcused, ..Self::judge(objectives, &seen, failed_requests) }
+    }
+
+    /// Judges the objectives and surges of a measured run.
+    fn judge(
+        objectives: &[Objective],
+        seen: &Observations<'_, '_>,
+        failed_requests: Option<FailedRequests>,
+    ) -> Self {
+        let Observations { operations, test, plan, performance, is_broken, .. } = *seen;
         let is_window = test.is_some_and(|test| test.window.is_some());
         let interference = Interference::of(operations, test, plan);
         let evaluation = |objective: &Objective| {
-            let mut evaluation = evaluate(objective, &seen);
+            let mut evaluation = evaluate(objective, seen);
             interference.excuse(&mut evaluation, objective.figure(), |value| objective.is_met_by(value));
             if is_window {
-                window::reconsider(&mut evaluation, objective, &seen);
+                window::reconsider(&mut evaluation, objective, seen);
             }
             evaluation
         };
         let evaluations = objectives.iter().map(evaluation).collect();
         let mut notes = Vec::new();
-        if let Some(performance) = performance.as_ref().filter(|_| !objectives.is_empty()) {
+        if let Some(performance) = performance.filter(|_| !objectives.is_empty()) {
             notes.clone_from(&performance.notes);
             let counts_requests = |objective: &Objective| {
                 !matches!(objective.figure().metric, Metric::Throughput | Metric::Recovery)
             };
-            if run.is_some() && !performance.open_loop && objectives.iter().any(counts_requests) {
+            if test.is_some() && !performance.open_loop && objectives.iter().any(counts_requests) {
                 notes.push(CLOSED_LOOP.to_owned());
             }
         }
         let surged = test.zip(plan).filter(|_| !is_broken);
         let surge_outcomes =
             surged.map(|(test, plan)| surge_outcomes(operations, test, plan)).unwrap_or_default();
-        let failed_requests = run.and_then(|(test, end)| failed_requests(operations, test, end, plan));
-        let unexcused = run.filter(|_| seen.was_busy()).map(|(test, end)| {
-            let test = TestFile { outside_cpu: None, ..test.clone() };
-            Box::new(Self::new(objectives, operations, Some((&test, end)), plan))
-        });
+
         Self {
-            performance,
+            performance: performance.cloned(),
             evaluations,
             surge_outcomes,
             notes,
@@ -106,7 +120,7 @@ impl Assessment {
             failed_requests,
             is_window,
             heal_failed: test.is_some_and(|test| test.heal_failed),
-            unexcused,
+            unexcused: None,
         }
     }
 
