@@ -5,14 +5,14 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::{Args, Command, FromArgMatches};
-use growler_results::test_file::{PROGRAM, without_output};
+use growler_results::test_file::without_output;
 use growler_results::verdict::{Results, Verdict};
 use growler_results::visible::without_secrets;
 
 use crate::error::{Blame, CommandError};
+use crate::linked::Linked;
 use crate::linked::client::Client;
 use crate::linked::model::{CustomModel, Model};
-use crate::linked::{self, Linked};
 use crate::panics::Panics;
 use crate::spec::{TestOptions, TestSpec};
 
@@ -46,7 +46,7 @@ pub struct Error {
 impl Test {
     /// A test of the built-in workloads through this client.
     pub fn new(client: impl Client) -> Self {
-        Self { linked: Linked { client: Arc::new(client), model: None, is_command: false } }
+        Self { linked: Linked { client: Arc::new(client), model: None, command: None } }
     }
 
     /// Adds a model. Its workload becomes the default.
@@ -94,8 +94,7 @@ impl Test {
     /// before a thread has started.
     #[must_use]
     pub fn main(self) -> ExitCode {
-        linked::INSTALLED.get_or_init(|| Linked { is_command: true, ..self.linked });
-        PROGRAM.get_or_init(|| std::env::args_os().next().unwrap_or_default().to_string_lossy().into_owned());
+        self.linked.install();
         crate::main()
     }
 }

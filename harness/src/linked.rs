@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use anyhow::bail;
 use growler_checker::internal::ModelKind;
-use growler_results::TestFile;
+use growler_results::test_file::{PROGRAM, TestFile};
 
 use self::client::AnyClient;
 use self::model::CustomModel;
@@ -18,15 +18,27 @@ use self::model::CustomModel;
 pub(crate) struct Linked {
     pub(crate) client: Arc<dyn AnyClient>,
     pub(crate) model: Option<CustomModel>,
-    /// Whether the program is a `growler` command. Only then may a run take over signals, enter namespaces, and start
-    /// the program again as a store node or a probe.
-    pub(crate) is_command: bool,
+    /// What starts the program, if it is a `growler` command.
+    pub(crate) command: Option<String>,
 }
 
 /// What every command of this process uses.
 pub(crate) static INSTALLED: OnceLock<Linked> = OnceLock::new();
 
 impl Linked {
+    /// Makes this process a `growler` command that uses the client and the model.
+    pub(crate) fn install(self) {
+        let command = std::env::args_os().next().unwrap_or_default().to_string_lossy().into_owned();
+        // Reports name it in the commands that they suggest.
+        PROGRAM.get_or_init(|| command.clone());
+        INSTALLED.get_or_init(|| Self { command: Some(command), ..self });
+    }
+
+    /// Only a command may take over signals, enter namespaces, and start itself again as a store node or a probe.
+    pub(crate) fn is_command(&self) -> bool {
+        self.command.is_some()
+    }
+
     /// The default of `--workload`.
     pub(crate) fn default_workload(linked: Option<&Self>) -> &'static str {
         linked.and_then(|linked| linked.model.as_ref()).map_or("register", |model| model.description.name)
@@ -67,6 +79,6 @@ pub(crate) fn model_of(name: &str, test: Option<&TestFile>) -> anyhow::Result<Op
 
 impl fmt::Debug for Linked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Linked").field("is_command", &self.is_command).finish_non_exhaustive()
+        f.debug_struct("Linked").field("command", &self.command).finish_non_exhaustive()
     }
 }

@@ -174,7 +174,7 @@ pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
             None => Some(Arc::new(Connector::new(&access).await.usage()?)),
         };
         let interrupt = match spec.linked() {
-            Some(linked) if !linked.is_command => Interrupt::default(),
+            Some(linked) if !linked.is_command() => Interrupt::default(),
             _ => Interrupt::install().environment()?,
         };
         Ok(Run::begin(spec, connector, interrupt, Progress::new())?.finish().await)

@@ -230,3 +230,28 @@ fn what_a_run_cannot_do_is_a_usage_error() {
         );
     }
 }
+
+#[test]
+fn a_partition_of_nodes_with_one_port_is_noted_to_cut_only_client_links() {
+    const CLUSTER: &str = r#"
+failover = "300ms"
+[node]
+ports = ["client"]
+run = "exec python3 -m http.server --bind 127.0.0.1 {{ port.client }}"
+[nodes.n1]
+[nodes.n2]
+"#;
+    const NOTE: &str = "network faults affected only client links: links between nodes need a second port";
+
+    let directory = TempDir::new().unwrap();
+    let file = directory.path().join("cluster.toml");
+    std::fs::write(&file, CLUSTER).unwrap();
+    let place = ["--cluster", file.to_str().unwrap(), "--out", directory.path().to_str().unwrap()];
+
+    for faults in ["partition", "none"] {
+        let options = ["--time", "3s", "--rate", "50", "--fault-window", "300ms", "--faults", faults];
+        let outcome = tickets(Bug::None).run(options.into_iter().chain(place)).unwrap();
+        let is_noted = outcome.results.notes.iter().any(|note| note.contains(NOTE));
+        assert_eq!(is_noted, faults == "partition", "{outcome}");
+    }
+}

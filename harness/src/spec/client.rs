@@ -76,7 +76,7 @@ impl UserClient {
 /// Rejects a malformed model, and what would start the program again although it is no `growler` command.
 fn check_linked(linked: &Linked, options: &TestOptions, file: Option<&ClusterFile>) -> anyhow::Result<()> {
     linked.model.iter().try_for_each(CustomModel::validate)?;
-    if linked.is_command {
+    if linked.is_command() {
         return Ok(());
     }
     match file.map(|file| (file.path.display(), file.mechanisms.first())) {

@@ -64,7 +64,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
         options.cluster.as_deref().map(|path| ClusterFile::read(path, &options.var)).transpose()?;
     let client = UserClient::of(options, file.as_ref(), linked)?;
     if let (Some(file), Some(linked)) = (&mut file, linked) {
-        file.is_run_by_growler = linked.is_command;
+        file.is_run_by_growler = linked.is_command();
     }
     let has_client = client.is_some();
     let target = find_target(options, file, has_client)?;
