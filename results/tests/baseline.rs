@@ -46,7 +46,7 @@ fn cases(text: &str) -> VerdictInput {
         }
         outcomes.push(CaseOutcome { id: id.to_owned(), is_random: id == "random", status });
     }
-    run_with("api", findings, Some(Cases { sweep_size: SWEEP.len(), outcomes, has_lost_server: false }))
+    run_with("api", findings, Some(Cases { sweep_size: SWEEP.len(), outcomes, crash_suspects: Vec::new() }))
 }
 
 fn status(result: &str, op: u64) -> CaseStatus {
@@ -140,9 +140,9 @@ fn allow_still_applies_and_an_unfinished_check_names_nothing_as_new() {
 
 #[test]
 fn only_a_lost_server_leaves_a_run_undecided_whose_recorded_cases_are_decided() {
-    for (has_lost_server, verdict) in [(false, Pass), (true, Unknown)] {
+    for (crash_suspects, verdict) in [(vec![], Pass), (vec!["b".to_owned()], Unknown)] {
         let outcomes = vec![CaseOutcome { id: "a".to_owned(), is_random: false, status: CaseStatus::Passed }];
-        let mut run = run_with("api", Vec::new(), Some(Cases { sweep_size: 3, outcomes, has_lost_server }));
+        let mut run = run_with("api", Vec::new(), Some(Cases { sweep_size: 3, outcomes, crash_suspects }));
         run.add_check("api", Report::undecided("another case did not finish"));
         assert_eq!(gate(&cases("a"), run, &SWEEP).verdict, verdict);
     }

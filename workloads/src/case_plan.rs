@@ -11,6 +11,8 @@ pub struct CasePlan {
     pub known: BTreeMap<String, KnownFailure>,
     /// These never run.
     pub skipped: BTreeSet<String>,
+    /// One of these may have crashed the server. They run alone, after the others.
+    pub suspects: BTreeSet<String>,
     /// Only this case runs, even if it is skipped, and then the load ends.
     pub only: Option<String>,
     /// Whether a baseline will record the run. It then leaves a part of each cap unused, for later runs.

@@ -11,8 +11,8 @@ pub struct Cases {
     pub sweep_size: usize,
     /// Sorted by id. A case that the run did not reach is absent.
     pub outcomes: Vec<CaseOutcome>,
-    /// Whether the server went away, and no single case is to blame.
-    pub has_lost_server: bool,
+    /// The cases in flight when the server went away, if none of them ran alone.
+    pub crash_suspects: Vec<String>,
 }
 
 impl Cases {

@@ -162,7 +162,7 @@ fn a_minimal_counterexample_blames_the_write_to_another_key() {
 }
 
 #[test]
-fn a_crash_is_blamed_on_the_cases_in_flight() {
+fn a_crash_is_blamed_only_on_a_case_that_ran_alone() {
     let lost = |is_alone: bool| {
         Run::new().attempt(
             json!({"case": "a", "is_alone": is_alone}),
@@ -180,16 +180,10 @@ fn a_crash_is_blamed_on_the_cases_in_flight() {
         "Undecided"
     );
 
-    let crash =
+    let stopped =
         lost(false).case("b", &[r#"{"delete": 2} => info ! connection-lost"#]).send(json!("upkeep"), refused);
-    let findings = crash.findings();
-    assert_eq!(crash.outcome("a"), "2 server-crash: outcome: connection-lost");
-    assert_eq!(crash.outcome("b"), "1 server-crash: outcome: connection-lost");
-    assert_eq!(findings.len(), 1);
-    assert_eq!(findings[0]["facts"]["counterexample"]["irregular"], json!([[1, "in-flight"]]));
-
-    let back_again = crash.send(json!("upkeep"), READ);
-    assert_eq!(back_again.outcome("a"), "Undecided");
+    assert_eq!(verdict(&stopped.evaluation()), "unknown");
+    assert_eq!([stopped.outcome("a"), stopped.outcome("b")], ["Undecided"; 2]);
 
     let cut_off = (0..3)
         .fold(lost(false), |run, _| run.send(json!("upkeep"), r#"{"get": 1} => fail ! connection-lost"#));

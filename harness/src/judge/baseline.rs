@@ -22,7 +22,7 @@ const OF_WHOLE_RUNS: [&str; 16] = [
 /// means that something else went wrong.
 pub(crate) fn update(path: &Path, gate: &mut Gate, results: &Results) -> Result<(), RunError> {
     if results.verdict != Verdict::Pass {
-        return skip_crashes(path, gate, results);
+        return record_crashes(path, gate, results);
     }
 
     let sweep = sweep_of(&gate.workload);
@@ -35,17 +35,18 @@ pub(crate) fn update(path: &Path, gate: &mut Gate, results: &Results) -> Result<
     Ok(())
 }
 
-/// A run whose server crashed does not pass, and no later one would unless it skips the suspects.
-fn skip_crashes(path: &Path, gate: &Gate, results: &Results) -> Result<(), RunError> {
-    let suspects = &results.observed.skip;
+/// A run whose server crashed does not pass, and no later one would unless it avoids the cause.
+fn record_crashes(path: &Path, gate: &Gate, results: &Results) -> Result<(), RunError> {
+    let observed = &results.observed;
+    let has_lost_server = !observed.skip.is_empty() || !observed.suspects.is_empty();
     // Ctrl-C may have stopped the server too.
-    if suspects.is_empty() || results.verdict == Verdict::Interrupted {
+    if !has_lost_server || results.verdict == Verdict::Interrupted {
         return Ok(());
     }
 
     BaselineFile::update(path, |file| {
         let record = file.workloads.entry(gate.workload.clone()).or_default();
-        record.skip.extend(suspects.iter().cloned());
+        record.absorb_crashes(observed);
     })
 }
 

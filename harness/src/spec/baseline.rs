@@ -130,6 +130,7 @@ pub(crate) fn case_plan(gate: Option<&Gate>, only: Option<String>) -> CasePlan {
         recorded: gate.record.recorded.clone(),
         known: known.collect(),
         skipped: gate.record.skip.clone(),
+        suspects: gate.record.suspects.clone(),
         only,
         is_recording: gate.update,
     }

@@ -23,6 +23,10 @@ fn exits_with(expected: i32, directory: &Path, line: &str) -> String {
     text
 }
 
+fn api_record(baseline: &Path) -> Record {
+    serde_json::from_value(json(baseline)["workloads"]["api"].take()).unwrap()
+}
+
 /// A store whose bugs strike every time.
 fn defective_store() -> Store {
     Store::start(&["--nodes", "1", "--bug=update-reads-own-writes", "--bug=parentheses-ignored"])
@@ -175,7 +179,7 @@ fn the_whole_sweep_can_be_stored_in_few_patterns() {
 }
 
 #[test]
-fn an_update_skips_the_suspects_of_a_crash_and_records_nothing_else() {
+fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
     let store = Store::start(&["--nodes", "1"]);
@@ -193,9 +197,25 @@ fn an_update_skips_the_suspects_of_a_crash_and_records_nothing_else() {
     let printed = exits_with(4, here, &format!("{test} --baseline b.json --baseline-update"));
     relay.wait().unwrap();
 
-    let record: Record =
-        serde_json::from_value(json(&here.join("b.json"))["workloads"]["api"].take()).unwrap();
-    assert!(printed.contains("b.json: 0 new") && printed.contains("server-crash"), "{printed}");
-    assert!(record.skip.iter().any(|case| case.contains("pend")), "{:?}", record.skip);
-    assert!(record.recorded.is_empty());
+    let first = api_record(&here.join("b.json"));
+    assert!(
+        printed.contains("went away during these cases") && !printed.contains("server-crash"),
+        "{printed}"
+    );
+    assert!(first.suspects.iter().any(|case| case.contains("pend")), "{:?}", first.suspects);
+    assert!(first.recorded.is_empty() && first.skip.is_empty());
+
+    let test = format!("test --endpoint {} --workload api --time 1s {FLOORS}", store.url());
+    exits_with(0, here, &format!("{test} --baseline b.json --baseline-update"));
+
+    let second = api_record(&here.join("b.json"));
+    assert!(second.suspects.is_empty() && second.recorded.is_superset(&first.suspects));
+
+    let history = report(here, "history.jsonl");
+    for case in &first.suspects {
+        assert!(
+            history.lines().any(|line| line.contains(case) && line.contains(r#""is_alone":true"#)),
+            "{case}"
+        );
+    }
 }

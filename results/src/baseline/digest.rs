@@ -174,8 +174,10 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
         ));
     }
     if run.new.iter().chain(&run.added).chain(&run.unrecorded).any(|change| change.name == SERVER_CRASH) {
-        notes.push("a case crashed the server, which needs a restart; --baseline-update makes later runs skip each suspect, \
-             even if it records nothing else".to_owned());
+        notes.push(
+            "a case crashed the server, which needs a restart; --baseline-update makes later runs skip it"
+                .to_owned(),
+        );
     }
     if !run.fixed.is_empty() && !run.update {
         notes.push("record the fixes with --baseline-update, so that the gate protects them".to_owned());

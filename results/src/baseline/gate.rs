@@ -91,7 +91,7 @@ impl Gate {
         let all = cases_of(evaluation).cloned().unwrap_or_default();
         for (check, report) in &mut evaluation.reports {
             let cases = if check == CHECK_OF_CASES { all.outcomes.as_slice() } else { &[] };
-            if !cases.is_empty() && !all.has_lost_server {
+            if !cases.is_empty() && all.crash_suspects.is_empty() {
                 marking::settle(report);
             } else if check == CHECK_OF_CASES && cases.is_empty() && !report.findings.is_empty() {
                 // A limit ended the check, and a name alone does not tell whether a finding is new.

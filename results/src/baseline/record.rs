@@ -35,6 +35,10 @@ pub struct Record {
     #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub skip: BTreeSet<String>,
+    /// The cases that were in flight when the server went away during an update. They run alone until an update decides them.
+    #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
+    #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
+    pub suspects: BTreeSet<String>,
     /// The cases that need a feature that the server lacks.
     #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
@@ -57,6 +61,8 @@ impl Record {
             }
         }
 
+        record.suspects = crash_suspects(evaluation);
+
         let crashes = record.failures.iter().filter(|(_, failure)| failure.name == SERVER_CRASH);
         record.skip = crashes.map(|(id, _)| id.clone()).collect();
         // Skipping those cases ends the crashes, so a later one is new.
@@ -77,8 +83,15 @@ impl Record {
         self.anomalies.extend(later.anomalies.iter().cloned());
         self.failures.extend(later.failures.clone());
         self.recorded.extend(later.recorded.iter().cloned());
-        self.skip.extend(later.skip.iter().cloned());
         self.unsupported.extend(later.unsupported.iter().cloned());
+        self.absorb_crashes(later);
+    }
+
+    /// Adds only what a later run showed about crashes.
+    pub fn absorb_crashes(&mut self, later: &Self) {
+        self.skip.extend(later.skip.iter().cloned());
+        self.suspects.retain(|id| !later.recorded.contains(id) && !later.unsupported.contains(id));
+        self.suspects.extend(later.suspects.iter().cloned());
     }
 
     /// Forgets the outcomes of the other cases.
@@ -96,6 +109,14 @@ impl Record {
 /// The outcome of each case of a run.
 pub fn case_outcomes(evaluation: &Evaluation) -> impl Iterator<Item = &CaseOutcome> {
     cases_of(evaluation).into_iter().flat_map(|cases| &cases.outcomes)
+}
+
+/// The cases of the sweep that were in flight when the server went away.
+fn crash_suspects(evaluation: &Evaluation) -> BTreeSet<String> {
+    let Some(cases) = cases_of(evaluation) else { return BTreeSet::new() };
+
+    let sweep = cases.outcomes.iter().filter(|case| !case.is_random).map(|case| &case.id);
+    sweep.filter(|id| cases.crash_suspects.contains(id)).cloned().collect()
 }
 
 pub(super) fn failure_of(case: &CaseOutcome) -> Option<&CaseFailure> {

@@ -57,7 +57,7 @@ anomalies! {
         parent: Some(API_MISMATCH), severity: Lost, cause: Inferred(Requests), outdated: false,
         formerly: &[], script: Replay, expected: Some("A table exists until it is deleted.");
     SERVER_CRASH = "server-crash",
-        about: "the server went away during a request, while no fault was active",
+        about: "the server went away during a request, while no other request or fault was active",
         parent: Some(API_MISMATCH), severity: Lost, cause: Inferred(Requests), outdated: false, formerly: &[],
         script: Replay, expected: Some("No request stops the server.");
     INVALID_REQUEST_ACCEPTED = "invalid-request-accepted",

@@ -56,8 +56,6 @@ pub enum Irregularity {
     Accepted,
     Rejected,
     ServerError,
-    /// The server crashed while both this request and the last were in flight.
-    InFlight,
 }
 
 impl Failure {

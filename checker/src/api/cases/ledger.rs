@@ -149,9 +149,6 @@ impl Ledger {
         while let Some(&number) = self.open.keys().next() {
             self.close(number);
         }
-        for suspect in self.outage.close() {
-            self.blame(&suspect);
-        }
     }
 
     #[must_use]

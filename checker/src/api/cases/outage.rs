@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::exchange::Exchange;
-use super::failure::{Failure, Irregularity};
+use super::failure::Failure;
 use crate::api::role::{Attempt, Role};
 
 /// Behind a port forwarder, a dead server does not refuse connections, but loses them. So many probes show that.
@@ -67,40 +67,9 @@ impl Outage {
         Some(std::mem::take(&mut self.suspects).swap_remove(alone))
     }
 
-    /// At the end of a history: the attempts during which the server stopped listening for good. They share one counterexample.
-    pub(super) fn close(&mut self) -> Vec<Suspect> {
-        // Under load some request is always in flight, so lost connections alone may as well be the network's fault.
-        if !self.is_refusing {
-            return Vec::new();
-        }
-
-        let mut suspects = std::mem::take(&mut self.suspects);
-        if let Some(joint) = suspects.iter().map(|suspect| suspect.failure.clone()).reduce(joined) {
-            for suspect in &mut suspects {
-                suspect.failure = Failure { step: suspect.failure.step, ..joint.clone() };
-            }
-        }
-        suspects
-    }
-
-    /// The attempts during which the server went away, if none of them was blamed.
+    /// The attempts during which the server went away, if none ran alone. Under load some request is always in flight,
+    /// so someone may as well have stopped the server.
     pub(super) fn unblamed(&self) -> &[Suspect] {
         if self.is_server_gone() { &self.suspects } else { &[] }
     }
-}
-
-/// The requests of both failures, in turn.
-fn joined(mut first: Failure, mut second: Failure) -> Failure {
-    let offset = first.requests.len();
-    first.irregular.push((offset - 1, Irregularity::InFlight));
-    first.irregular.extend(second.irregular.iter().map(|(at, one)| (offset + at, *one)));
-
-    second.tables.retain(|table| first.tables.iter().all(|own| own.name != table.name));
-    first.tables.extend(second.tables);
-    first.requests.extend(second.requests);
-    first.ops.extend(second.ops);
-    first.ops.sort_unstable();
-    first.features = first.features.union(second.features).operations();
-    first.difference = second.difference;
-    first
 }

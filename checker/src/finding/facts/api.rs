@@ -46,17 +46,12 @@ impl Counterexample {
         self.irregular.iter().find(|(position, _)| *position == at).map(|(_, irregularity)| *irregularity)
     }
 
-    fn has_several_suspects(&self) -> bool {
-        self.irregular.iter().any(|(_, irregularity)| *irregularity == Irregularity::InFlight)
-    }
-
     fn summary(&self, at: usize) -> String {
         let remark = match self.irregularity(at) {
             None => "",
             Some(Irregularity::Accepted) => " (invalid, but accepted)",
             Some(Irregularity::Rejected) => " (rejected)",
             Some(Irregularity::ServerError) => " (server error)",
-            Some(Irregularity::InFlight) => " (in flight)",
         };
         clip(self.requests[at].summary()) + remark
     }
@@ -90,23 +85,13 @@ impl ApiFacts {
     pub(super) fn explain(&self, _: &Narrator<'_, '_>, _: &Anomaly) -> String {
         let Self::Mismatch { kind, features, reproduced, counterexample } = self;
         let Counterexample { requests, difference, source, .. } = counterexample;
-
-        let requests: Vec<_> = (0..requests.len()).map(|at| counterexample.summary(at)).collect();
-        if counterexample.has_several_suspects() {
-            let cases = source.as_ref().map(|source| source.cases.join(", ")).unwrap_or_default();
-            return format!(
-                "The server went away during several cases ({cases}). Unless it was stopped, one of them crashed it: \
-                 --case runs one alone. Requests: {} (in flight).",
-                requests.join("; ")
-            );
-        }
-
         let source = source.as_ref().map(Source::sentence).unwrap_or_default();
+        let requests: Vec<_> = (0..requests.len()).map(|at| counterexample.summary(at)).collect();
         let repeat = match reproduced {
             true => "",
             false if *kind == Kind::ValidRequestRejected => "",
             false if *kind == Kind::ServerCrash => {
-                " No other case was in flight, and the server then stopped responding."
+                " No other request was in flight, and the server then stopped responding."
             }
             false => " This was not reproduced, so it may depend on a fault, on timing or on other requests.",
         };

@@ -50,7 +50,7 @@ pub(super) fn check(history: &History<'_>, is_exact: bool) -> Result<(Report, Ca
     let cases = Cases {
         sweep_size: manifest.sweep_size,
         outcomes: outcomes.collect(),
-        has_lost_server: !ledger.crash_suspects().is_empty(),
+        crash_suspects: ledger.crash_suspects().into_iter().map(str::to_owned).collect(),
     };
     report_coverage(&cases, &mut summary);
     Ok((summary.report(), cases))
@@ -132,7 +132,7 @@ fn report_open_questions(ledger: &Ledger, summary: &mut Summary) {
     if !suspects.is_empty() {
         summary.findings.undecided(format!(
             "the server went away during these cases: {}. Unless it was stopped, one of them crashed it: \
-             --case runs one alone, and `skip` in a baseline leaves it out",
+             --case runs one alone, and after --baseline-update, the next update runs each alone",
             suspects.join(", ")
         ));
     }

@@ -134,11 +134,6 @@ def send_all(session: Connection, case: Json) -> list[Call]:
     streams: dict[str, StreamReader] = {}
     for request in case["requests"]:
         is_last = request is case["requests"][-1]
-        if request.get("irregular") == "in-flight":  # It is one of several suspects of a crash.
-            ending_of(session, request)
-            if session.calls[-1].error == "connection-lost":
-                return session.calls[-1:]
-            continue
         if "irregular" in request:
             if ending_of(session, request) != request["irregular"]:
                 raise Regular

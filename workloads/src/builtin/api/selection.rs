@@ -105,7 +105,12 @@ impl Selection {
 
     /// Whether it must run even after the load has ended.
     pub(super) fn is_owed(&self, case: &Case) -> bool {
-        self.plan.only.is_some() || self.plan.recorded.contains(&case.id)
+        let is_open_suspect = self.plan.is_recording && self.plan.suspects.contains(&case.id);
+        self.plan.only.is_some() || self.plan.recorded.contains(&case.id) || is_open_suspect
+    }
+
+    pub(super) fn may_crash(&self, case: &Case) -> bool {
+        case.is_hazard() || self.plan.suspects.contains(&case.id)
     }
 
     /// A gate must not crash an unchanged server, so it sends only the hazards that its baseline records.

@@ -75,18 +75,16 @@ impl Schedule {
         for case in cases {
             let rank = if schedule.selection.is_owed(&case) { Rank::Recorded } else { Rank::Sweep };
             let task = schedule.task(case, rank);
-            let is_last = task.case.is_hazard() || (saves_units && task.case.is_large());
+            let may_crash = schedule.selection.may_crash(&task.case);
+            let is_last = may_crash || (saves_units && task.case.is_large());
             if !is_last {
                 schedule.push(task);
-            } else if rank == Rank::Recorded
-                || !task.case.is_hazard()
-                || schedule.selection.risks_new_hazards()
-            {
+            } else if rank == Rank::Recorded || !may_crash || schedule.selection.risks_new_hazards() {
                 schedule.last.push_back(task);
             }
         }
 
-        schedule.last.make_contiguous().sort_by_key(|task| (task.rank, task.case.is_hazard()));
+        schedule.last.make_contiguous().sort_by_key(|task| (task.rank, task.is_alone));
         schedule
     }
 
@@ -96,7 +94,7 @@ impl Schedule {
     }
 
     fn task(&mut self, case: Cow<'static, Case>, rank: Rank) -> Task {
-        let is_alone = case.is_hazard() || self.has_one_case();
+        let is_alone = self.selection.may_crash(&case) || self.has_one_case();
         let expects_loss = self.selection.expects_loss(&case);
         Task { case, rank, place: self.next_place(), tries: 0, is_alone, expects_loss, shrinker: None }
     }
