@@ -158,7 +158,7 @@ fn notes(runs: &[Changes]) -> Vec<String> {
     let unwritten: Vec<&str> = unwritten.map(|run| run.workload.as_str()).collect();
     if !unwritten.is_empty() {
         notes.push(format!(
-            "not updated for {}: only a run that otherwise passes is recorded",
+            "not updated for {}: only a run that otherwise passes is recorded, apart from crashes and their suspects",
             unwritten.join(", ")
         ));
     }
