@@ -6,7 +6,7 @@
 mod disks;
 pub(crate) mod file_patterns;
 mod impairment;
-mod lease;
+pub(crate) mod lease;
 mod shape;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +18,6 @@ use serde_json::Value;
 
 pub use disks::{Corruption, DiskErrors, DiskEvent, Disks};
 pub use impairment::{Impairment, Impairments};
-pub use lease::LeaseExpiry;
 pub use shape::{Membership, PlacedPartition, Placement, Placements, Splits};
 
 /// The name of a node. [`CLIENTS`] names all workers together, so that client links can be cut like any other.
@@ -105,15 +104,8 @@ pub trait Cluster: Send + Sync {
         None
     }
 
-    /// When the node last confirmed an injection or a heal, if its faults are leases.
-    fn last_change(&self, node: &str) -> Option<std::time::Instant> {
-        let _ = node;
-        None
-    }
-
-    /// The latest expiry of the node's lease, if its faults are leases. The nemesis then ends the faults that depend on it.
-    fn lease_expiry(&self, node: &str) -> Option<LeaseExpiry> {
-        let _ = node;
+    /// The leases of growler's agents. Their type is internal, so other clusters keep the default.
+    fn leases(&self) -> Option<&dyn lease::NodeLeases> {
         None
     }
 }

@@ -1,12 +1,15 @@
 //! What growler's other crates need beyond the public API. It may change in any release.
 
 pub use crate::agent::plans::{fit_to_agents, split_links};
-pub use crate::agent::protocol::{ConnectError, Effect, Facility, Filter, Loss, NodeSpec, PeerRule, Status};
+pub use crate::agent::protocol::{
+    ConnectError, Effect, Facility, Filter, Loss, NodeSpec, PeerRule, Sockets, Status,
+};
 pub use crate::agent::remote_node::RemoteNode;
 pub use crate::agent::session::AgentConfig;
 #[cfg(target_os = "linux")]
 pub use crate::agent::{server::serve_agent, watchdog::watch_agent};
 pub use crate::cluster::file_patterns::FilePatterns;
+pub use crate::cluster::lease::{LeaseExpiry, NodeLeases};
 pub use crate::fault::disk::power_loss::discarded_anything;
 pub use crate::fault::kind::TrialSite;
 pub use crate::fault::properties::{Property, with_implied};

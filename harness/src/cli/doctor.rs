@@ -197,7 +197,7 @@ impl DoctorCommand {
         }
         Ok(match trials.iter().any(|trial| trial.works) {
             _ if interrupt.requested() => Verdict::Interrupted,
-            true if is_sound => Verdict::Pass,
+            true if is_sound && !trials.iter().any(|trial| trial.is_host_unfit) => Verdict::Pass,
             _ => Verdict::Environment,
         })
     }

@@ -65,6 +65,8 @@ pub(crate) struct ClusterFile {
     /// Run before the first node starts; `tear_down` runs after the last has ended.
     pub(crate) set_up: Option<String>,
     pub(crate) tear_down: Option<String>,
+    /// Succeeds if what `tear_down` removes is there before `set_up`.
+    pub(crate) exists: Option<String>,
     /// Run once, when all founders have become ready.
     pub(crate) after_start: Option<String>,
     /// When this succeeds, all faults are healed and the run ends.
@@ -155,6 +157,7 @@ struct Written {
     max_unavailable: Option<usize>,
     set_up: Option<Spanned<String>>,
     tear_down: Option<Spanned<String>>,
+    exists: Option<Spanned<String>>,
     after_start: Option<Spanned<String>>,
     halt_when: Option<Spanned<Condition>>,
     #[serde(default)]
@@ -274,6 +277,7 @@ impl ClusterFile {
             max_unavailable: written.max_unavailable.unwrap_or(most),
             set_up: text.template("set-up", written.set_up, &first)?,
             tear_down: text.template("tear-down", written.tear_down, &first)?,
+            exists: text.template("exists", written.exists, &first)?,
             after_start: text.template(
                 "after-start",
                 written.after_start,

@@ -19,6 +19,7 @@ mod paths;
 mod processes;
 mod restoration;
 mod sandbox;
+mod starts;
 #[cfg(test)]
 mod tests;
 mod transport;
@@ -33,9 +34,10 @@ use anyhow::Context;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{
-    CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, Disks, LeaseExpiry, Membership, Network, NodeName,
-    Placements, ProcessState, Processes, Roles, Splits,
+    CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Network, NodeName, Placements,
+    ProcessState, Processes, Roles, Splits,
 };
+use growler_nemesis::internal::NodeLeases;
 use growler_nemesis::{Exit, LocalProcesses, ProxyNetwork};
 use growler_workloads::dynamodb::Endpoint;
 
@@ -54,6 +56,7 @@ use paths::PlainPaths;
 pub(crate) use restoration::FailedHeals;
 use sandbox::Sandbox;
 pub(crate) use sandbox::enter_namespaces;
+use starts::Starts;
 use transport::Shell;
 pub(crate) use trial::Trial;
 
@@ -139,6 +142,7 @@ impl OwnCluster {
         let runner = CommandRunner::new(file, &places, journal.unwrap_or_default(), shell);
         let unhealed = runner.heal_inherited().await.unhealed;
         anyhow::ensure!(unhealed.is_empty(), "an earlier run left faults: {}", unhealed.join("; "));
+        runner.disown_inherited();
         remove_abandoned_links();
         let excuses = Arc::new(Excuses::new(logs));
         let (file, changes) = (Arc::clone(file), parking_lot::Mutex::default());
@@ -168,7 +172,7 @@ impl OwnCluster {
         Ok(cluster)
     }
 
-    /// Heals the faults in a killed run's journal.
+    /// Heals the faults in a killed run's journal, and stops the nodes that it started.
     pub(crate) async fn mend(file: &Arc<ClusterFile>) -> anyhow::Result<HealReport> {
         let scratch = Scratch::create().context("cannot create a scratch directory for command output")?;
         let addresses = choose_ports(file, &mut Ports::default())?;
@@ -180,9 +184,18 @@ impl OwnCluster {
         let shell = Arc::new(Shell::new(file, scratch.path(), None));
         let runner = CommandRunner::new(file, &places, Journal::open(&file.path)?, shell);
         let mut report = runner.heal_inherited().await;
-        if file.has_agents() {
-            Attempt::connect(file, &places, None).await?.clean(&mut report).await;
+        let agents = match file.has_agents() {
+            true => {
+                Some(Attempt::connect(file, &places, None, &runner.heals).await?.clean(&mut report).await)
+            }
+            false => None,
+        };
+
+        report.extend(Starts { file, runner: &runner, agents: agents.as_ref() }.undo().await);
+        if let Some(agents) = agents {
+            agents.close().await;
         }
+
         if report.unhealed.is_empty() {
             remove_abandoned_links();
         }
@@ -408,12 +421,8 @@ impl Cluster for Nodes {
         (!self.file.faults.is_empty()).then_some(self)
     }
 
-    fn last_change(&self, node: &str) -> Option<std::time::Instant> {
-        self.agents.get()?.last_change(node)
-    }
-
-    fn lease_expiry(&self, node: &str) -> Option<LeaseExpiry> {
-        self.agents.get()?.expiry(node)
+    fn leases(&self) -> Option<&dyn NodeLeases> {
+        Some(self.agents.get()?)
     }
 }
 

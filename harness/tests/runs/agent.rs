@@ -1,5 +1,7 @@
 //! `growler agent` on this machine: leases, the watchdog, the lock and the handshake. No test here touches a firewall.
 
+mod identity;
+
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -303,7 +305,10 @@ fn a_run_survives_its_agent_and_records_when_the_fault_ended() {
     let store = Store::single_node(host.0.path(), &[]);
     let file = host.cluster_file(AGENT, store.url(), &format!("echo {}", store.pid()));
     let pause = json!({ "fault": "pause", "targets": ["n1"], "planned": [500_000_000, 6_000_000_000_u64] });
-    fs::write(host.path("plan.json"), json!({ "main_start_ns": 0, "faults": [pause] }).to_string()).unwrap();
+    let mut skipped = pause.clone();
+    skipped["detail"] = json!({ "after_log": { "text": "elected" } });
+    fs::write(host.path("plan.json"), json!({ "main_start_ns": 0, "faults": [pause, skipped] }).to_string())
+        .unwrap();
 
     let test =
         TestRun::new(host.path("out")).option("--cluster", file).option("--plan", host.path("plan.json"));
@@ -314,6 +319,7 @@ fn a_run_survives_its_agent_and_records_when_the_fault_ended() {
 
     let (status, lines) = running.wait();
     assert_eq!(code(status), 0, "{lines:#?}");
+    assert!(lines.concat().contains("skipped the fault pause: after_log"), "{lines:#?}");
     let heal = nemesis_event(&host, "resume").unwrap();
     let plan = json(&latest(&host.path("out")).join("plan.json"));
     assert!(heal["value"]["lease_expired_ns"].is_u64(), "{heal}");
@@ -340,6 +346,8 @@ fn a_wrong_file_is_rejected_before_any_agent_starts() {
         (format!("[node]\n{node}\nip = '192.0.2.1'\n[nodes.a]\n[nodes.b]"), "given twice"),
         (format!("[nodes.a]\n{node}\n[nodes.b]\nendpoint = 'http://127.0.0.1:0'"), "b has no `agent`"),
         (format!("lease = '10ms'\n[nodes.a]\n{node}"), "`lease` must be from 1s"),
+        (format!("[nodes.a]\n{node}\nalarms = ['panic']"), "which need `logs`"),
+        (format!("[nodes.a]\n{node}\nenv.A = 'b'"), "remove `env`"),
         (format!("disks = true\n[nodes.a]\n{node}"), "needs `run`"),
     ];
 

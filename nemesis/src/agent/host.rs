@@ -9,6 +9,7 @@ pub(super) mod process;
 mod ruleset;
 mod service;
 pub(super) mod shell;
+mod sockets;
 
 use std::sync::Arc;
 
@@ -57,14 +58,14 @@ impl Host {
             Request::Stop { is_graceful, restart } => return self.service.stop(is_graceful, restart).await,
             Request::Start { command, is_upgrade } => return self.service.start(&command, is_upgrade).await,
             Request::ReadClock => return Ok(Response::Clock { offset_ns: self.clock.offset_ns().await? }),
+            Request::ListSockets => {
+                let main = self.service.find().await?.ok_or("it is down")?;
+                return sockets::list(main).map(Response::Sockets);
+            }
             Request::Look => _ = self.service.find_unpaused().await?,
-            Request::Check(Facility::Signals) => {
-                self.service.check_signals().and(self.service.check_identity())?;
-            }
+            Request::Check(Facility::Signals) => self.service.check_signals()?,
             Request::Check(Facility::Firewall) => self.firewall.check().await?,
-            Request::Check(Facility::Clocks) => {
-                self.clock.check().await.and(self.service.check_identity())?;
-            }
+            Request::Check(Facility::Clocks) => self.clock.check().await?,
             Request::Retire => self.journal.update(|entries| entries.restart = None)?,
             Request::Pause => self.service.pause().await?,
             Request::Filter(filter) => self.firewall.set(filter).await?,

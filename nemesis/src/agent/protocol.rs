@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::{ClockSetting, NodeName};
 
 /// Both sides must have the same. Raise the protocol's number when a message changes.
-pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 1)");
+pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 2)");
 
 /// A node, as its agent knows it. The commands are rendered, and run on the host.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -107,6 +107,15 @@ pub struct Filter {
     pub spared_ports: BTreeSet<u16>,
 }
 
+/// The TCP sockets on which a node's processes serve.
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sockets {
+    /// The ports on which they listen.
+    pub ports: BTreeSet<u16>,
+    /// The remote ends of the open connections to those.
+    pub clients: BTreeSet<SocketAddr>,
+}
+
 /// Counters by peer and name.
 pub(super) type Counters = BTreeMap<NodeName, BTreeMap<String, u64>>;
 
@@ -162,6 +171,7 @@ pub(super) enum Request {
     Filter(Filter),
     Skew(ClockSetting),
     ReadClock,
+    ListSockets,
     Heal(Effect),
 }
 
@@ -180,6 +190,7 @@ pub(super) enum Response {
     Clock {
         offset_ns: i64,
     },
+    Sockets(Sockets),
 }
 
 impl Response {
@@ -187,7 +198,7 @@ impl Response {
     pub(super) fn into_started(self) -> Result<bool, String> {
         match self {
             Self::StayedDown => {
-                Err("`start` succeeded, but `pid` names no live process; check both".to_owned())
+                Err("`start` succeeded, but `pid` names no new live process; check both".to_owned())
             }
             response => Ok(response == Self::Done),
         }
@@ -198,8 +209,6 @@ impl Response {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Opened {
     pub(super) status: Status,
-    /// False only if `pid` knows of no such node, not even a stopped one.
-    pub(super) may_exist: bool,
     /// What earlier sessions have left.
     pub(super) effects: Vec<Effect>,
     /// How long ago the host last healed a fault by itself.

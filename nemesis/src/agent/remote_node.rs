@@ -9,9 +9,10 @@ use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
-use super::protocol::{ConnectError, Counters, Effect, Facility, Filter, Request, Response, Status};
+use super::protocol::{ConnectError, Counters, Effect, Facility, Filter, Request, Response, Sockets, Status};
 use super::session::{AgentConfig, Session};
-use crate::cluster::{ClockSetting, LeaseExpiry, ProcessState};
+use crate::cluster::lease::LeaseExpiry;
+use crate::cluster::{ClockSetting, ProcessState};
 
 const FIRST_BACKOFF: Duration = Duration::from_millis(250);
 const BACKOFF_MAX: Duration = Duration::from_secs(3);
@@ -85,12 +86,6 @@ impl RemoteNode {
     pub async fn close(&self) {
         self.reconnecting.abort();
         self.shared.session().close().await;
-    }
-
-    /// False only if `pid` knew of no such node when the session began.
-    #[must_use]
-    pub fn may_exist(&self) -> bool {
-        self.shared.session().opened.may_exist
     }
 
     /// The latest status, with the counters of all sessions.
@@ -238,6 +233,14 @@ impl RemoteNode {
     pub async fn clock_offset_ns(&self) -> Result<i64, String> {
         match self.call(Request::ReadClock).await? {
             Response::Clock { offset_ns } => Ok(offset_ns),
+            other => Err(format!("the agent responded with {other:?}")),
+        }
+    }
+
+    /// The sockets of the processes that `pid` names.
+    pub async fn sockets(&self) -> Result<Sockets, String> {
+        match self.call(Request::ListSockets).await? {
+            Response::Sockets(sockets) => Ok(sockets),
             other => Err(format!("the agent responded with {other:?}")),
         }
     }

@@ -48,7 +48,7 @@ impl Queue {
         match request {
             Request::Filter(_) | Request::Heal(Effect::Filtered) => Self::Firewall,
             Request::Skew(_) | Request::Heal(Effect::Skewed) => Self::Clock,
-            Request::ReadClock | Request::Check(_) | Request::Look => Self::Queries,
+            Request::ReadClock | Request::ListSockets | Request::Check(_) | Request::Look => Self::Queries,
             Request::Stop { .. }
             | Request::Start { .. }
             | Request::Retire
@@ -134,15 +134,11 @@ async fn open(directory: &Path, spec: &NodeSpec) -> Result<(File, Host, Opened),
     };
 
     let host = Host::new(spec, Journal::read(directory, spec).map_err(ConnectError::Failed)?);
-    let may_exist = host.service.discover().await?;
+    host.service.discover().await?;
 
     let entries = host.journal.entries();
-    let opened = Opened {
-        status: host.status(),
-        may_exist,
-        effects: entries.effects(),
-        healed_ago: entries.healed_ago(),
-    };
+    let opened =
+        Opened { status: host.status(), effects: entries.effects(), healed_ago: entries.healed_ago() };
     Ok((lock, host, opened))
 }
 

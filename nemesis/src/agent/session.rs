@@ -21,7 +21,8 @@ use super::protocol::{
 };
 use crate::platform::Tripwire;
 
-const LINE_MAX: u64 = 1024 * 1024;
+/// A message may list all connections of a busy node.
+const LINE_MAX: u64 = 16 * 1024 * 1024;
 /// How many of the last bytes of the command's stderr are kept.
 const STDERR_MAX: usize = 4096;
 /// How long the command may take to exit, once its input is closed.

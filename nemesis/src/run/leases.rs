@@ -5,7 +5,8 @@ use std::time::Instant;
 use serde_json::{Value, json};
 
 use crate::agent::plans::leaseholders;
-use crate::cluster::{LeaseExpiry, NodeName};
+use crate::cluster::NodeName;
+use crate::cluster::lease::LeaseExpiry;
 use crate::plan::PlannedFault;
 use crate::stage::Stage;
 
@@ -47,14 +48,15 @@ impl<'a> Leases<'a> {
     fn expiry(&self, node: &str) -> Option<LeaseExpiry> {
         self.stage
             .cluster()
-            .lease_expiry(node)
+            .leases()?
+            .expiry(node)
             .filter(|expiry| self.run_time(expiry.expired) >= self.since_ns)
     }
 
     /// A node that did not heal by itself was healed by the driver, at the latest with its last change.
     fn healed_ns(&self, node: &str) -> Option<u64> {
         let by_host = self.expiry(node).and_then(|expiry| expiry.healed);
-        let moments = by_host.into_iter().chain(self.stage.cluster().last_change(node));
+        let moments = by_host.into_iter().chain(self.stage.cluster().leases()?.last_change(node));
         moments.map(|moment| self.run_time(moment)).find(|healed_ns| *healed_ns >= self.since_ns)
     }
 

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{
-    Clocks, Cluster, ClusterError, CustomFaults, Disks, LeaseExpiry, Membership, Mishap, Mishaps, Network,
-    NodeName, Placements, Processes, Requests, Roles, Splits,
+    Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Mishap, Mishaps, Network, NodeName,
+    Placements, Processes, Requests, Roles, Splits,
 };
+use growler_nemesis::internal::NodeLeases;
 use growler_workloads::dynamodb::{ClientFactory, mishaps};
 
 /// What injects request faults: growler's own clients, or the proxies of external ones.
@@ -94,12 +95,8 @@ impl<C: Injector> Cluster for WithClients<C> {
         self.cluster.custom_faults()
     }
 
-    fn last_change(&self, node: &str) -> Option<std::time::Instant> {
-        self.cluster.last_change(node)
-    }
-
-    fn lease_expiry(&self, node: &str) -> Option<LeaseExpiry> {
-        self.cluster.lease_expiry(node)
+    fn leases(&self) -> Option<&dyn NodeLeases> {
+        self.cluster.leases()
     }
 }
 

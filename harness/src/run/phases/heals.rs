@@ -1,6 +1,8 @@
 //! The end of a run's faults. One that growler could not heal excuses recovery, availability and convergence, and nothing else.
 
-use growler_nemesis::NemesisReport;
+use std::collections::BTreeSet;
+
+use growler_nemesis::{NOT_REACHED, NemesisReport, Outcome, Plan};
 use growler_results::test_file::Recovery;
 use growler_results::verdict::Crash;
 use growler_workloads::workload::Mode;
@@ -46,7 +48,19 @@ impl Run {
         let at_ns = self.clock.now_ns();
         let crashes = report.crashed.into_iter().map(|e| Crash { node: e.node, at_ns, reason: e.reason });
         self.notes.crashes.extend(crashes);
+        self.say_skipped(&report.plan);
         self.notes.plan = Some(report.plan);
+    }
+
+    /// Prints why faults that were due were skipped, once for each kind and reason.
+    fn say_skipped(&self, plan: &Plan) {
+        let skipped = plan.faults.iter().filter(|fault| fault.outcome == Some(Outcome::Skipped));
+        let reasons: BTreeSet<_> =
+            skipped.filter_map(|fault| Some((&fault.fault, fault.reason.as_deref()?))).collect();
+
+        for (kind, reason) in reasons.into_iter().filter(|(_, reason)| *reason != NOT_REACHED) {
+            self.progress.say(&format!("skipped the fault {kind}: {reason}"));
+        }
     }
 
     fn note_failed_heals(&mut self, failed: FailedHeals) {

@@ -22,6 +22,8 @@ pub(crate) struct AgentKeys {
     pub(crate) kill: Option<String>,
     pub(crate) shutdown: Option<String>,
     pub(crate) logs: Option<String>,
+    /// The node's own port, if its endpoint is a gateway.
+    pub(crate) listen_port: Option<u16>,
     /// From `ip`. If there are none, the agent finds them.
     pub(crate) addresses: Vec<IpAddr>,
 }

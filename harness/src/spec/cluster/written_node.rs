@@ -26,6 +26,7 @@ pub(super) struct WrittenNode {
     pid: Option<Spanned<String>>,
     ip: Option<Spanned<String>>,
     logs: Option<Spanned<String>>,
+    listen_port: Option<NonZeroU16>,
     run: Option<Spanned<String>>,
     start: Option<Spanned<String>>,
     kill: Option<Spanned<String>>,
@@ -74,6 +75,7 @@ impl WrittenNode {
             pid: self.pid.or(all.pid),
             ip: self.ip.or(all.ip),
             logs: self.logs.or(all.logs),
+            listen_port: self.listen_port.or(all.listen_port),
             run: self.run.or(all.run),
             start: self.start.or(all.start),
             kill: self.kill.or(all.kill),
@@ -99,8 +101,8 @@ impl WrittenNode {
     /// The lifecycle of a node without `agent`.
     fn lifecycle(&self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<Lifecycle> {
         let node = &place.own.node;
-        if self.pid.is_some() || self.ip.is_some() || self.logs.is_some() {
-            bail!("{at}: the node {node} has `pid`, `ip` or `logs`, which need `agent`");
+        if self.pid.is_some() || self.ip.is_some() || self.logs.is_some() || self.listen_port.is_some() {
+            bail!("{at}: the node {node} has `pid`, `ip`, `logs` or `listen-port`, which need `agent`");
         }
 
         let of = |what: &str, command: &Option<Spanned<String>>| text.template(what, command.clone(), place);
@@ -137,12 +139,16 @@ impl WrittenNode {
         let unused = [
             ("run", self.run.is_some()),
             ("ports", self.ports.is_some()),
+            ("env", !self.env.is_empty()),
             ("pause", self.pause.is_some()),
             ("resume", self.resume.is_some()),
             ("status", self.status.is_some()),
         ];
         if let Some((key, _)) = unused.iter().find(|(_, is_set)| *is_set) {
             bail!("{at}: the node {node} has `agent`, which works with `pid` and `start`: remove `{key}`");
+        }
+        if self.logs.is_none() && self.alarms.as_ref().is_some_and(|alarms| !alarms.is_empty()) {
+            bail!("{at}: the node {node} has `alarms`, which need `logs`");
         }
 
         let of = |what: &str, command: &Option<Spanned<String>>| text.template(what, command.clone(), place);
@@ -160,6 +166,7 @@ impl WrittenNode {
             kill: of("kill", &self.kill)?,
             shutdown: of("shutdown", &self.shutdown)?,
             logs: of("logs", &self.logs)?,
+            listen_port: self.listen_port.map(NonZeroU16::get),
             addresses,
         })
     }

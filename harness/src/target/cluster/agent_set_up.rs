@@ -7,8 +7,8 @@ impl Nodes {
     /// Takes the nodes' locks before anything is changed, and notes what `tear-down` must not destroy.
     pub(super) async fn connect_before_set_up(&self) -> anyhow::Result<()> {
         let Some(attempt) = self.attempt().await? else { return Ok(()) };
-        if let Some(node) = attempt.existing_node().filter(|_| self.file.set_up.is_some()) {
-            self.runner.note_preexisting(node);
+        if let Some(node) = attempt.running_node().filter(|_| self.file.set_up.is_some()) {
+            self.runner.note_running(node);
         }
 
         if !attempt.needs_set_up() {
@@ -29,7 +29,7 @@ impl Nodes {
         if !self.file.has_agents() || self.agents.get().is_some() {
             return Ok(None);
         }
-        Attempt::connect(&self.file, &self.places, self.network.clone()).await.map(Some)
+        Attempt::connect(&self.file, &self.places, self.network.clone(), &self.runner.heals).await.map(Some)
     }
 }
 

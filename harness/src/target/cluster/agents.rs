@@ -1,6 +1,7 @@
 //! The nodes of a cluster file with `agent`: connects to their agents, and gives the nemesis their links, clocks and processes.
 
 mod clocks;
+mod identity;
 mod network;
 mod processes;
 
@@ -13,13 +14,16 @@ use anyhow::{Context, bail, ensure};
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_nemesis::ProxyNetwork;
-use growler_nemesis::cluster::{ClusterError, LeaseExpiry, NodeName};
-use growler_nemesis::internal::{AgentConfig, ConnectError, Effect, Facility, NodeSpec, RemoteNode};
+use growler_nemesis::cluster::{ClusterError, NodeName};
+use growler_nemesis::internal::{
+    AgentConfig, ConnectError, Effect, Facility, LeaseExpiry, NodeLeases, NodeSpec, RemoteNode,
+};
 use growler_results::test_file::command_line;
 use parking_lot::Mutex;
+use tokio::sync::OnceCell;
 
 use super::error;
-use super::heal::{self, Heal, HealReport, OpenFault};
+use super::heal::{self, Heal, HealReport, HealTracker, OpenFault};
 use crate::spec::{ClusterFile, Variables};
 
 pub(super) struct Agents {
@@ -28,8 +32,9 @@ pub(super) struct Agents {
     /// They carry the clients' traffic, in a run with faults.
     proxies: Option<Arc<ProxyNetwork>>,
     links: tokio::sync::Mutex<network::Links>,
-    /// When a heal first ran out of time.
-    pub(super) gave_up: Mutex<Option<Instant>>,
+    heals: Arc<HealTracker>,
+    /// Why `pid` is wrong, for each founder for which it is.
+    wrong_pids: OnceCell<BTreeMap<NodeName, String>>,
 }
 
 struct AgentNode {
@@ -50,6 +55,7 @@ impl Attempt {
         file: &Arc<ClusterFile>,
         places: &BTreeMap<NodeName, Variables>,
         proxies: Option<Arc<ProxyNetwork>>,
+        heals: &Arc<HealTracker>,
     ) -> anyhow::Result<Self> {
         let configs = places.values().map(|place| config(file, place)).collect::<anyhow::Result<Vec<_>>>()?;
         let outcomes = join_all(configs.iter().cloned().map(RemoteNode::connect)).await;
@@ -72,15 +78,14 @@ impl Attempt {
             nodes,
             proxies,
             links: tokio::sync::Mutex::default(),
-            gave_up: Mutex::default(),
+            heals: Arc::clone(heals),
+            wrong_pids: OnceCell::new(),
         };
         Ok(Self { agents, failures })
     }
 
-    /// A node that is there, or of which that is unknown.
-    pub(super) fn existing_node(&self) -> Option<&NodeName> {
-        let existing = self.agents.nodes.iter().find(|(_, node)| node.remote.may_exist());
-        existing.map(|(name, _)| name).or_else(|| self.failures.keys().next())
+    pub(super) fn running_node(&self) -> Option<&NodeName> {
+        self.agents.nodes.keys().find(|node| self.agents.pid(node).is_some())
     }
 
     /// Whether `set-up` may be what is missing: it may create the hosts, or install growler on them.
@@ -112,13 +117,10 @@ impl Attempt {
     }
 
     /// Heals the hosts that were reached. Any other may have faults, and so counts as unhealed.
-    pub(super) async fn clean(self, report: &mut HealReport) {
-        let own = heal::all(&[&self.agents], self.agents.patience()).await;
-        self.agents.close().await;
-
-        report.healed.extend(own.healed);
-        report.unhealed.extend(own.unhealed);
+    pub(super) async fn clean(self, report: &mut HealReport) -> Agents {
+        report.extend(heal::all(&[&self.agents], self.agents.patience()).await);
         report.unhealed.extend(self.sentences());
+        self.agents
     }
 }
 
@@ -154,12 +156,8 @@ impl Agents {
         join_all(self.nodes.values().map(|node| node.remote.close())).await;
     }
 
-    pub(super) fn last_change(&self, node: &str) -> Option<Instant> {
-        self.nodes.get(node)?.remote.last_change()
-    }
-
-    pub(super) fn expiry(&self, node: &str) -> Option<LeaseExpiry> {
-        self.nodes.get(node)?.remote.expiry()
+    pub(super) fn holds_down(&self, node: &str) -> bool {
+        self.nodes.get(node).is_some_and(|node| node.remote.effects().contains(&Effect::Down))
     }
 
     /// What the hosts lack for this kind of fault, with the remedies.
@@ -173,6 +171,12 @@ impl Agents {
                 if let Err(why) = checked.and(addressed) {
                     lacking.entry(why).or_default().push(name);
                 }
+            }
+        }
+
+        if lacking.is_empty() && !Facility::needed_by(kind).is_empty() {
+            for (name, why) in self.wrong_pids.get_or_init(|| self.find_wrong_pids()).await {
+                lacking.entry(why.clone()).or_default().push(name);
             }
         }
 
@@ -201,11 +205,7 @@ impl Agents {
 
     /// Heals an effect, if it may be active.
     async fn undo(&self, node: &str, effect: Effect) -> Result<(), String> {
-        let healed = heal::one(self, &fault_name(effect, node), self.patience()).await;
-        if healed.is_err() {
-            self.gave_up.lock().get_or_insert_with(Instant::now);
-        }
-        healed
+        self.heals.heal(self, &fault_name(effect, node), self.patience()).await
     }
 
     fn effects(&self) -> Vec<(&NodeName, Effect)> {
@@ -214,6 +214,16 @@ impl Agents {
             effects.extend(node.remote.effects().into_iter().map(|effect| (name, effect)));
         }
         effects
+    }
+}
+
+impl NodeLeases for Agents {
+    fn last_change(&self, node: &str) -> Option<Instant> {
+        self.nodes.get(node)?.remote.last_change()
+    }
+
+    fn expiry(&self, node: &str) -> Option<LeaseExpiry> {
+        self.nodes.get(node)?.remote.expiry()
     }
 }
 

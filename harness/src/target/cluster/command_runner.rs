@@ -2,10 +2,12 @@
 //!
 //! A command may succeed without doing anything, or fail and still take effect. So only an observation changes what growler
 //! believes about a node. [`injection`] begins faults, [`healing`] ends them, and [`ownership`] decides what growler may stop.
+//! [`tear_down`] decides what it may destroy.
 
 mod healing;
 mod injection;
 mod ownership;
+mod tear_down;
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -17,6 +19,7 @@ use growler_nemesis::cluster::{NodeName, ProcessState};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::sync::OwnedMutexGuard;
 
+use super::heal::HealTracker;
 use super::journal::Journal;
 use super::node_state::Observation;
 use super::transport::{Contact, Failure, FailureKind, Output, Transport};
@@ -24,6 +27,9 @@ use crate::spec::{ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Variab
 use crate::target::shortage::StartShortage;
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
+
+/// How often a probe runs before growler acts on anything but a sign of life.
+const FIRST_OBSERVATIONS: u32 = 3;
 
 /// A way to take a node away.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,7 +51,7 @@ impl Outage {
     }
 
     /// Its name in the journal.
-    pub(super) fn entry(self, node: &str) -> String {
+    fn entry(self, node: &str) -> String {
         format!("{} {node}", self.action())
     }
 }
@@ -71,6 +77,8 @@ struct NodeRecord {
     has_failed_to_start: bool,
     /// The same happened although `start` had worked before, so the node is to blame.
     has_crashed_at_start: bool,
+    /// `status` has succeeded while it was down.
+    was_listed_down: bool,
     origin: Origin,
     /// The length of its log when it was last started.
     log_offset: u64,
@@ -89,6 +97,18 @@ enum Origin {
     Started,
     /// Growler ran `start`, but does not know whether that is why it runs.
     Doubtful,
+}
+
+/// Whether what `tear-down` removes was there before `set-up`.
+#[derive(Debug, Default, Clone)]
+enum Existence {
+    #[default]
+    Absent,
+    /// `status` failed for all these nodes. They were absent if it succeeds for a stopped one.
+    Unlisted(Vec<NodeName>),
+    Unknown,
+    /// With the reason to assume so.
+    Present(String),
 }
 
 /// Until when commands with an indeterminate outcome may still arrive.
@@ -116,16 +136,14 @@ pub(super) struct CommandRunner {
     file: Arc<ClusterFile>,
     places: BTreeMap<NodeName, Variables>,
     transport: Arc<dyn Transport>,
-    journal: Journal,
+    pub(super) journal: Journal,
     records: Mutex<BTreeMap<NodeName, NodeRecord>>,
     /// A lock for each node and custom fault, so that a heal never overlaps an injection.
     turns: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<InFlight>>>>,
     /// The `duration` of each custom fault, and when that is over.
     durations: Mutex<BTreeMap<String, (u64, Instant)>>,
-    /// When a heal first ran out of time.
-    gave_up: Mutex<Option<Instant>>,
-    /// A node that may have existed before `set-up`.
-    preexisting: Mutex<Option<NodeName>>,
+    pub(super) heals: Arc<HealTracker>,
+    existence: Mutex<Existence>,
     pub(super) shortage: StartShortage,
 }
 
@@ -144,8 +162,8 @@ impl CommandRunner {
             records: Mutex::default(),
             turns: Mutex::default(),
             durations: Mutex::default(),
-            gave_up: Mutex::default(),
-            preexisting: Mutex::default(),
+            heals: Arc::default(),
+            existence: Mutex::default(),
             shortage: StartShortage::default(),
         }
     }
@@ -285,10 +303,12 @@ impl CommandRunner {
             return Observation::Endpoint(self.contact(node).await);
         };
 
-        match self.execute("status", &status).await {
+        let seen = match self.execute("status", &status).await {
             Ok(output) => Observation::Status(output.stdout),
-            Err(failure) => Observation::StatusFailed(failure, self.contact(node).await),
-        }
+            Err(failure) => return Observation::StatusFailed(failure, self.contact(node).await),
+        };
+        self.record(node).was_listed_down |= seen.shows(ProcessState::Dead);
+        seen
     }
 
     /// Waits for the effect of a command that succeeded.

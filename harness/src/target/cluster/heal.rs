@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 /// Attempts that are made even if each takes all the time, as one that hangs does.
@@ -30,8 +31,33 @@ pub(super) trait Heal: Send + Sync {
     async fn try_heal(&self, name: &str) -> Result<(), String>;
 }
 
+/// Runs the heals that the nemesis waits for, and remembers when the first ran out of time.
+#[derive(Debug, Default)]
+pub(super) struct HealTracker {
+    gave_up: Mutex<Option<Instant>>,
+}
+
+impl HealTracker {
+    pub(super) async fn heal(&self, source: &dyn Heal, name: &str, patience: Duration) -> Result<(), String> {
+        let healed = one(source, name, patience).await;
+        if healed.is_err() {
+            self.gave_up.lock().get_or_insert_with(Instant::now);
+        }
+        healed
+    }
+
+    pub(super) fn has_given_up(&self) -> bool {
+        self.gave_up.lock().is_some()
+    }
+
+    /// When a heal first ran out of time since the last call.
+    pub(super) fn take_gave_up(&self) -> Option<std::time::Instant> {
+        self.gave_up.lock().take().map(Instant::into_std)
+    }
+}
+
 /// Heals one fault. The error is that of the last attempt.
-pub(super) async fn one(source: &dyn Heal, name: &str, patience: Duration) -> Result<(), String> {
+async fn one(source: &dyn Heal, name: &str, patience: Duration) -> Result<(), String> {
     let began = Instant::now();
     let mut backoff = FIRST_BACKOFF;
     let mut attempts = 0;
@@ -56,6 +82,13 @@ pub(super) async fn one(source: &dyn Heal, name: &str, patience: Duration) -> Re
 pub(crate) struct HealReport {
     pub(crate) healed: Vec<String>,
     pub(crate) unhealed: Vec<String>,
+}
+
+impl HealReport {
+    pub(super) fn extend(&mut self, other: Self) {
+        self.healed.extend(other.healed);
+        self.unhealed.extend(other.unhealed);
+    }
 }
 
 /// Heals all open faults concurrently.

@@ -16,6 +16,9 @@ use parking_lot::Mutex;
 /// The command that heals each active fault.
 type Open = BTreeMap<String, String>;
 
+/// Begins the entry of a node that growler found down and started. Its command stops the node.
+pub(super) const START: &str = "start ";
+
 /// The default is kept only in memory, for a cluster whose faults end with this process.
 #[derive(Debug, Default)]
 pub(super) struct Journal {
@@ -40,7 +43,28 @@ impl Journal {
     }
 
     pub(super) fn broken(&self) -> Open {
-        self.file.lock().1.clone()
+        let mut open = self.file.lock().1.clone();
+        open.retain(|entry, _| !entry.starts_with(START));
+        open
+    }
+
+    /// The nodes that growler started, with the commands that stop them.
+    pub(super) fn started(&self) -> BTreeMap<String, String> {
+        let entries = self.file.lock().1.clone().into_iter();
+        entries.filter_map(|(entry, stop)| Some((entry.strip_prefix(START)?.to_owned(), stop))).collect()
+    }
+
+    /// Unlike a fault, a start is recorded afterwards: only then is the node known to be growler's.
+    pub(super) fn record_start(&self, node: &str, stop: &str) {
+        if let Err(e) = self.breaks(&format!("{START}{node}"), stop) {
+            tracing::warn!("cannot record the start of {node} in {}: {e}", self.path.display());
+        }
+    }
+
+    pub(super) fn forget_start(&self, node: &str) {
+        if let Err(e) = self.is_mended(&format!("{START}{node}")) {
+            tracing::warn!("cannot remove the start of {node} from {}: {e}", self.path.display());
+        }
     }
 
     /// The command that heals an open fault.
@@ -129,7 +153,7 @@ fn create_private(directory: &Path) -> bool {
 
 impl Drop for Journal {
     fn drop(&mut self) {
-        if self.broken().is_empty() {
+        if self.file.lock().1.is_empty() {
             let _ = std::fs::remove_file(&self.path);
         }
     }

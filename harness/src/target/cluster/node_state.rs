@@ -66,12 +66,9 @@ impl Observation {
         }
     }
 
-    /// Whether it may exist, and so have data. A stopped container does.
-    pub(super) fn may_exist(&self) -> bool {
-        match self {
-            Self::Status(_) => true,
-            Self::StatusFailed(..) | Self::Endpoint(_) => !self.is_surely_down(),
-        }
+    /// Whether it is down, and `status` answered by failing.
+    pub(super) fn is_unlisted(&self) -> bool {
+        matches!(self, Self::StatusFailed(..)) && self.is_surely_down()
     }
 }
 

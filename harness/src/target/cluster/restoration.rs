@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use growler_nemesis::cluster::{ClusterError, NodeName, Processes};
 
-use super::command_runner::Outage;
 use super::heal::{self, Heal, OpenFault};
+use super::starts::Starts;
 use super::{AWAIT_READY, Nodes, OwnCluster};
 
 /// The faults that were not healed in time.
@@ -23,18 +23,13 @@ pub(crate) struct FailedHeals {
 impl OwnCluster {
     /// Whether a heal has run out of time. No further fault should begin then.
     pub(crate) fn has_given_up(&self) -> bool {
-        self.nodes.runner.has_given_up()
-            || self.nodes.agents.get().is_some_and(|agents| agents.gave_up.lock().is_some())
+        self.nodes.runner.heals.has_given_up()
     }
 
     /// Whether growler has stopped this node, and not yet started it again.
     pub(crate) fn holds_down(&self, node: &str) -> bool {
-        let entries = [Outage::Kill.entry(node), Outage::Shutdown.entry(node)];
-        self.nodes
-            .healers()
-            .iter()
-            .flat_map(|healer| healer.open_faults())
-            .any(|fault| entries.contains(&fault.name))
+        self.nodes.runner.holds_down(node)
+            || self.nodes.agents.get().is_some_and(|agents| agents.holds_down(node))
     }
 
     /// Tries briefly to heal what is left. Returns a sentence for each fault that remains.
@@ -101,8 +96,7 @@ impl Nodes {
     }
 
     pub(super) async fn finish_heals(&self, errors: &[ClusterError]) -> Option<FailedHeals> {
-        let of_agents = self.agents.get().and_then(|agents| agents.gave_up.lock().take());
-        let since = self.runner.take_gave_up().into_iter().chain(of_agents).min();
+        let since = self.runner.heals.take_gave_up();
         let unhealed = self.heal_all(self.file.deadline).await;
 
         // A node that runs but does not become ready has been healed, and has not recovered.
@@ -117,9 +111,9 @@ impl Nodes {
 
     pub(super) async fn leave_as_found(&self) -> Vec<String> {
         let mut troubles = self.heal_all(self.file.deadline / 2).await;
-        troubles.extend(self.runner.stop_started().await);
+        let starts = Starts { file: &self.file, runner: &self.runner, agents: self.agents.get() };
+        troubles.extend(starts.undo().await.unhealed);
         if let Some(agents) = self.agents.get() {
-            troubles.extend(agents.stop_started().await);
             agents.close().await;
         }
 

@@ -127,7 +127,7 @@ async fn simulate(seed: u64, file: Arc<ClusterFile>) -> (usize, bool) {
         };
         assert!(names(remedy), "{context}");
     }
-    assert!(before[0] == Host::DEAD || !hosts.log().contains("tear-down"), "{context}");
+    assert!(!hosts.log().contains("tear-down"), "{context}");
     (installed, after != before)
 }
 
@@ -146,14 +146,33 @@ async fn a_cluster_ends_as_it_began_or_the_verdict_says_what_is_left() {
 
 #[tokio::test]
 async fn only_what_set_up_created_is_torn_down() {
-    // A status of `exited` shows that the node exists.
-    for (status, is_torn_down) in STATUSES.into_iter().zip([true, false, true]) {
-        let hosts = Hosts::new([Host::DEAD; 3], 0, 0.0);
-        let nodes = nodes(&file(status), &hosts, Journal::default());
-        nodes.begin().await.unwrap();
+    let [none, prints, fails] = STATUSES;
+    let cases = [
+        // Stopped nodes, whatever their status does.
+        (Host::DEAD, none, None, false),
+        (Host::DEAD, prints, None, false),
+        (Host::DEAD, fails, None, false),
+        (Host::DEAD, fails, Some("status n1"), false),
+        // Absent nodes, if they can be told from stopped ones.
+        (Host::ABSENT, none, None, false),
+        (Host::ABSENT, fails, None, false),
+        (Host::ABSENT, prints, None, true),
+        (Host::ABSENT, none, Some("status n1"), true),
+        // Running nodes, even if `exists` fails.
+        (Host::RUNNING, none, Some("is-cut n1"), false),
+    ];
 
+    for (before, status, exists, is_torn_down) in cases {
+        let file = ClusterFile { exists: exists.map(str::to_owned), ..Arc::unwrap_or_clone(file(status)) };
+        let hosts = Hosts::new([before; 3], 0, 0.0);
+        let nodes = nodes(&Arc::new(file), &hosts, Journal::default());
+
+        nodes.begin().await.unwrap();
         assert!(nodes.leave_as_found().await.is_empty());
-        assert_eq!((hosts.now(), hosts.log().contains("tear-down")), ([Host::DEAD; 3], is_torn_down));
+
+        assert_eq!(hosts.now().map(|host| host.state), [before.state; 3]);
+        assert_eq!(hosts.log().contains("tear-down"), is_torn_down, "{before:?} {status} {exists:?}");
+        assert_eq!(nodes.runner.spared().concat().contains("`tear-down n1`"), !is_torn_down);
     }
 }
 

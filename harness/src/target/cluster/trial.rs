@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use growler_nemesis::cluster::{CLIENTS, Cluster, NodeName};
 use growler_nemesis::internal::{Property, TrialSite, fit_to_agents};
 use growler_nemesis::network::grudge::{complete, isolate, merge};
@@ -21,6 +22,8 @@ use crate::target::endpoints::resolve;
 /// The interval between the requests that show a fault's effect.
 const ASK_EVERY: Duration = Duration::from_millis(50);
 
+/// The requests at a time for a fault that hits only a sample of the messages.
+const SAMPLED_REQUESTS: usize = 8;
 /// A write that a full or failing disk must reject. An idle node may make none.
 const WRITE: &str = "cd {{ data }} && echo probe > .growler-probe; rm -f {{ data }}/.growler-probe";
 
@@ -35,6 +38,15 @@ pub(crate) struct Trial {
     /// Whether it was injected, so that the nodes' logs may tell more.
     #[serde(skip)]
     pub(crate) was_tried: bool,
+    /// Whether an agent's host cannot inject or heal it, although the file allows it.
+    #[serde(skip)]
+    pub(crate) is_host_unfit: bool,
+}
+
+impl Trial {
+    fn untried(fault: String, reason: String) -> Self {
+        Self { fault, works: false, reason, was_tried: false, is_host_unfit: false }
+    }
 }
 
 impl OwnCluster {
@@ -64,18 +76,22 @@ impl OwnCluster {
                         "not tried: with your own client, it needs a DynamoDB endpoint at an http:// URL"
                     }
                 };
-                trials.push(Trial { fault: name, works, reason: reason.to_owned(), was_tried: false });
+                trials.push(Trial { works, ..Trial::untried(name, reason.to_owned()) });
                 continue;
             }
-            let obstacle = match file.lacks(kind).or_else(|| Some(file.unavailable(kind)?.to_string())) {
-                None => self.hosts_lack(kind).await,
-                obstacle => obstacle,
-            };
+            let obstacle = file.lacks(kind).or_else(|| Some(file.unavailable(kind)?.to_string()));
+            if obstacle.is_none()
+                && let Some(reason) = self.hosts_lack(kind).await
+            {
+                trials.push(Trial { is_host_unfit: true, ..Trial::untried(name, reason) });
+                continue;
+            }
+
             let unused = unused_disk.clone().filter(|_| needs(kind).contains(&Capability::Disks));
             let unhealed =
                 self.has_given_up().then(|| "not tried: an earlier fault was not healed".to_owned());
             trials.push(match obstacle.or(unused).or(unhealed) {
-                Some(reason) => Trial { fault: name, works: false, reason, was_tried: false },
+                Some(reason) => Trial::untried(name, reason),
                 None => self.try_one(kind, name, first, detail, file.failover).await,
             });
         }
@@ -97,7 +113,10 @@ impl OwnCluster {
             }
             for endpoint in &self.endpoints {
                 if let Some(proxy) = endpoint.connect_to {
-                    let _ = client.get(format!("http://{proxy}/")).timeout(ASK_EVERY).send().await;
+                    let is_sampled = endpoint.name == node && Property::NeedsProxies.holds_for(kind);
+                    let requests = if is_sampled { SAMPLED_REQUESTS } else { 1 };
+                    let url = format!("http://{proxy}/");
+                    join_all((0..requests).map(|_| client.get(&url).timeout(ASK_EVERY).send())).await;
                 } else if let Ok(address) = resolve(&endpoint.url).await {
                     // A handshake is packets enough, in any protocol.
                     let _ = tokio::time::timeout(ASK_EVERY, TcpStream::connect(address)).await;
@@ -137,11 +156,18 @@ impl OwnCluster {
         let (outcome, why, evidence) =
             fault.map_or((None, None, Value::Null), |fault| (fault.outcome, fault.reason, fault.evidence));
         let works = outcome == Some(Outcome::Installed) && wrong.is_none();
+        let is_unseen = outcome == Some(Outcome::Indeterminate) && wrong.is_none();
+        let is_host_unfit = self.file().has_agents() && wrong.is_some();
         let mut reason = wrong.or(why).unwrap_or_else(|| format!("evidence: {evidence}"));
+        if is_unseen && Property::NeedsProxies.holds_for(kind) {
+            reason = format!(
+                "{reason}; it hits a sample of the traffic, so try it under load, with `growler test --faults {kind}`"
+            );
+        }
         if let Some(remedy) = self.file().lacks_peer_links(kind) {
             reason = format!("only on client links ({remedy}); {reason}");
         }
-        Trial { fault: name, works, reason, was_tried: true }
+        Trial { fault: name, works, reason, was_tried: true, is_host_unfit }
     }
 
     /// The leaders, once there are any or the time is over. None if no node has `leads`.

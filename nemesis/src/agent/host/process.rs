@@ -25,6 +25,10 @@ impl Process {
         stat(pid).filter(|stat| !stat.exited).as_ref().map(Self::of)
     }
 
+    pub(super) fn all() -> Vec<Self> {
+        all_processes().iter().map(Self::of).collect()
+    }
+
     fn of(stat: &Stat) -> Self {
         Self { pid: stat.pid.as_raw().cast_unsigned(), started: stat.started }
     }
@@ -36,13 +40,6 @@ impl Process {
     pub(super) fn is_stopped(self) -> bool {
         let status = fs::read(format!("/proc/{}/status", self.pid)).unwrap_or_default();
         String::from_utf8_lossy(&status).lines().any(|line| line.starts_with("State:\tT"))
-    }
-
-    /// True also if its files cannot be read.
-    pub(super) fn may_have_socket(self) -> bool {
-        let Ok(files) = fs::read_dir(format!("/proc/{}/fd", self.pid)) else { return true };
-        let mut targets = files.flatten().map(|file| fs::read_link(file.path()).ok());
-        targets.any(|target| target.is_none_or(|target| target.to_string_lossy().starts_with("socket:")))
     }
 
     /// Does nothing if it has ended. Without a signal, only tests the permission.

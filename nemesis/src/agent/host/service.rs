@@ -45,6 +45,8 @@ struct Seen {
     stopped: Option<Process>,
     /// The latest one that ended without that.
     unexplained_exit: Option<u32>,
+    /// The host's other processes at the latest stop. None of them can be the restarted node.
+    bystanders: Vec<Process>,
     /// Whether `start` has been seen to work. Until then, a node that stays down may only show a wrong command.
     has_started: bool,
 }
@@ -94,12 +96,10 @@ impl Service {
         }
     }
 
-    /// The first lookup. Returns whether the node may exist, be it as a stopped container.
-    pub(crate) async fn discover(&self) -> Result<bool, ConnectError> {
-        let Ok(output) = self.run(&self.spec.pid).await else { return Ok(true) };
-        let Ok(lookup) = parse_lookup(&self.spec.pid, &output) else { return Ok(true) };
-        self.remember(lookup)?;
-        Ok(!output.stdout.is_empty())
+    /// The first lookup. It fails only if another run has the node.
+    pub(crate) async fn discover(&self) -> Result<(), ConnectError> {
+        let lookup = self.run(&self.spec.pid).await.and_then(|output| parse_lookup(&self.spec.pid, &output));
+        lookup.map_or(Ok(()), |lookup| self.remember(lookup))
     }
 
     /// The main process, or none if the node is down. An error means that its state is unknown.
@@ -127,6 +127,15 @@ impl Service {
         if let Some(main) = self.main() {
             return Ok(Lookup::Alive(main));
         }
+        if let Lookup::Alive(main) = lookup
+            && self.seen.lock().bystanders.contains(&main)
+        {
+            return Err(format!(
+                "`pid` now names process {}, which ran beside the node; correct `pid`",
+                main.pid
+            ));
+        }
+
         self.remember(lookup).map_err(|e| e.to_string())?;
         Ok(lookup)
     }
@@ -171,17 +180,6 @@ impl Service {
             ));
         }
         main.signal(None)
-    }
-
-    /// A stale pid file may name a stranger. A server has at least a socket.
-    pub(super) fn check_identity(&self) -> Result<(), String> {
-        match self.main() {
-            Some(main) if !main.tree().into_iter().any(Process::may_have_socket) => Err(format!(
-                "`pid` names process {}, which has no socket and so is not the node; correct `pid`",
-                main.pid
-            )),
-            _ => Ok(()),
-        }
     }
 
     /// Like [`Service::find`], but fails for a node that somebody else has paused.
@@ -242,7 +240,11 @@ impl Service {
         self.check_signals()?;
 
         self.seen.lock().stopped = Some(main);
+        let mut bystanders = Process::all();
         let tree = main.tree();
+        bystanders.retain(|process| !tree.contains(process));
+        self.seen.lock().bystanders = bystanders;
+
         self.journal.update(|entries| {
             entries.restart = restart;
             entries.stopping.clone_from(&tree);

@@ -3,9 +3,8 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use futures_util::FutureExt;
-use growler_nemesis::cluster::{ClusterError, NodeName, ProcessState, Shutdown};
+use growler_nemesis::cluster::{ClusterError, ProcessState, Shutdown};
 use growler_nemesis::internal::Effect;
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
@@ -14,7 +13,6 @@ use tokio::time::{sleep, timeout};
 use super::{AgentNode, Agents};
 use crate::spec::Variables;
 use crate::target::cluster::command_runner::CommandRunner;
-use crate::target::cluster::heal::{self, Heal, OpenFault};
 use crate::target::endpoints::resolve;
 
 const WRONG_PID: &str = "its endpoint kept responding, so `pid` does not name its process";
@@ -27,8 +25,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Record {
     /// It has run, so a start is from now on only the heal of a fault.
     has_run: bool,
-    /// It was known to be down when growler first started it, and is stopped at the end.
-    was_down: bool,
     /// It was asked to leave the cluster, and may exit by itself.
     is_leaving: bool,
     /// When its outage began, and whether the endpoint responded during it.
@@ -42,6 +38,15 @@ impl AgentNode {
     pub(super) fn responds(&self) -> impl Future<Output = bool> + use<> {
         let request = crate::target::probe_client::direct().get(&self.endpoint).timeout(RESPONSE_TIMEOUT);
         async { request.send().await.is_ok_and(|response| !matches!(response.status().as_u16(), 502..=504)) }
+    }
+
+    /// How a user stops the node.
+    fn manual_stop(&self) -> String {
+        let spec = &self.config.spec;
+        // To `kill`, the 0 of a stopped service would mean its own process group.
+        let kill =
+            spec.kill.clone().unwrap_or_else(|| format!("kill $( ({}) | grep -vx 0)", spec.pid.trim()));
+        format!("{kill} # on the host of {}", self.endpoint)
     }
 
     /// Tests that a kill or pause has silenced the endpoint. Waiting for that would make the fault's recorded start late.
@@ -113,7 +118,7 @@ impl Agents {
         let addresses = node.remote.status().addresses;
 
         runner.note_starting(name);
-        let started = node.end_outage(self.try_start(node, place)).await;
+        let started = node.end_outage(self.try_start(runner, node, place)).await;
         // If it is still down, it now counts like a node that failed by itself.
         if !node.remote.effects().contains(&Effect::Paused) {
             runner.end_outage(name);
@@ -126,7 +131,12 @@ impl Agents {
         self.proxies.as_ref().map_or(Ok(()), |proxies| proxies.node_up(name))
     }
 
-    async fn try_start(&self, node: &AgentNode, place: &Variables) -> Result<(), String> {
+    async fn try_start(
+        &self,
+        runner: &CommandRunner,
+        node: &AgentNode,
+        place: &Variables,
+    ) -> Result<(), String> {
         let is_upgrade = place.upgraded().exists();
         node.remote.select_start(self.start_command(place, is_upgrade)?, is_upgrade);
 
@@ -140,7 +150,7 @@ impl Agents {
                 );
             }
         } else if is_first {
-            self.start_first(node, place).await?;
+            self.start_first(runner, node).await?;
         } else {
             return Ok(());
         }
@@ -151,10 +161,15 @@ impl Agents {
                 if listens.is_ok() { "it exited before it listened" } else { "its endpoint does not listen" };
             return Err(why.to_owned());
         }
+
+        // The founders were checked before the first fault.
+        if is_first && self.file.nodes[&place.own.node].is_spare {
+            self.check_identity(&place.own.node).await?;
+        }
         Ok(())
     }
 
-    async fn start_first(&self, node: &AgentNode, place: &Variables) -> Result<(), String> {
+    async fn start_first(&self, runner: &CommandRunner, node: &AgentNode) -> Result<(), String> {
         if !node.remote.is_down().await? {
             return Ok(());
         }
@@ -169,12 +184,10 @@ impl Agents {
         let started = node.remote.start().await;
         // Not if the command failed, or a supervisor was faster.
         if node.remote.take_stayed_down() || node.remote.was_started() {
-            node.record.lock().was_down = true;
-            if !self.file.nodes[&place.own.node].is_spare {
-                tracing::warn!(
-                    "{} was down, so growler started it; it stops it at the end, unless growler is killed",
-                    place.own.node
-                );
+            let name = &node.config.spec.name;
+            runner.journal.record_start(name, &node.manual_stop());
+            if !self.file.nodes[name].is_spare {
+                tracing::warn!("{name} was down, so growler started it, and stops it at the end");
             }
         }
         started
@@ -269,52 +282,21 @@ impl Agents {
         node.remote.retire();
     }
 
-    /// Stops the nodes that growler started. Returns the failures, as sentences.
-    pub(in crate::target::cluster) async fn stop_started(&self) -> Vec<String> {
-        let starts = Starts(self);
-        // The cluster ran before, and now depends on the spares that joined it.
-        if starts.nodes().all(|(name, _)| self.file.nodes[name].is_spare) {
-            return Vec::new();
+    /// Tries once to stop a node for good. `command` is the journal's, and shows whether this is the same node.
+    pub(in crate::target::cluster) async fn stop_started(
+        &self,
+        name: &str,
+        command: &str,
+    ) -> Result<(), String> {
+        let node = self.nodes.get(name).ok_or("it has no agent")?;
+        if node.manual_stop() != command {
+            return Err("it was started with another file, or other `--var` values".to_owned());
         }
-        heal::all(&[&starts], self.file.deadline).await.unhealed
-    }
-}
 
-/// The first starts of nodes, as changes that the heal loop undoes.
-struct Starts<'a>(&'a Agents);
-
-impl Starts<'_> {
-    fn nodes(&self) -> impl Iterator<Item = (&NodeName, &AgentNode)> {
-        self.0.nodes.iter().filter(|(_, node)| node.record.lock().was_down)
-    }
-
-    fn name(node: &str) -> String {
-        format!("start {node}")
-    }
-}
-
-#[async_trait]
-impl Heal for Starts<'_> {
-    fn open_faults(&self) -> Vec<OpenFault> {
-        let open = self.nodes().map(|(name, node)| {
-            let spec = &node.config.spec;
-            // To `kill`, the 0 of a stopped service would mean its own process group.
-            let kill = spec.kill.clone().unwrap_or_else(|| format!("kill $({} | grep -vx 0)", spec.pid));
-            OpenFault {
-                name: Self::name(name),
-                command: self.0.redact(&format!("{kill} # on the host of {name}")),
-            }
-        });
-        open.collect()
-    }
-
-    async fn try_heal(&self, name: &str) -> Result<(), String> {
-        let Some((_, node)) = self.nodes().find(|(node, _)| Self::name(node) == name) else { return Ok(()) };
-        node.remote.remove().await.map_err(|why| self.0.redact(&why))?;
+        node.remote.remove().await.map_err(|why| self.redact(&why))?;
         if node.responds().await {
             return Err(WRONG_PID.to_owned());
         }
-        node.record.lock().was_down = false;
         Ok(())
     }
 }

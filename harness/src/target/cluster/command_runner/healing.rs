@@ -3,8 +3,6 @@
 //! A command that timed out or lost its connection may still arrive. Its heal therefore first waits for its effect, for one
 //! `deadline` at most.
 
-use std::time::Instant;
-
 use async_trait::async_trait;
 use growler_nemesis::cluster::{NodeName, ProcessState};
 
@@ -165,20 +163,13 @@ impl CommandRunner {
     }
 
     async fn heal(&self, entry: &str) -> Result<(), String> {
-        let healed = heal::one(self, entry, self.file.deadline).await;
-        if healed.is_err() {
-            self.gave_up.lock().get_or_insert_with(Instant::now);
-        }
-        healed
+        self.heals.heal(self, entry, self.file.deadline).await
     }
 
-    pub(in crate::target::cluster) fn has_given_up(&self) -> bool {
-        self.gave_up.lock().is_some()
-    }
-
-    /// When a heal first ran out of time since the last call.
-    pub(in crate::target::cluster) fn take_gave_up(&self) -> Option<Instant> {
-        self.gave_up.lock().take()
+    pub(in crate::target::cluster) fn holds_down(&self, node: &str) -> bool {
+        [Outage::Kill, Outage::Shutdown]
+            .iter()
+            .any(|outage| self.journal.command(&outage.entry(node)).is_some())
     }
 
     pub(super) fn open_entry(&self, node: &str) -> Option<String> {

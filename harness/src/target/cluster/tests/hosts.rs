@@ -19,11 +19,13 @@ pub(super) const DEADLINE: Duration = Duration::from_millis(500);
 pub(super) struct Host {
     pub(super) state: ProcessState,
     pub(super) is_cut: bool,
+    pub(super) exists: bool,
 }
 
 impl Host {
-    pub(super) const RUNNING: Self = Self { state: Running, is_cut: false };
-    pub(super) const DEAD: Self = Self { state: Dead, is_cut: false };
+    pub(super) const RUNNING: Self = Self { state: Running, is_cut: false, exists: true };
+    pub(super) const ABSENT: Self = Self { exists: false, ..Self::DEAD };
+    pub(super) const DEAD: Self = Self { state: Dead, is_cut: false, exists: true };
 }
 
 /// What happens to a command.
@@ -72,7 +74,15 @@ impl World {
         if action == "start" && self.is_corrupt {
             return Some("");
         }
+        if action == "set-up" {
+            self.hosts = self.hosts.map(|host| Host { exists: true, ..host });
+        }
+
         let host = self.host(node);
+        if !host.exists {
+            return None;
+        }
+
         match (action, host.state) {
             ("inspect" | "kill" | "pause" | "resume", Dead) | ("resume", Running) => return None,
             ("status", Dead) => return Some("exited"),

@@ -1,0 +1,130 @@
+//! Checks that `pid` names the server behind a node's endpoint. Otherwise faults would hit a stranger, and the node would pass.
+//!
+//! Growler opens idle connections to the endpoint, and the agent must see them arrive. That works for any protocol over TCP.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use growler_nemesis::cluster::NodeName;
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+
+use super::{AgentNode, Agents};
+use crate::target::endpoints::resolve;
+
+const CONNECTIONS: usize = 4;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a forwarder gets to pass on the opening or closing of a connection. It doubles with each attempt.
+const FIRST_DELAY: Duration = Duration::from_millis(100);
+const DELAY_MAX: Duration = Duration::from_secs(1);
+/// How long the check of a node that was already running may take.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// How often in a row forwarded connections must arrive, since other clients come and go too.
+const FORWARDED_ROUNDS: usize = 3;
+
+/// How test connections reached the processes that `pid` names.
+enum Arrival {
+    /// With their own source addresses.
+    Direct,
+    /// As many connections came, stayed and went with them.
+    Forwarded,
+    Missing,
+}
+
+impl Agents {
+    pub(super) async fn find_wrong_pids(&self) -> BTreeMap<NodeName, String> {
+        let mut wrong = BTreeMap::new();
+
+        // In turn, or two nodes with swapped processes would see each other's connections.
+        for name in self.nodes.keys().filter(|name| !self.file.nodes[*name].is_spare) {
+            if let Err(why) = self.check_identity(name).await {
+                wrong.insert(name.clone(), why);
+            }
+        }
+        wrong
+    }
+
+    pub(super) async fn check_identity(&self, name: &str) -> Result<(), String> {
+        let node = &self.nodes[name];
+        let listen_port = self.file.nodes[name].agent().and_then(|keys| keys.listen_port);
+
+        // A forwarder accepts connections before a new node listens.
+        let may_be_starting = node.remote.was_started() || self.file.set_up.is_some();
+        let patience = if may_be_starting { self.file.deadline } else { PATIENCE };
+
+        let began = Instant::now();
+        let mut delay = FIRST_DELAY;
+        loop {
+            let checked = match listen_port {
+                Some(port) => node.check_listener(port).await,
+                None => node.check_arrival(delay).await,
+            };
+            if checked.is_ok() || began.elapsed() >= patience {
+                return checked;
+            }
+
+            sleep(delay).await;
+            delay = (delay * 2).min(DELAY_MAX);
+        }
+    }
+}
+
+impl AgentNode {
+    async fn check_listener(&self, port: u16) -> Result<(), String> {
+        if self.remote.sockets().await?.ports.contains(&port) {
+            return Ok(());
+        }
+        Err(format!(
+            "the process that `pid` names does not listen on port {port}; correct `pid` or `listen-port`"
+        ))
+    }
+
+    async fn check_arrival(&self, delay: Duration) -> Result<(), String> {
+        for _ in 0..FORWARDED_ROUNDS {
+            match self.trace_connections(delay).await? {
+                Arrival::Direct => break,
+                Arrival::Forwarded => (),
+                Arrival::Missing => {
+                    return Err(
+                        "connections to the endpoint do not reach the process that `pid` names; correct \
+                                `pid`, or set `listen-port` if the endpoint is a gateway"
+                            .to_owned(),
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn trace_connections(&self, delay: Duration) -> Result<Arrival, String> {
+        let before = self.clients_after(Duration::ZERO).await?;
+        let streams = self.connect().await.map_err(|e| format!("cannot connect to its endpoint: {e:#}"))?;
+
+        let came = &self.clients_after(delay).await? - &before;
+        if streams.iter().all(|stream| stream.local_addr().is_ok_and(|source| came.contains(&source))) {
+            return Ok(Arrival::Direct);
+        }
+
+        let stayed = &came & &self.clients_after(delay * 3).await?;
+        drop(streams);
+        let went = &stayed - &self.clients_after(delay).await?;
+
+        Ok(if went.len() >= CONNECTIONS { Arrival::Forwarded } else { Arrival::Missing })
+    }
+
+    async fn connect(&self) -> anyhow::Result<Vec<TcpStream>> {
+        let address = resolve(&self.endpoint).await?;
+
+        let mut streams = Vec::new();
+        for _ in 0..CONNECTIONS {
+            streams.push(timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await??);
+        }
+        Ok(streams)
+    }
+
+    async fn clients_after(&self, delay: Duration) -> Result<BTreeSet<SocketAddr>, String> {
+        sleep(delay).await;
+        Ok(self.remote.sockets().await?.clients)
+    }
+}

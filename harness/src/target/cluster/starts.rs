@@ -1,0 +1,55 @@
+//! Stops the nodes that growler found down and started: at the end of their run, or in `clean` if that was killed.
+
+use async_trait::async_trait;
+
+use super::agents::Agents;
+use super::command_runner::CommandRunner;
+use super::heal::{self, Heal, HealReport, OpenFault};
+use super::journal::START;
+use crate::spec::ClusterFile;
+
+/// The journal's starts, as changes that the heal loop undoes.
+pub(super) struct Starts<'a> {
+    pub(super) file: &'a ClusterFile,
+    pub(super) runner: &'a CommandRunner,
+    pub(super) agents: Option<&'a Agents>,
+}
+
+impl Starts<'_> {
+    pub(super) async fn undo(&self) -> HealReport {
+        let started = self.runner.journal.started();
+
+        // The cluster ran before, and now depends on the spares that joined it.
+        let spares = self.file.spares();
+        if started.keys().all(|node| spares.contains(node)) {
+            for node in started.keys() {
+                self.runner.journal.forget_start(node);
+            }
+        }
+
+        heal::all(&[self], self.file.deadline).await
+    }
+}
+
+#[async_trait]
+impl Heal for Starts<'_> {
+    fn open_faults(&self) -> Vec<OpenFault> {
+        let secrets = self.file.vars.secrets();
+        let started = self.runner.journal.started().into_iter();
+        started
+            .map(|(node, stop)| OpenFault { name: format!("{START}{node}"), command: secrets.redact(&stop) })
+            .collect()
+    }
+
+    async fn try_heal(&self, name: &str) -> Result<(), String> {
+        let node = name.trim_start_matches(START);
+        let Some(command) = self.runner.journal.started().remove(node) else { return Ok(()) };
+
+        match self.agents {
+            Some(agents) => agents.stop_started(node, &command).await?,
+            None => self.runner.stop_started(node, &command).await?,
+        }
+        self.runner.journal.forget_start(node);
+        Ok(())
+    }
+}

@@ -1,0 +1,145 @@
+//! Growler harms only the process behind a node's endpoint, and stops only a node that it started.
+
+use std::fs;
+use std::net::TcpStream;
+use std::process::Command;
+
+use growler_nemesis::internal::{Effect, RemoteNode};
+use nix::sys::signal::{Signal, kill};
+
+use super::{AGENT, Host, START, read_pid};
+use crate::support::ports::reserve_address;
+use crate::support::{PATIENCE, TestRun, code, eventually, run, stderr, stdout};
+
+/// Never sends a byte. Given a second port, it opens a connection to that for each of its own.
+const SERVER: &str = "
+import socket, sys, threading
+def serve(client):
+    with client:
+        upstream = [socket.create_connection(('127.0.0.1', port)) for port in sys.argv[2:]]
+        while client.recv(4096): pass
+server = socket.create_server(('127.0.0.1', int(sys.argv[1])))
+while True: threading.Thread(target=serve, args=[server.accept()[0]]).start()
+";
+
+struct Server {
+    host: Host,
+    port: u16,
+    start: String,
+}
+
+impl Server {
+    fn stopped(upstream: &str) -> Self {
+        let host = Host::new();
+        let port = reserve_address().port();
+        fs::write(host.path("server.py"), SERVER).unwrap();
+
+        Self {
+            host,
+            port,
+            start: format!("setsid python3 server.py {port} {upstream} >log 2>&1 & echo $! >pid"),
+        }
+    }
+
+    fn running(upstream: &str) -> Self {
+        let server = Self::stopped(upstream);
+        Command::new("sh").args(["-c", &server.start]).current_dir(server.host.path("")).status().unwrap();
+        eventually("the server listens", || TcpStream::connect(("127.0.0.1", server.port)).is_ok());
+        server
+    }
+
+    /// A cluster file that starts this server, and has its endpoint on `port`.
+    fn file(&self, port: u16, top: &str, keys: &str) -> String {
+        let text = format!(
+            "max-unavailable = 1\nfailover = '200ms'\n{top}\n\
+             [nodes.n1]\nendpoint = 'http://127.0.0.1:{port}'\nstart = {:?}\n{keys}\n",
+            self.start
+        );
+        fs::write(self.host.path("cluster.toml"), text).unwrap();
+        self.host.path("cluster.toml").display().to_string()
+    }
+}
+
+fn agent_keys() -> String {
+    format!("agent = {AGENT:?}\npid = 'cat pid 2>/dev/null'")
+}
+
+#[test]
+fn pid_must_name_the_server_behind_a_tcp_endpoint() {
+    let server = Server::running("");
+    let forwarder = Server::running(&server.port.to_string());
+    let other = Server::running("");
+    let cases = [
+        (server.port, String::new(), true),
+        (forwarder.port, String::new(), true),
+        (other.port, String::new(), false),
+        (other.port, format!("listen-port = {}", server.port), true),
+        (other.port, format!("listen-port = {}", other.port), false),
+    ];
+
+    for (port, key, is_accepted) in cases {
+        // The client is started only after the check, and ends the run.
+        let top = "lease = '90s'\nclient = 'touch accepted'";
+        let file = server.file(port, top, &format!("{}\n{key}", agent_keys()));
+        let test = TestRun::new(server.host.path("out")).option("--cluster", file);
+        let output = test.options("--faults pause --time 10s --recovery 1s").output();
+
+        let text = stderr(&output) + &stdout(&output);
+        assert_eq!(code(output.status), 4, "{text}");
+        assert_eq!(text.contains("correct `pid`"), !is_accepted, "{text}");
+        assert_eq!(fs::remove_file(server.host.path("accepted")).is_ok(), is_accepted, "{text}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_server_does_not_pass_for_the_restarted_node() {
+    let other = Server::running("");
+    let host = Host::new();
+    let node = RemoteNode::connect(host.config(PATIENCE)).await.unwrap();
+    node.start().await.unwrap();
+    node.stop(false, START.to_owned()).await.unwrap();
+
+    fs::copy(other.host.path("pid"), host.path("pid")).unwrap();
+    node.heal(Effect::Down).await.unwrap();
+
+    assert_ne!(read_pid(&host.path("pid")), read_pid(&other.host.path("pid")));
+}
+
+#[test]
+fn clean_stops_a_node_that_a_killed_run_started() {
+    let commands = "kill = 'kill -9 $(cat pid)'\nstatus = 'kill -0 $(cat pid)'".to_owned();
+
+    for keys in [agent_keys(), commands] {
+        let server = Server::stopped("");
+        let file = server.file(server.port, "after-start = 'touch started'", &keys);
+        let running = TestRun::new(server.host.path("out")).option("--cluster", &file).start();
+
+        eventually("the node is started", || server.host.path("started").exists());
+        kill(running.pid(), Signal::SIGKILL).unwrap();
+        running.wait();
+        eventually("the node outlives the run", || server.host.runs());
+
+        let cleaned = run(&["clean", "--cluster", &file]);
+        assert!(stdout(&cleaned).contains("healed `start n1`"), "{}{}", stdout(&cleaned), stderr(&cleaned));
+        assert!(!server.host.runs() && !server.host.path("cluster.broken.json").exists());
+    }
+}
+
+#[test]
+fn doctor_fails_for_an_unfit_host_although_other_faults_work() {
+    let server = Server::running("");
+    let other = Server::running("");
+    let file = server.file(
+        other.port,
+        "lease = '90s'",
+        &agent_keys().replace("agent = \"", "agent = \"PATH=$PWD:$PATH "),
+    );
+    // Stands in for the real one, which would ask this machine's firewall.
+    std::os::unix::fs::symlink("/bin/false", server.host.path("nft")).unwrap();
+
+    let output = run(&["doctor", "--cluster", &file]);
+
+    let text = stdout(&output);
+    assert_eq!(code(output.status), 4, "{text}{}", stderr(&output));
+    assert!(["`nft` failed", "correct `pid`", " works "].iter().all(|part| text.contains(part)), "{text}");
+}
