@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Takes control away from growler during one fault, and checks that the hosts heal by themselves. Run it under hosts.sh.
 
-It observes the hosts without growler's code. No command can reach them between the death and the heal.
+It observes the hosts without growler's code. No command can reach a host between its loss and its heal.
 """
 import argparse
 import json
@@ -20,9 +20,11 @@ CLUSTER = Path(__file__).resolve().parents[2] / "examples/clusters/ssh.toml"
 HOSTS = ("n1", "n2", "n3")
 # What each fault looks like from outside.
 SYMPTOMS = {"partition": "cut", "packet": "rules", "kill": "down", "shutdown": "down", "pause": "silent", "clock": "skewed"}
-DEATHS = ("growler", "agent", "connection")
+DEATHS = ("growler", "agent", "agents-in-turn", "connection")
+KILL_AGENT = "kill -KILL $(cat /run/sshd.pid /run/growler/*.lock)"
 LEASE_S = 5
 HEAL_LIMIT_S = LEASE_S + 5
+PROBE_ROUND_S = 4  # how late a symptom may be seen
 FAULT_END_S = 28
 SKEW_S = 600
 SECOND_NS = 10**9
@@ -128,12 +130,18 @@ def start_growler(out: Path, seed: int) -> subprocess.Popen[bytes]:
 def kill_agents(growler: subprocess.Popen[bytes]) -> None:
     """Growler must heal neither through an agent that is killed later, nor through a new one."""
     growler.send_signal(signal.SIGSTOP)
-    script = "kill -KILL $(cat /run/sshd.pid /run/growler/*.lock)"
-    kills = [subprocess.Popen(["on", host, "sh", "-c", script]) for host in HOSTS]
+    kills = [subprocess.Popen(["on", host, "sh", "-c", KILL_AGENT]) for host in HOSTS]
     codes = [kill.wait() for kill in kills]
     growler.send_signal(signal.SIGCONT)
 
     require(not any(codes), "an agent could not be killed")
+
+
+def kill_agents_in_turn() -> None:
+    """After the first death, growler heals the other hosts through agents that die before it can record the fault's end."""
+    for host in HOSTS:
+        on(host, KILL_AGENT)
+        time.sleep(1)
 
 
 def take_control_away(death: str, growler: subprocess.Popen[bytes]) -> None:
@@ -141,13 +149,15 @@ def take_control_away(death: str, growler: subprocess.Popen[bytes]) -> None:
         growler.kill()
     elif death == "agent":
         kill_agents(growler)
+    elif death == "agents-in-turn":
+        kill_agents_in_turn()
     else:
         for hook, match in (("input", "sport 22"), ("output", "dport 22")):
             subprocess.run(["nft", drop_port("silence", hook, match)], check=True)
 
 
 def give_control_back(death: str) -> None:
-    if death == "agent":
+    if death != "connection":
         for host in HOSTS:
             on(host, f"{shutil.which('sshd')} -f /run/hosts/sshd_config")
     else:
@@ -201,9 +211,10 @@ def main() -> None:
     require(healed_at - died_at <= HEAL_LIMIT_S, f"the hosts healed only after {healed_at - died_at:.1f} s")
 
     if args.death != "growler":
+        # So that the time of the reconnection cannot pass for the fault's end.
+        time.sleep(PROBE_ROUND_S + 1)
         give_control_back(args.death)
-        # Seeing a symptom takes up to one round of probes.
-        check_rest_of_run(growler, args.out, longest_s=healed_at - seen_at + 4)
+        check_rest_of_run(growler, args.out, longest_s=healed_at - seen_at + PROBE_ROUND_S)
 
     require(is_healthy(), "the hosts did not stay healthy")
     require(list(map(bystanders, HOSTS)) == before, "the heal hit a bystander")

@@ -51,7 +51,9 @@ ROWS = {
     "podman-etcd": Row("tools/remote/podman-etcd.toml", "partition,kill,pause", LINEARIZABLE),
     "podman-etcd-serializable": Row("tools/remote/podman-etcd.toml", "partition", SERIALIZABLE, "stale-read"),
 }
-LEASE_ROWS = {f"lease-{fault}-{death}": (fault, death) for death in DEATHS for fault in SYMPTOMS}
+# The order of deaths matters only to a fault on several hosts.
+LEASE_ROWS = {f"lease-{fault}-{death}": (fault, death) for death in DEATHS for fault in SYMPTOMS
+              if death != "agents-in-turn" or fault in ("partition", "packet")}
 
 started: list[subprocess.Popen[bytes]] = []
 
