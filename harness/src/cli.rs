@@ -160,6 +160,7 @@ pub(crate) fn tell(said: &clap::Error) {
     }
     let text = said.render();
     let text = if has_colours(&std::io::stderr()) { text.ansi().to_string() } else { text.to_string() };
+    let text = crate::spec::with_number_advice(said, text);
     complain(without_secrets(&text).trim_end());
 }
 

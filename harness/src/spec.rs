@@ -58,7 +58,9 @@ pub(crate) use restores::Restores;
 pub(crate) use secrets::Secrets;
 pub(crate) use seeds::{Seeds, any_seed};
 pub(crate) use target::{Endpoints, NodeState, Store, StoreNode, Target, Topology};
-pub(crate) use values::{KeyPopularity, Trimmed, duration, key_value, listed_name, number, objective, rate};
+pub(crate) use values::{
+    KeyPopularity, Trimmed, duration, key_value, listed_name, number, objective, rate, with_number_advice,
+};
 pub(crate) use waits::{CATCH_UP_DEFAULT, Deadlines, TABLE_WAIT_DEFAULT, TTL_WAIT_DEFAULT};
 
 /// One test run.
@@ -149,12 +151,21 @@ impl TestSpec {
         self.external_model.as_ref().or_else(|| self.linked()?.model_named(self.workload.name))
     }
 
-    /// The secrets that a client may know: those in these commands and URLs, the environment and the cluster file's variables.
+    /// Registers the secrets that a client or a node may know: those in these commands and URLs, the environment and the cluster file.
     pub(crate) fn secrets<'t>(&self, texts: impl Iterator<Item = &'t str>) -> Secrets {
-        self.target
-            .cluster()
-            .into_iter()
-            .fold(Secrets::of(texts), |secrets, file| secrets.with(&file.vars.secrets()))
+        let mut secrets = Secrets::of(texts);
+        let Some(file) = self.target.cluster() else { return secrets };
+
+        for node in file.nodes.values() {
+            let start = match &node.lifecycle {
+                Lifecycle::Process(command) => Some(command.as_str()),
+                Lifecycle::Commands(commands) => Some(commands.start.as_str()),
+                Lifecycle::Agent(keys) => Some(keys.start.as_str()),
+                Lifecycle::Attached => None,
+            };
+            secrets = secrets.with(&Secrets::of(start.into_iter())).with_environment(&node.env);
+        }
+        secrets.with(&file.vars.secrets())
     }
 
     /// The name of the test: the first level of the folder of runs.

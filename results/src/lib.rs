@@ -86,7 +86,7 @@ pub mod internal {
     pub use crate::history::writer::hold_for_session;
     pub use crate::repro::suite::SuiteRepro;
     pub use crate::text::escape::{json_file, json_line};
-    pub use crate::text::redaction::known::{SecretSet, masked, masked_json, masked_output};
+    pub use crate::text::redaction::known::{SecretSet, masked, masked_field, masked_json, masked_output};
     pub use crate::text::redaction::supplied::redacted_arguments;
     pub use crate::text::values;
     pub use crate::verdict::input::VerdictInput;

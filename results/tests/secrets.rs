@@ -2,12 +2,13 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use growler_checker::history::History;
 use growler_results::audit::Audit;
 use growler_results::comparison::{Options, compare};
 use growler_results::internal::{
-    AppFile, AppFolder, SecretSet, json_file, masked, masked_output, redacted_arguments, rerun_note,
+    AppFile, AppFolder, SecretSet, json_file, masked, masked_output, redacted_arguments,
 };
 use growler_results::repro::Repro;
 use growler_results::runs_index::Listing;
@@ -20,7 +21,7 @@ use serde_json::{Value, from_value, json};
 
 use crate::support;
 
-const SEEDS: u64 = 16;
+const SEEDS: u64 = 20;
 
 /// What has a meaning in some format.
 const SPECIAL: [&str; 28] = [
@@ -73,14 +74,27 @@ fn noise(random: &mut StdRng, length: usize) -> String {
     text
 }
 
+/// A secret and its parts. Some are only 8 to 12 lower-case letters or digits.
+fn secret_of(seed: u64, random: &mut StdRng) -> (String, Vec<String>) {
+    if seed % 4 == 3 {
+        let alphabet = if seed % 8 == 3 { 'a'..='z' } else { '0'..='9' };
+        let length = random.random_range(8..=12);
+        let secret: String = (0..length).map(|_| random.random_range(alphabet.clone())).collect();
+        return (secret.clone(), vec![secret]);
+    }
+
+    let count = random.random_range(2..12);
+    let parts: Vec<_> = (0..count).map(|_| format!("z{:08x}", random.random::<u32>())).collect();
+    let mut secret = noise(random, usize::from(seed.is_multiple_of(2)));
+    secret.extend(parts.iter().flat_map(|part| [part.clone(), noise(random, 2)]));
+    (secret, parts)
+}
+
 impl Sample {
     /// Draws a sample, and registers its secret.
     fn new(seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
-        let count = random.random_range(2..12);
-        let parts: Vec<_> = (0..count).map(|_| format!("z{:08x}", random.random::<u32>())).collect();
-        let mut secret = noise(&mut random, usize::from(seed.is_multiple_of(2)));
-        secret.extend(parts.iter().flat_map(|part| [part.clone(), noise(&mut random, 2)]));
+        let (secret, parts) = secret_of(seed, &mut random);
 
         let mut secrets = SecretSet::default();
         secrets.add_arguments(&["--password".to_owned(), secret.clone()]);
@@ -125,7 +139,19 @@ fn write_log(run: &RunFolder, text: &str) {
     fs::write(node.join("node.times"), format!("5600000000 {}\n", text.len())).unwrap();
 }
 
-/// Writes a run with its reports, a bug report, a comparison, the page of a bare history and an index.
+/// Writes the requests of a finding, from which its script is derived, without redacting them.
+fn write_exchanges(run: &RunFolder, anomaly: &Value, text: &str) -> Value {
+    let exchange = |api: &str, request: Value| json!({"api": api, "role": "proof", "node": "n1", "sent_ns": 1, "received_ns": 2, "request": request.to_string()});
+    let create = exchange("CreateTable", json!({"TableName": "t"}));
+    let put = exchange("PutItem", json!({"TableName": "t", "Item": {"pk": {"S": "k"}, text: {"S": text}}}));
+    let finding = json!({"number": 2, "check": "linearizable", "type": anomaly["type"], "ops": anomaly["ops"], "exchanges": [put]});
+
+    let file = json!({"set_up": [create], "findings": [finding]});
+    fs::write(run.exchanges_json(), file.to_string()).unwrap();
+    file
+}
+
+/// Writes a run with its reports, a bug report and its script, a comparison, the page of a bare history and an index.
 fn write_run(out: &Path, text: &str) {
     let run = support::run(out, 24, true);
     let one = json!(text);
@@ -152,12 +178,14 @@ fn write_run(out: &Path, text: &str) {
     let plan =
         plant(&run.plan_json(), &[("/faults/0/evidence/output", one.clone()), ("/faults/7/reason", one)]);
     write_log(&run, text);
+    let exchanges = write_exchanges(&run, &results["checks"]["linearizable"]["anomalies"][0], text);
 
     let events = read_history(run.path()).unwrap().events;
     let history = History::new(&events).unwrap();
     let errors = growler_results::show(&run, &history, Some(&out.join("step.md")));
     assert!(errors.is_empty(), "{errors:?}");
-    Repro::of(&run, 1).unwrap().write(&out.join("repro")).unwrap();
+    // The other finding has the shorter proof, and so comes first.
+    Repro::of(&run, 2).unwrap().write(&out.join("repro")).unwrap();
     report::page_of(text.as_ref(), &history, &from_value(results.clone()).unwrap(), &out.join("bare.html"))
         .unwrap();
     compare(run.path(), run.path(), &Options::default())
@@ -166,7 +194,12 @@ fn write_run(out: &Path, text: &str) {
         .unwrap();
     Listing::read(out).unwrap().write_page().unwrap();
 
-    for (path, file) in [(run.test_json(), test), (run.results_json(), results), (run.plan_json(), plan)] {
+    for (path, file) in [
+        (run.test_json(), test),
+        (run.results_json(), results),
+        (run.plan_json(), plan),
+        (run.exchanges_json(), exchanges),
+    ] {
         run.write_json(&path, &file).unwrap();
     }
 }
@@ -174,8 +207,11 @@ fn write_run(out: &Path, text: &str) {
 fn suite_of(text: &str) -> SuiteFile {
     let run = json!({"verdict": "violation", "counts_as": "violation", "reasons": [text], "log": text});
     let row = json!({"name": text, "test": text, "options": {"client": text}, "judge": true, "runs": [run]});
-    let notes = json!({text: [text, rerun_note(text)]});
-    from_value(json!({"name": text, "reasons": [text], "command": [text], "seeds": [0], "rows": [row], "notes": notes})).unwrap()
+    let file = json!({
+        "name": text, "reasons": [text], "command": [text], "seeds": [0], "rows": [row], "notes": {text: [text]},
+        "reruns": {text: [text]},
+    });
+    from_value(file).unwrap()
 }
 
 fn write_suite_and_audit(out: &Path, text: &str) {
@@ -262,6 +298,12 @@ fn is_html(text: &str) -> bool {
     !text.contains("<forged>") && text.matches("<script").count() == text.matches("</script>").count()
 }
 
+fn is_python(text: &str) -> bool {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, text).unwrap();
+    Command::new("python3").args(["-m", "ast"]).arg(file.path()).output().unwrap().status.success()
+}
+
 /// Checks the reports below a path, and returns how many there are.
 fn inspect(path: &Path, sample: &Sample, problems: &mut Vec<String>) -> usize {
     if path.is_dir() && !path.is_symlink() {
@@ -273,6 +315,7 @@ fn inspect(path: &Path, sample: &Sample, problems: &mut Vec<String>) -> usize {
         Some("xml") => is_xml,
         Some("md") => is_markdown,
         Some("html") => is_html,
+        Some("py") => is_python,
         _ => return 0,
     };
     let text = fs::read_to_string(path).unwrap();
@@ -297,7 +340,7 @@ fn every_report_parses_and_holds_no_secret() {
         write_suite_and_audit(out.path(), &sample.text);
         write_app(out.path(), &sample.text);
 
-        assert_eq!(inspect(out.path(), &sample, &mut problems), 22);
+        assert_eq!(inspect(out.path(), &sample, &mut problems), 24);
     }
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
@@ -335,13 +378,21 @@ fn a_short_secret_is_redacted_only_where_it_was_supplied() {
 }
 
 #[test]
-fn a_secret_that_is_a_plain_word_stays_in_paths() {
+fn a_secret_that_is_a_plain_word_stays_only_in_paths_and_names() {
     let mut secrets = SecretSet::default();
     secrets.add("cockroach");
     secrets.register();
 
-    assert_eq!(masked("--cluster cockroach.toml"), "--cluster cockroach.toml");
-    assert_eq!(masked_output("the login is cockroach"), "the login is REDACTED");
+    for name in
+        ["--cluster cockroach.toml", "runs/cockroach", "cockroachdb.py", "cockroach://h", "--cockroach"]
+    {
+        assert_eq!(masked(name), name);
+    }
+    assert_eq!(masked("-pcockroach, x=cockroach or cockroach."), "-pREDACTED, x=REDACTED or REDACTED.");
+    assert_eq!(masked_output("login me/cockroach"), "login me/REDACTED");
+
+    let stored = json_file(&json!({"cockroach": ["cockroach", "as cockroach"]})).unwrap();
+    assert_eq!(stored.parse::<Value>().unwrap(), json!({"cockroach": ["cockroach", "as REDACTED"]}));
 }
 
 #[test]
@@ -352,8 +403,16 @@ fn a_rebuilt_report_quotes_no_log_that_may_hold_a_forgotten_secret() {
     let page = || fs::read_to_string(report::build(&run).unwrap()).unwrap();
     assert!(page().contains("Xk29forgotten"));
 
-    plant(&run.test_json(), &[("/options/var", json!({"password": "REDACTED"}))]);
-    assert!(!page().contains("Xk29forgotten") && page().contains("it may hold a secret variable"));
+    let original = fs::read(run.test_json()).unwrap();
+    for field in [
+        ("/options/var", json!({"password": "REDACTED"})),
+        ("/logs_may_hold_secrets", json!(true)),
+        ("/seed", json!("damaged")),
+    ] {
+        fs::write(run.test_json(), &original).unwrap();
+        plant(&run.test_json(), &[field]);
+        assert!(!page().contains("Xk29forgotten") && page().contains("it may hold a secret"));
+    }
 }
 
 #[test]

@@ -124,7 +124,7 @@ pub(crate) fn parse_with(name: &str, text: &str, overrides: Overrides) -> anyhow
     let mut arguments = Vec::new();
     for row in &rows {
         let checked = arguments::checked(row, &seeds);
-        arguments.push(checked.map_err(|error| arguments::locate(error, name, row))?);
+        arguments.push(checked.map_err(|error| arguments::locate(error, name, row, &options))?);
     }
     let runs = || seeds.iter().map(|seed| Run { seed: *seed, ..Run::default() }).collect();
     let suite = SuiteFile {

@@ -88,9 +88,11 @@ impl ReplayCommand {
         }
         let session = Session::begin(original, &self.source.out, "replay")?;
         let command = session.command(&session.original.candidate)?;
-        // Otherwise the command needs the plan file.
         if self.dry_run && session.original.candidate.faults.is_empty() {
             session.discard();
+        } else if self.dry_run {
+            // The run's own plan cannot stand in: its times do not count from the main phase.
+            say(&format!("wrote {}, which the command needs", session.plan().display()));
         }
         if self.dry_run && !self.source.json {
             print(&command_line(&command));
@@ -121,13 +123,10 @@ impl ReplayCommand {
             return Err(anyhow!("--without is not for the test of an application")).usage();
         }
         let replay = Replay::of(file, self.finding, source.anomaly.as_deref(), &source.overrides).usage()?;
-        let (set_up, command) = (&replay.application.set_up, &replay.application.command);
-        let set_up = set_up.as_ref().map(|script| format!("{script}; then "));
-        let commands = format!(
-            "{}{}",
-            set_up.as_deref().unwrap_or_default(),
-            redacted(&redacted_arguments(command).join(" "))
-        );
+        let arguments = redacted_arguments(&replay.application.command);
+        let command: Vec<String> = arguments.iter().map(|argument| redacted(argument)).collect();
+        let set_up = replay.application.set_up.as_ref().map(|script| format!("{script}; then "));
+        let commands = format!("{}{}", set_up.as_deref().unwrap_or_default(), command.join(" "));
         if self.dry_run && !source.json {
             print(&commands);
             return Ok(Vec::new());
@@ -150,7 +149,7 @@ impl ReplayCommand {
                 verdict == Verdict::Interrupted,
             )
         });
-        self.report(runs, command, Some(&replay.kind), usize::MAX)
+        self.report(runs, &command, Some(&replay.kind), usize::MAX)
     }
 
     /// Calls `once` with the number of each run. It also returns whether the user has interrupted.

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use clap::{Arg, ArgAction, Args, Command, FromArgMatches, ValueHint};
-use growler_results::internal::masked;
+use growler_results::internal::masked_field;
 use growler_results::internal::values::with_decimal_points;
 use growler_results::secrets::{REDACTED, is_secret, redacted};
 use growler_results::test_file::{TestFile, without_output};
@@ -20,6 +20,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::options::{DISPLACES, TestOptions};
+use super::values::with_number_advice;
 
 /// The options whose values are `KEY=VALUE`, and which JSON and suite files hold as a table.
 pub(crate) const TABLES: [&str; 2] = ["set", "var"];
@@ -67,7 +68,7 @@ pub(crate) fn stored_text(option: &str, text: &str) -> String {
     let kinds = TestOptions::definition(option).and_then(Arg::get_value_names).unwrap_or_default();
     // Elsewhere `NAME=VALUE` is no secret, whatever the name: `--set token-window=1m`.
     let may_assign_secrets = kinds.iter().any(|kind| matches!(kind.as_str(), "COMMAND" | "URL"));
-    if may_assign_secrets { redacted(text) } else { without_secrets(&masked(text)) }
+    if may_assign_secrets { redacted(text) } else { without_secrets(&masked_field(text)) }
 }
 
 /// A variable's value without its secrets.
@@ -280,7 +281,7 @@ impl Arguments {
         let matches = COMMAND.clone().try_get_matches_from(self.words());
         matches.and_then(|matches| TestOptions::from_arg_matches(&matches)).map_err(|e| {
             // The usage text follows the first paragraph.
-            let text = e.to_string();
+            let text = with_number_advice(&e, e.to_string());
             let first = text.split("\n\n").next().unwrap_or_default();
             anyhow!("{}", first.trim_start_matches("error: ").replace('\n', " "))
         })

@@ -1,5 +1,6 @@
 //! Collects the secrets in commands, endpoints, variables and the environment, and registers them for all reports.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use growler_results::internal::SecretSet;
@@ -45,11 +46,26 @@ impl Secrets {
         self
     }
 
+    /// Adds those in a node's own environment.
+    pub(super) fn with_environment(mut self, variables: &BTreeMap<String, String>) -> Self {
+        // The secrets in a template are the cluster file's variables.
+        for (name, value) in variables.iter().filter(|(_, value)| !value.contains("{{")) {
+            add_variable(&mut self.set, name, value);
+        }
+        self.set.register();
+        self
+    }
+
     /// These, and more that are not registered.
     pub(crate) fn and(&self, more: impl Iterator<Item = String>) -> Self {
         let mut set = self.set.clone();
         more.for_each(|secret| set.add(&secret));
         Self { set, ..*self }
+    }
+
+    /// Whether any is long enough to be redacted by its value.
+    pub(crate) fn has_long(&self) -> bool {
+        self.set.has_long()
     }
 
     pub(crate) fn redact(&self, text: &str) -> String {
@@ -60,13 +76,16 @@ impl Secrets {
 fn in_environment() -> SecretSet {
     let mut set = SecretSet::default();
     for (name, value) in std::env::vars_os() {
-        let text = value.to_string_lossy();
-        set.add_urls(&text);
-        if is_secret(&name.to_string_lossy()) && !is_place(value.as_ref()) {
-            set.add(&text);
-        }
+        add_variable(&mut set, &name.to_string_lossy(), &value.to_string_lossy());
     }
     set
+}
+
+fn add_variable(set: &mut SecretSet, name: &str, value: &str) {
+    set.add_urls(value);
+    if is_secret(name) && !is_place(Path::new(value)) {
+        set.add(value);
+    }
 }
 
 /// Whether a value only says where secrets are, as that of `SECRETS_DIR` does.

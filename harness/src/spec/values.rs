@@ -1,7 +1,9 @@
 //! Parses and serialises the values of options: times, numbers, shares, lists, pairs, paths, the popularity of keys.
 
+use std::error::Error as _;
 use std::ffi::OsStr;
 use std::fmt::Display;
+use std::num::{IntErrorKind, ParseIntError};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
@@ -53,7 +55,18 @@ pub(crate) fn duration(s: &str) -> Result<Duration, String> {
 /// Reads `2.5` or `2,5`.
 pub(crate) fn number(s: &str) -> Result<f64, String> {
     check_commas(s)?;
-    values::number(s).ok_or_else(|| format!("`{s}` is not a number"))
+    values::number(s)
+        .ok_or_else(|| format!("`{s}` is not a number; write it in digits, such as 10000 or 2.5"))
+}
+
+/// The text of clap's error, with advice in place of Rust's words for a malformed integer such as `10k`.
+pub(crate) fn with_number_advice(error: &clap::Error, text: String) -> String {
+    match error.source().and_then(|cause| cause.downcast_ref::<ParseIntError>()) {
+        Some(cause) if matches!(cause.kind(), IntErrorKind::InvalidDigit | IntErrorKind::Empty) => {
+            text.replace(&cause.to_string(), "expected a whole number in digits only, such as 10000")
+        }
+        _ => text,
+    }
 }
 
 /// Reads `10` or `10/s`.

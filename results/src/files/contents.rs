@@ -212,13 +212,13 @@ pub(crate) fn open<T>(
     });
 
     let mut contents = Contents::read(run, &history, warnings)?;
-    if contents.test.as_ref().is_some_and(had_secret_variable) {
+    if contents.test.as_ref().is_none_or(|test| test.logs_may_hold_secrets || had_secret_variable(test)) {
         contents.logs.nodes.iter_mut().for_each(|log| log.is_withheld = true);
     }
     show(&contents)
 }
 
-/// Whether the nodes may have been given a secret whose value was not stored.
+/// Whether a cluster file's variable was a secret. Runs of earlier releases tell only this.
 fn had_secret_variable(test: &TestFile) -> bool {
     let is_marked = test.options.get("var").is_some_and(|vars| vars.to_string().contains(REDACTED));
     // A URL shows no trace of its password.

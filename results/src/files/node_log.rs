@@ -106,9 +106,7 @@ impl Log {
             return Ok(Vec::new());
         }
         if self.is_withheld {
-            return Err(io::Error::other(
-                "it may hold a secret variable, which only the run itself could redact",
-            ));
+            return Err(io::Error::other("it may hold a secret, which only the run itself could redact"));
         }
 
         // The preceding byte shows whether the range starts at a line's beginning.

@@ -70,8 +70,13 @@ pub fn render(results: &Results, test: &TestFile) -> Result<String, ReportError>
 
 fn new_case(name: &str, subject: &str, status: TestCaseStatus) -> TestCase {
     let mut case = TestCase::new(xml_text(&format!("{} × {subject}", visible(name))), status);
-    case.set_classname(xml_text(&format!("growler.{subject}")));
+    case.set_classname(class_name(subject));
     case
+}
+
+/// The subject is redacted first: after the dot, a secret that is a plain word would pass for part of a name.
+pub(crate) fn class_name(subject: &str) -> String {
+    format!("growler.{}", visible(subject))
 }
 
 fn problem(case: &TestCase) -> Option<NonSuccessKind> {

@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use super::count::{Ending, count};
 use super::figure::Figure;
+use crate::baseline::rerun_note;
 use crate::files::schema::Versioned;
 use crate::text::escape::json_file;
 use crate::text::words::{grouped, unquoted};
@@ -58,6 +59,9 @@ pub struct SuiteFile {
     /// The notes and warnings of each row's runs, by the row's name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, Vec<String>>,
+    /// Commands that each rerun one case that differs from the baseline, by the row's name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub reruns: BTreeMap<String, Vec<String>>,
 }
 
 /// How rows are drawn as a map: two options are its axes, and others select its panels.
@@ -226,9 +230,18 @@ impl SuiteFile {
 
     /// The notes of all rows, each after its row's name. A shard's first note says that it is one.
     pub fn note_lines(&self) -> impl Iterator<Item = String> {
-        let notes = self.rows.iter().filter_map(|row| self.notes.get_key_value(&row.name));
-        let notes = notes.flat_map(|(row, notes)| notes.iter().map(move |note| format!("{row}: {note}")));
-        self.partial_note().into_iter().chain(notes)
+        let mut lines = Vec::from_iter(self.partial_note());
+        for row in &self.rows {
+            lines.extend(self.notes_of(row).iter().map(|note| format!("{}: {note}", row.name)));
+        }
+        lines.into_iter()
+    }
+
+    /// A row's notes and then its commands, as plain text.
+    pub(super) fn notes_of(&self, row: &Row) -> Vec<String> {
+        let notes = self.notes.get(&row.name).into_iter().flatten().cloned();
+        let reruns = self.reruns.get(&row.name).into_iter().flatten();
+        notes.chain(reruns.map(|command| rerun_note(command))).collect()
     }
 
     /// The file's contents: indented JSON and a newline.

@@ -11,7 +11,7 @@ use quick_junit::{NonSuccessKind, Property, TestCase, TestCaseStatus, TestSuite}
 use super::file::{Row, Run, SuiteFile};
 use crate::files::contents::ReportError;
 use crate::files::test_file::rerun_line;
-use crate::render::junit::{skipped, text, verdict_status, xml};
+use crate::render::junit::{class_name, skipped, text, verdict_status, xml};
 use crate::text::escape::xml_text;
 use crate::text::visible::visible;
 use crate::verdict::Verdict;
@@ -50,13 +50,13 @@ fn whole(suite: &SuiteFile, verdict: Verdict, why: &str) -> TestCase {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
     status.set_type(verdict.name()).set_message(visible(why).as_ref());
     let mut case = TestCase::new("suite", status);
-    case.set_classname(xml_text(&format!("growler.{}", suite.name)));
+    case.set_classname(class_name(&suite.name));
     case
 }
 
 fn case(suite: &SuiteFile, row: &Row, run: &Run) -> TestCase {
     let mut case = TestCase::new(format!("{}, seed {}", visible(&row.name), run.seed), status(run));
-    case.set_classname(xml_text(&format!("growler.{}", suite.name)));
+    case.set_classname(class_name(&suite.name));
     if let Some(took) = run.took_ms {
         case.set_time(Duration::from_millis(took));
     }
@@ -70,8 +70,9 @@ fn case(suite: &SuiteFile, row: &Row, run: &Run) -> TestCase {
         let how = if row.judge { "expected" } else { "measured only" };
         case.set_system_out(format!("{how}: {verdict}\n{}", text(&run.reasons)));
     }
-    if let Some(notes) = suite.notes.get(&row.name) {
-        case.set_system_err(text(notes));
+    let notes = suite.notes_of(row);
+    if !notes.is_empty() {
+        case.set_system_err(text(&notes));
     }
     case
 }

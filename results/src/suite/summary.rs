@@ -68,7 +68,10 @@ fn write_notes(text: &mut String, suite: &SuiteFile) {
     let mut items = Vec::from_iter(suite.partial_note().map(|note| format!("- {}\n", escaped(&note))));
     for row in &suite.rows {
         let notes = suite.notes.get(&row.name).into_iter().flatten();
-        items.extend(notes.map(|note| note_item(&row.name, note)));
+        items.extend(notes.map(|note| format!("- {}: {}\n", escaped(&row.name), escaped(note))));
+
+        let reruns = suite.reruns.get(&row.name).into_iter().flatten();
+        items.extend(reruns.map(|command| rerun_item(&row.name, command)));
     }
     if items.is_empty() {
         return;
@@ -81,14 +84,9 @@ fn write_notes(text: &mut String, suite: &SuiteFile) {
     }
 }
 
-/// A row's note as a list item. A command gets a code block, so that it can be copied.
-fn note_item(row: &str, note: &str) -> String {
-    match note.strip_prefix(RERUN) {
-        Some(command) => {
-            format!("- {}: {}\n\n{}\n", escaped(row), RERUN.trim_end(), code_block("sh", command))
-        }
-        None => format!("- {}\n", escaped(&format!("{row}: {note}"))),
-    }
+/// A list item with a code block, so that the command can be copied.
+fn rerun_item(row: &str, command: &str) -> String {
+    format!("- {}: {}\n\n{}\n", escaped(row), RERUN.trim_end(), code_block("sh", command))
 }
 
 fn line(text: &mut String, cells: &[String]) {

@@ -28,8 +28,18 @@ pub(super) fn checked(row: &PlannedRow, seeds: &[u64]) -> anyhow::Result<Argumen
     Ok(arguments)
 }
 
-/// Adds the place of the mistake to a row's error: a default that fails alone in the same way, or else the row.
-pub(super) fn locate(error: anyhow::Error, file: &str, row: &PlannedRow) -> anyhow::Error {
+/// Adds the place of the mistake to a row's error: a default that fails alone in the same way, or else the row. A mistake
+/// in the command line's `overrides` has no place in the file.
+pub(super) fn locate(
+    error: anyhow::Error,
+    file: &str,
+    row: &PlannedRow,
+    overrides: &FlatOptions,
+) -> anyhow::Error {
+    if spec_of(overrides).is_err_and(|own| own.to_string() == error.to_string()) {
+        return error;
+    }
+
     for (name, value) in &row.options {
         let Some(line) = row.default_lines.get(name) else { continue };
 
@@ -40,6 +50,10 @@ pub(super) fn locate(error: anyhow::Error, file: &str, row: &PlannedRow) -> anyh
         }
     }
     error.context(format!("{file}:{}: row `{}`", row.line, row.record.name))
+}
+
+fn spec_of(options: &FlatOptions) -> anyhow::Result<TestSpec> {
+    TestSpec::of(&written(options)?.options()?).map_err(|e| anyhow!(e.describe()))
 }
 
 /// The arguments of these options, with only their names and JSON types checked.

@@ -94,6 +94,9 @@ impl Merger {
             for note in found.suite.notes.get(&found.suite.rows[row].name).into_iter().flatten() {
                 record::add_note(&mut self.suite, row, note.clone());
             }
+            for command in found.suite.reruns.get(&found.suite.rows[row].name).into_iter().flatten() {
+                record::add_rerun(&mut self.suite, row, command.clone());
+            }
             for run in &found.suite.rows[row].runs {
                 let recorded = || Attempt { found, run: run.clone(), salvaged: None };
                 let attempt = self.salvage(found, row, run).await.unwrap_or_else(recorded);

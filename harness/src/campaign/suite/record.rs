@@ -101,9 +101,17 @@ pub(super) fn stem(suite: &SuiteFile, row: usize, seed: u64) -> String {
 
 /// Adds a note to a row, unless it has it already: its seeds often repeat them.
 pub(super) fn add_note(suite: &mut SuiteFile, row: usize, note: String) {
-    let known = suite.notes.entry(suite.rows[row].name.clone()).or_default();
-    if !known.contains(&note) {
-        known.push(note);
+    add_once(suite.notes.entry(suite.rows[row].name.clone()).or_default(), note);
+}
+
+/// The same for a command that reruns one case.
+pub(super) fn add_rerun(suite: &mut SuiteFile, row: usize, command: String) {
+    add_once(suite.reruns.entry(suite.rows[row].name.clone()).or_default(), command);
+}
+
+fn add_once(known: &mut Vec<String>, text: String) {
+    if !known.contains(&text) {
+        known.push(text);
     }
 }
 

@@ -12,7 +12,7 @@ use std::time::Instant;
 use futures_util::future::join_all;
 use growler_checker::verdict::Validity;
 use growler_results::Results;
-use growler_results::internal::{Digest, rerun_note};
+use growler_results::internal::Digest;
 use growler_results::suite::{Measured, Row, Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 use nix::sys::signal::Signal;
@@ -238,6 +238,10 @@ impl Runner {
         self.add_notes(job.row, notes.chain(child::warnings(&log)));
         let mut run = Run { log: Some(self.folder.relative(&log)), ..outcome.to_run(job.seed) };
         let Outcome { results: Some(results), mut document, .. } = outcome else { return run };
+        if let Some(command) = results.rerun.clone().filter(|_| digest_of(&results).is_some()) {
+            record::add_rerun(&mut self.reports.borrow_mut().suite, job.row, command);
+        }
+
         run.run = directory.as_ref().map(|directory| self.folder.relative(directory));
         let was_checked = matches!(
             results.verdict,
@@ -313,13 +317,17 @@ impl Runner {
     }
 }
 
+/// What differs from a run's baseline, if it has one and could be tested.
+fn digest_of(results: &Results) -> Option<Digest> {
+    Digest::of(results.baseline.as_slice()).filter(|_| results.limitation.is_none())
+}
+
 /// A run's notes, after what differs from its baseline.
 fn notes_of(results: &Results) -> Vec<String> {
     let mut notes = Vec::new();
-    if let Some(digest) = Digest::of(results.baseline.as_slice()).filter(|_| results.limitation.is_none()) {
+    if let Some(digest) = digest_of(results) {
         notes.push(digest.headline.clone());
         notes.extend(digest.details());
-        notes.extend(results.rerun.as_deref().map(rerun_note));
     }
     notes.extend_from_slice(&results.notes);
     notes

@@ -267,3 +267,20 @@ fn a_wrong_default_is_reported_at_its_own_line() {
         );
     }
 }
+
+#[test]
+fn a_wrong_endpoint_on_the_command_line_is_not_blamed_on_a_row() {
+    let options = [("endpoint".to_owned(), json!(["ftp://127.0.0.1:1"]))].into();
+    let overrides = super::Overrides { options, ..super::Overrides::default() };
+    let error = super::parse_with("s.toml", "name = 's'\n[[test]]\nname = 'a'", overrides).unwrap_err();
+
+    let said = format!("{error:#}");
+    assert!(said.starts_with("endpoint ftp:") && !said.contains("s.toml"), "{said}");
+}
+
+#[test]
+fn a_number_with_a_suffix_gets_advice() {
+    for option in ["keys", "concurrency", "rate"] {
+        refused(&format!("name = 's'\n[[test]]\nname = 'a'\n{option} = '10k'"), &["such as 10000"]);
+    }
+}

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use growler_results::test_file::{PROGRAM, Program, TestFile, Timings, without_output};
+use growler_results::test_file::{Program, TestFile, Timings, without_output};
 use serde_json::{Map, Value, json};
 
 use crate::spec::{TestSpec, UserClient, stored, stored_text};
@@ -34,12 +34,20 @@ pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
         nodes: spec.target.nodes(),
         host: host(spec),
         baseline: spec.baseline.clone(),
-        program: spec
-            .linked()
-            .map(|linked| Program::new(PROGRAM.get().cloned().filter(|_| linked.is_command))),
+        logs_may_hold_secrets: logs_may_hold_secrets(spec),
+        program: spec.linked().map(|linked| Program::new(linked.command.clone())),
         timings: Timings { started: started.to_string(), ..Timings::default() },
         ..TestFile::default()
     }
+}
+
+/// A cluster's nodes inherit the environment, and hear from the client. The built-in store logs no secret.
+fn logs_may_hold_secrets(spec: &TestSpec) -> bool {
+    let Some(file) = spec.target.cluster() else { return false };
+
+    let endpoints = file.nodes.values().map(|node| node.endpoint.as_str());
+    let commands = [spec.options.client.as_deref(), file.client.as_deref()].into_iter().flatten();
+    spec.secrets(endpoints.chain(commands)).has_long()
 }
 
 /// The options by their long names, after defaults and without secrets. `redacted` lists those that lost one, because a

@@ -15,6 +15,9 @@ use super::supplied::{named_values, replaced, start_in_argument, url_passwords};
 /// The length of `linearizable`.
 const WORD_CHARS_MAX: usize = 12;
 
+/// What joins the words of a path or a name.
+const SEPARATORS: [char; 5] = ['/', '.', '-', '_', '+'];
+
 static REGISTERED: RwLock<SecretSet> = RwLock::new(SecretSet { long: Vec::new(), short: Vec::new() });
 
 /// Some secrets.
@@ -85,6 +88,12 @@ impl SecretSet {
         }
     }
 
+    /// Whether any is long enough to be redacted by its value.
+    #[must_use]
+    pub fn has_long(&self) -> bool {
+        !self.long.is_empty()
+    }
+
     /// Keeps these secrets out of all that this process reports from now on.
     pub fn register(&self) {
         REGISTERED.write().add_all(self);
@@ -130,32 +139,63 @@ fn is_whole_value(command: &str, place: &Range<usize>) -> bool {
     begins && !command[place.end..].starts_with(char::is_alphanumeric)
 }
 
-/// Whether a secret is a word or a number such as `postgres`, which names, paths and values hold by chance. Replacing it
-/// there would break the run's files and commands, and give the secret away.
+/// Whether a secret is a word such as `postgres`, which names and paths hold by chance.
 fn is_plain_word(secret: &str) -> bool {
-    secret.len() <= WORD_CHARS_MAX
-        && (secret.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'-' | b'_'))
-            || secret.bytes().all(|byte| byte.is_ascii_digit()))
+    secret.len() <= WORD_CHARS_MAX && secret.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'-' | b'_'))
 }
 
-/// Any text without the registered secrets, except for short ones and plain words.
+/// The same for a number, which may be a date.
+fn is_plain_number(secret: &str) -> bool {
+    secret.len() <= WORD_CHARS_MAX && secret.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn is_path_character(c: char) -> bool {
+    c.is_ascii_alphanumeric() || SEPARATORS.contains(&c)
+}
+
+/// Whether a part of a text belongs to a path or a name, as in `postgres.toml`, `postgres://` and `password=`. Replacing it
+/// there would break a run's links and commands.
+fn is_in_name(text: &str, place: &Range<usize>) -> bool {
+    let rest = &text[place.end..];
+    let before = text[..place.start].rsplit(|c| !is_path_character(c)).next().unwrap_or_default();
+    let after = rest.split(|c| !is_path_character(c)).next().unwrap_or_default();
+
+    // Neither the dash of `-pVALUE` nor the end of a sentence makes a name.
+    let before = before.strip_prefix('-').unwrap_or(before);
+    let after = after.trim_end_matches('.');
+    before.contains(SEPARATORS)
+        || after.contains(SEPARATORS)
+        || rest.starts_with('=')
+        || rest.starts_with("://")
+}
+
+/// Any text without the registered secrets, except for short ones, and for plain ones in paths and names.
 #[must_use]
 pub fn masked(text: &str) -> Cow<'_, str> {
-    let registered = REGISTERED.read();
-    let distinct = registered.long.iter().filter(|pattern| !is_plain_word(&pattern.secret));
-    replaced(text, distinct.flat_map(|pattern| pattern.find(text)).collect())
+    let mut places = Vec::new();
+    for pattern in &REGISTERED.read().long {
+        let is_plain = is_plain_word(&pattern.secret) || is_plain_number(&pattern.secret);
+        places.extend(pattern.find(text).into_iter().filter(|place| !(is_plain && is_in_name(text, place))));
+    }
+    replaced(text, places)
 }
 
-/// A program's output without the registered secrets, plain words included.
+/// The same for a field that growler reads back. There a single word is a name, such as `violation` or `register`.
+#[must_use]
+pub fn masked_field(text: &str) -> Cow<'_, str> {
+    if is_plain_word(text) { Cow::Borrowed(text) } else { masked(text) }
+}
+
+/// A program's output without the registered secrets, even in paths and names.
 #[must_use]
 pub fn masked_output(text: &str) -> String {
     REGISTERED.read().redact(text)
 }
 
-/// JSON text in which each string is [`masked`]. The layout and the order of fields stay as they are.
+/// JSON text in which each string is a [`masked_field`]. The layout and the order of fields stay as they are.
 #[must_use]
 pub fn masked_json(json: String) -> String {
-    if REGISTERED.read().long.is_empty() {
+    if !REGISTERED.read().has_long() {
         return json;
     }
 
@@ -166,7 +206,7 @@ pub fn masked_json(json: String) -> String {
         let Some(Ok(string)) = strings.next() else { break };
         let end = start + strings.byte_offset();
 
-        match masked(&string) {
+        match masked_field(&string) {
             Cow::Borrowed(_) => kept.push_str(&rest[..end]),
             Cow::Owned(changed) => {
                 kept.push_str(&rest[..start]);
