@@ -68,6 +68,40 @@ fn no_output_replaces_a_file_of_any_kind_of_directory() {
         assert_eq!(fs::read(home.join(file)).unwrap(), before);
     }
 
+    expect(home, &format!("export {run} --format jsonl --out bare.jsonl"), 0);
+    expect(home, "check bare.jsonl --page ./bare.jsonl", 254);
+
     fs::write(home.join("app.json"), r#"{"name": "of another tool"}"#).unwrap();
     expect(home, &format!("export {run} --format perfetto --out app.json"), 0);
+}
+
+#[test]
+fn neither_a_report_nor_a_rebuilt_one_quotes_a_secret_that_a_node_logged() {
+    const CLUSTER: &str = r#"
+[nodes.n1]
+ports = ["client"]
+env = { OWN_PASSWORD = "Xk29ofthenode" }
+alarms = ["logins"]
+run = """
+set -- --token Xk29ofthecommand
+(until [ -e began ]; do sleep 0.1; done; sleep 1; echo logins $OWN_PASSWORD $2 $DB_PASSWORD) &
+exec python3 -m http.server -b 127.0.0.1 {{ port.client }}
+"""
+"#;
+    let client = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/file_client.py");
+    let directory = tempfile::tempdir().unwrap();
+    let home = directory.path();
+    let file = format!("client = \"touch began; exec python3 '{client}' . honest\"{CLUSTER}");
+    fs::write(home.join("c.toml"), file).unwrap();
+
+    let line = "test --cluster c.toml --workload set --concurrency 2 --rate 20 --time 4s --faults none";
+    let mut test = growler(&line.split(' ').collect::<Vec<_>>());
+    let output = test.current_dir(home).env("DB_PASSWORD", "Xk29inherited").output().unwrap();
+    assert_eq!(code(output.status), 1, "{}{}", stdout(&output), stderr(&output));
+
+    let page = || fs::read_to_string(home.join("runs/latest/index.html")).unwrap();
+    assert!(page().contains("logins REDACTED REDACTED REDACTED") && !page().contains("Xk29"));
+
+    expect(home, "report runs/latest", 0);
+    assert!(page().contains("it may hold a secret") && !page().contains("Xk29"));
 }

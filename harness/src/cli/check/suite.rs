@@ -19,6 +19,8 @@ use crate::terminal::{print_json, print_lines, print_verdict, say};
 /// A run's verdict and reasons, where they replace the recorded ones.
 struct Revision {
     verdict: Verdict,
+    /// Other verdicts that were not recorded. They may count even in a row that is not judged.
+    also: Vec<Verdict>,
     reasons: Vec<String>,
 }
 
@@ -40,6 +42,7 @@ pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdic
             let Some(revision) = revise(run, &folder, given).environment()? else { continue };
 
             run.verdict = Some(revision.verdict);
+            run.also.extend(revision.also);
             run.reasons = revision.reasons;
             suite.note_end(row, at);
             is_revised = true;
@@ -71,22 +74,26 @@ fn revise(run: &Run, folder: &SuiteFolder, given: &Path) -> anyhow::Result<Optio
     command.args(arguments(given, &directory)).stderr(Stdio::inherit());
     let output = command.output().context("cannot start a check")?;
     let Ok(results) = serde_json::from_slice::<Results>(&output.stdout) else {
-        let is_usage = output.status.code() == Some(Verdict::Usage.exit_code().into());
-        let verdict = if is_usage { Verdict::Usage } else { Verdict::Environment };
+        let mut failures = [Verdict::Usage, Verdict::Internal].into_iter();
+        let verdict = failures.find(|verdict| output.status.code() == Some(verdict.exit_code().into()));
+        let verdict = verdict.unwrap_or(Verdict::Environment);
         return Ok(Some(unchecked(run, verdict, format!("{relative} was not checked ({})", output.status))));
     };
 
     let recorded: Option<Results> = read_json(&directory.join("results.json")).unwrap_or_default();
     let has_same_findings = recorded.is_some_and(|recorded| names(&recorded) == names(&results));
-    let stands = has_same_findings && run.verdict == Some(results.verdict);
-    Ok((!stands).then_some(Revision { verdict: results.verdict, reasons: results.reasons }))
+    let also: Vec<Verdict> = results.also.into_iter().filter(|verdict| !run.also.contains(verdict)).collect();
+    let has_new_failure =
+        also.iter().any(|verdict| matches!(verdict, Verdict::Internal | Verdict::Environment));
+    let stands = has_same_findings && !has_new_failure && run.verdict == Some(results.verdict);
+    Ok((!stands).then_some(Revision { verdict: results.verdict, also, reasons: results.reasons }))
 }
 
 /// A run that cannot be checked does not pass, and a violation that failed the suite stays one.
 fn unchecked(run: &Run, verdict: Verdict, why: String) -> Revision {
     let has_failed = run.verdict == Some(Verdict::Violation) && run.counts_as == run.verdict;
     let verdict = if has_failed { Verdict::Violation } else { verdict };
-    Revision { verdict, reasons: [vec![why], run.reasons.clone()].concat() }
+    Revision { verdict, also: Vec::new(), reasons: [vec![why], run.reasons.clone()].concat() }
 }
 
 fn names(results: &Results) -> BTreeSet<&str> {
