@@ -169,12 +169,7 @@ impl CheckCommand {
             ResultDirectory::suite(&self.history).is_none(),
             "{path} is a suite or an audit: omit --page, or pass one of its runs"
         );
-        ensure!(
-            !page.is_file() || page.canonicalize().ok() != self.history.canonicalize().ok(),
-            "--page {}: that is the history to check; choose another name",
-            page.display()
-        );
-        super::inspect::destination::check_page("--page", page)
+        super::inspect::destination::check_page_of(&self.history, page)
     }
 
     /// Reads and checks the history, decides the verdict, and writes the page.

@@ -14,6 +14,14 @@ pub(super) fn check(option: &str, path: &Path) -> anyhow::Result<()> {
 }
 
 /// The same, but a page may replace a page: `growler report` writes that again.
-pub(crate) fn check_page(option: &str, path: &Path) -> anyhow::Result<()> {
+pub(super) fn check_page(option: &str, path: &Path) -> anyhow::Result<()> {
     if path.ends_with("index.html") { Ok(()) } else { check(option, path) }
+}
+
+/// The same for `check --page`, which must not replace its own input either.
+pub(crate) fn check_page_of(history: &Path, page: &Path) -> anyhow::Result<()> {
+    if page.is_file() && page.canonicalize().ok() == history.canonicalize().ok() {
+        bail!("--page {}: that is the history to check; choose another name", page.display());
+    }
+    check_page("--page", page)
 }
