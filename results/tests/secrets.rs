@@ -355,6 +355,12 @@ fn a_supplied_secret_is_removed_whole() {
         ("c '--password=a b' -v", "c '--password=REDACTED' -v"),
         ("c --dsn \"host=h password=x\" -v", "c --dsn \"host=h password=REDACTED\" -v"),
         ("token=a&b&user=me", "token=REDACTED&user=me"),
+        (r#"sh -c "c --password \"a b\"" x"#, r#"sh -c "c --password \"REDACTED\"" x"#),
+        (r"sh -c 'c --password '\''a b'\''' x", r"sh -c 'c --password '\''REDACTED'\''' x"),
+        (r#"sh -c 'c --password "a b&1"' --host 'h'"#, r#"sh -c 'c --password "REDACTED"' --host 'h'"#),
+        (r#"c '{"password":"a b","user":"me"}'"#, r#"c '{"password":"REDACTED","user":"me"}'"#),
+        (r#"c "{\"api_key\": \"a b\"}" -v"#, r#"c "{\"api_key\": \"REDACTED\"}" -v"#),
+        ("c --max-tokens 100 --token 100", "c --max-tokens 100 --token REDACTED"),
     ] {
         assert_eq!(redacted(line), stored);
     }

@@ -8,10 +8,21 @@ pub(crate) const MARK: &str = "REDACTED";
 /// What the name of a secret option or variable contains, in lower case.
 const NAMES: [&str; 8] = ["password", "passwd", "pwd", "secret", "token", "api_key", "api-key", "apikey"];
 
+/// The words that make an option a limit.
+const LIMITS: [&str; 5] = ["max", "min", "count", "length", "ttl"];
+
+/// How a quote is spelled inside a quoted command, such as that of `sh -c`.
+const NESTED_QUOTES: [&str; 4] = [r#"\""#, r#"\\\""#, r"'\''", r#"'"'"'"#];
+
 pub(crate) fn is_secret_name(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let is_place = ["pwd", "oldpwd"].contains(&name.as_str()) || name.ends_with("file");
     !is_place && NAMES.iter().any(|part| name.contains(part))
+}
+
+/// Whether an option only counts tokens or the like, as `--max-tokens 100` does.
+fn is_limit(name: &str, value: &str) -> bool {
+    name.split('-').any(|word| LIMITS.contains(&word)) && value.parse::<u32>().is_ok()
 }
 
 fn is_name_character(c: char) -> bool {
@@ -22,7 +33,7 @@ fn is_quote(c: char) -> bool {
     c == '\'' || c == '"'
 }
 
-/// The secrets in `NAME=VALUE` and `--NAME VALUE`, in a line of shell or of a log.
+/// The secrets in `NAME=VALUE`, `--NAME VALUE` and `"NAME": "VALUE"`, in a line of shell or of a log.
 pub(crate) fn named_values(text: &str) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     let mut at = 0;
@@ -50,8 +61,14 @@ fn value_after(text: &str, place: Range<usize>) -> Option<Range<usize>> {
     let word = match rest.strip_prefix('=') {
         Some(word) => word,
         None if name.starts_with('-') && rest.starts_with(' ') => rest.trim_start(),
-        None => return None,
+        None => json_string(rest)?,
     };
+    if let Some(value) = in_nested_quotes(word) {
+        let offset = text.len() - word.len();
+        let is_reference = word.starts_with('\\') && word[value.clone()].starts_with('$');
+        return (!is_reference).then_some(offset + value.start..offset + value.end);
+    }
+
     let own_quote = word.chars().next().filter(|c| is_quote(*c));
     let value = &word[usize::from(own_quote.is_some())..];
     let is_reference = own_quote != Some('\'') && value.starts_with('$');
@@ -61,20 +78,54 @@ fn value_after(text: &str, place: Range<usize>) -> Option<Range<usize>> {
 
     // As in `'--password=a b'`.
     let outer_quote = before.chars().next_back().filter(|c| is_quote(*c));
-    let length = word_length(value, own_quote.or(outer_quote));
+    let length = word_length(value, own_quote.or(outer_quote), open_quote(before));
     let start = text.len() - value.len();
-    (length > 0).then_some(start..start + length)
+    (length > 0 && !is_limit(name, &value[..length])).then_some(start..start + length)
+}
+
+/// The text from the opening quote of a JSON field's string, given what follows its name.
+fn json_string(rest: &str) -> Option<&str> {
+    let after_name = rest.trim_start_matches('\\').strip_prefix('"')?;
+    let value = after_name.trim_start().strip_prefix(':')?.trim_start();
+    value.trim_start_matches('\\').starts_with('"').then_some(value)
+}
+
+/// What a word has between nested quotes, if it begins with one.
+fn in_nested_quotes(word: &str) -> Option<Range<usize>> {
+    let quote = NESTED_QUOTES.into_iter().find(|quote| word.starts_with(quote))?;
+
+    let mut ends = word.match_indices(quote).skip(1).map(|(at, _)| at);
+    let end = ends.find(|&at| {
+        let rest = &word[at + quote.len()..];
+        !word[..at].ends_with('\\') && is_after_word(rest.trim_start_matches(|c| is_quote(c) || c == '\\'))
+    })?;
+    Some(quote.len()..end)
+}
+
+/// The quote that is still open at the end of a text.
+fn open_quote(text: &str) -> Option<char> {
+    let mut open = None;
+    for quote in text.chars().filter(|c| is_quote(*c)) {
+        if open.is_none() {
+            open = Some(quote);
+        } else if open == Some(quote) {
+            open = None;
+        }
+    }
+    open
 }
 
 /// The length of a shell word that begins inside `opening`, without its last quote. It may have several parts: `a'\''b`.
-fn word_length(text: &str, opening: Option<char>) -> usize {
+/// The word may be the last of a command in `enclosing` quotes.
+fn word_length(text: &str, opening: Option<char>, enclosing: Option<char>) -> usize {
     let mut quote = opening;
     let mut characters = text.char_indices();
     while let Some((at, c)) = characters.next() {
         let rest = &text[at + c.len_utf8()..];
+        let ends_command = enclosing.and_then(|outer| rest.strip_prefix(outer)).is_some_and(is_after_word);
         match c {
             '\\' if quote != Some('\'') => _ = characters.next(),
-            _ if quote == Some(c) && is_after_word(rest) => return at,
+            _ if quote == Some(c) && (is_after_word(rest) || ends_command) => return at,
             _ if quote == Some(c) => quote = None,
             _ if quote.is_some() => {}
             // It closes a longer text, as in `"host=h password=x"`.
@@ -117,12 +168,13 @@ pub(super) fn url_passwords(text: &str) -> Vec<Range<usize>> {
 pub(super) fn start_in_argument(previous: &str, argument: &str) -> Option<usize> {
     let follows_option = previous.starts_with('-') && previous.chars().all(is_name_character);
     if follows_option && is_secret_name(previous) && !argument.starts_with("--") {
-        return Some(0);
+        return (!is_limit(previous, argument)).then_some(0);
     }
 
     let is_script = matches!(previous, "-c" | "-ec" | "-lc" | "-euc" | "-xc");
     let name = assigned_name(argument).filter(|name| is_secret_name(name) && !is_script)?;
-    Some(name.len() + 1)
+    let start = name.len() + 1;
+    (!is_limit(name, &argument[start..])).then_some(start)
 }
 
 /// A program's arguments without the values of secret options and variables.
