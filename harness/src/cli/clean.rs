@@ -33,8 +33,8 @@ pub(crate) struct CleanCommand {
     #[arg(long, value_name = "URL", group = "theirs")]
     endpoint: Vec<String>,
 
-    /// Heal faults that killed runs left in this cluster: dead or paused nodes and cut links. The next run
-    /// with the same file also does this
+    /// Heal faults that killed runs left in this cluster: dead or paused nodes and cut links. Stop the nodes that
+    /// they started. The next run with the same file also heals the faults
     #[arg(long, value_name = "FILE", group = "theirs")]
     cluster: Option<PathBuf>,
 
