@@ -281,6 +281,6 @@ fn a_wrong_endpoint_on_the_command_line_is_not_blamed_on_a_row() {
 #[test]
 fn a_number_with_a_suffix_gets_advice() {
     for option in ["keys", "concurrency", "rate"] {
-        refused(&format!("name = 's'\n[[test]]\nname = 'a'\n{option} = '10k'"), &["such as 10000"]);
+        refused(&format!("name = 's'\n[[test]]\nname = 'a'\noptions.{option} = '10k'"), &["such as 10000"]);
     }
 }
