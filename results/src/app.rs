@@ -1,13 +1,15 @@
 //! The results of `growler app`: `app.json`, its reports, and the application's own JUnit file.
 
+mod failure;
 mod file;
 mod reports;
 mod test_results;
 mod text;
 
+pub use failure::AppFailure;
 pub use file::{
-    AppFile, AppFinding, Baseline, CommandResult, Coverage, DeviationRecord, ExchangeRecord, FindingStatus,
-    Tally,
+    AppFile, AppFinding, Baseline, CallFilter, CommandResult, Coverage, DeviationRecord, ExchangeRecord,
+    FindingStatus, FixedNames, RuleScope, Tally,
 };
 pub use reports::AppFolder;
-pub use test_results::failed_tests;
+pub use test_results::{FailedTest, failed_tests};

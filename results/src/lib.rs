@@ -74,11 +74,12 @@ pub use compat::operations;
 pub mod internal {
     pub use crate::analysis::objective::sequential::{Decision, SequentialTest};
     pub use crate::app::{
-        AppFile, AppFinding, AppFolder, Baseline, CommandResult, Coverage, DeviationRecord, ExchangeRecord,
-        FindingStatus, Tally, failed_tests,
+        AppFailure, AppFile, AppFinding, AppFolder, Baseline, CallFilter, CommandResult, Coverage,
+        DeviationRecord, ExchangeRecord, FailedTest, FindingStatus, FixedNames, RuleScope, Tally,
+        failed_tests,
     };
     pub use crate::baseline::{Change, Changes, Digest, Failure, Gate, Record, case_outcomes, rerun_note};
-    pub use crate::files::baseline_file::BaselineFile;
+    pub use crate::files::baseline_file::{BaselineFile, KnownFinding};
     pub use crate::files::directory::ResultDirectory;
     pub use crate::files::node_log::capture_time;
     pub use crate::files::phase_kind::PhaseKind;

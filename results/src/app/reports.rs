@@ -8,7 +8,7 @@ use minijinja::value::Serde;
 use minijinja::{Value, context};
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
-use super::file::{AppFile, AppFinding, DeviationRecord, FindingStatus};
+use super::file::{AppFile, AppFinding, CommandResult, DeviationRecord, FindingStatus};
 use crate::files::contents::ReportError;
 use crate::files::directory::ResultDirectory;
 use crate::files::run::{RunError, RunFolder, create_folder, read_json, replace_file};
@@ -114,10 +114,11 @@ fn junit_xml(file: &AppFile) -> Result<String, ReportError> {
         }
     }
     for kind in file.coverage.iter().filter(|kind| kind.set_aside == 0) {
-        let status = if kind.passed == 0 { skipped(&kind.describe()) } else { TestCaseStatus::success() };
-        add(&kind.kind, status, &[kind.describe()]);
+        let is_incomplete = kind.passed == 0 || !kind.untested.is_empty();
+        let status = if is_incomplete { skipped(&kind.describe()) } else { TestCaseStatus::success() };
+        add(&kind.kind, status, &[vec![kind.describe()], kind.untested_lines()].concat());
     }
-    let output = file.baseline_problem().map(super::file::CommandResult::lines).unwrap_or_default();
+    let output = file.clean_run_problem().map(CommandResult::lines).unwrap_or_default();
     let verdict = file.verdict.filter(|&verdict| verdict != Verdict::Violation).unwrap_or(Verdict::Pass);
     add("run", verdict_status(verdict, &[file.reasons.clone(), output].concat()), &file.notes);
     suite.set_time(Duration::from_millis(file.took_ms));
@@ -131,7 +132,7 @@ fn summary(file: &AppFile) -> String {
         let _ = writeln!(text, "\n- {}", escaped(line));
     }
     text.extend(
-        file.baseline_problem()
+        file.clean_run_problem()
             .map(|result| format!("\n{}", code_block("text", &junit::text(&result.lines())))),
     );
     for (number, finding) in (1..).zip(&file.findings) {
@@ -143,6 +144,15 @@ fn summary(file: &AppFile) -> String {
         let _ = writeln!(text, "| {} | {} |", escaped(&kind.kind), escaped(&kind.describe()));
     }
     text
+}
+
+fn result_context(result: &CommandResult) -> Value {
+    context! {
+        failures => Value::from(Serde(result.failures.clone())),
+        other_tests => result.other_tests(&result.failures),
+        has_frames => result.has_frames(),
+        output => result.output.clone(),
+    }
 }
 
 fn page(file: &AppFile) -> Result<String, ReportError> {
@@ -165,8 +175,9 @@ fn page(file: &AppFile) -> Result<String, ReportError> {
         context! {
             title => finding.title(),
             evidence => finding.evidence(),
+            new_tests => finding.new_tests.clone(),
             deviations => finding.described().iter().map(deviation).collect::<Vec<_>>(),
-            result => Value::from(Serde(finding.result.clone())),
+            result => result_context(&finding.result),
             replay => file.replay(number),
         }
     };
@@ -190,7 +201,7 @@ fn page(file: &AppFile) -> Result<String, ReportError> {
         reasons => file.reasons.clone(),
         notes => file.notes.clone(),
         figures => Value::from(Serde(file.figures())),
-        baseline => Value::from(Serde(file.baseline_problem().cloned())),
+        clean_run => file.clean_run_problem().map(result_context),
         findings => (1..).zip(&file.findings).map(finding).collect::<Vec<_>>(),
         coverage => coverage.collect::<Vec<_>>(),
     };

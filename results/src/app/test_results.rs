@@ -1,5 +1,6 @@
-//! Reads the names of the failed tests from an application's own JUnit XML.
+//! Reads the failed tests from an application's own JUnit XML.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
@@ -11,14 +12,25 @@ use quick_xml::events::{BytesStart, Event};
 use crate::text::words::clip;
 
 const FILE_BYTES_MAX: u64 = 64 << 20;
-const TESTS_MAX: usize = 100;
 const NAME_CHARS_MAX: usize = 300;
 
-/// The first failed tests in a file, or in the `.xml` files of a directory. Files from before `since` are an earlier run's.
+/// A test case with a failure or an error.
+#[derive(Debug)]
+pub struct FailedTest {
+    /// Its class and name.
+    pub name: String,
+    /// The `message` attribute of its first failure.
+    pub message: String,
+    /// That failure's text, which is usually a stack trace.
+    pub trace: String,
+}
+
+/// The failed tests in a file, or in the `.xml` files of a directory, sorted by name and each once.
+/// Files from before `since` are an earlier run's.
 ///
 /// # Errors
 /// Why there is no such file, or it cannot be read.
-pub fn failed_tests(path: &Path, since: SystemTime) -> Result<Vec<String>, String> {
+pub fn failed_tests(path: &Path, since: SystemTime) -> Result<Vec<FailedTest>, String> {
     let mut files = match path.read_dir() {
         Ok(entries) => {
             let paths = entries.filter_map(|entry| Some(entry.ok()?.path()));
@@ -33,12 +45,12 @@ pub fn failed_tests(path: &Path, since: SystemTime) -> Result<Vec<String>, Strin
         return Err(format!("the command did not write {}", path.display()));
     }
     files.sort();
-    let mut failed = Vec::new();
+    let mut failed = BTreeMap::new();
     for file in files {
         let read = text_of(&file).and_then(|xml| add_failures(&xml, &mut failed));
         read.map_err(|why| format!("cannot read {}: {why}", file.display()))?;
     }
-    Ok(failed)
+    Ok(failed.into_values().collect())
 }
 
 fn text_of(path: &Path) -> Result<String, String> {
@@ -59,14 +71,23 @@ fn text_of(path: &Path) -> Result<String, String> {
     })
 }
 
-fn add_failures(xml: &str, failed: &mut Vec<String>) -> Result<(), String> {
-    let (mut reader, mut case, mut is_junit) = (Reader::from_str(xml), None, false);
+fn add_failures(xml: &str, failed: &mut BTreeMap<String, FailedTest>) -> Result<(), String> {
+    let mut reader = Reader::from_str(xml);
+    reader.config_mut().expand_empty_elements = true;
+    let mut case = None;
+    let mut is_junit = false;
+
     loop {
         match reader.read_event().map_err(|error| error.to_string())? {
-            Event::Start(tag) if tag.local_name().as_ref() == b"testcase" => case = Some(name_of(&tag)),
             Event::End(tag) if tag.local_name().as_ref() == b"testcase" => case = None,
-            Event::Start(tag) | Event::Empty(tag) => match tag.local_name().as_ref() {
-                b"failure" | b"error" if failed.len() < TESTS_MAX => failed.extend(case.take()),
+            Event::Start(tag) => match tag.local_name().as_ref() {
+                b"testcase" => case = Some(name_of(&tag)),
+                b"failure" | b"error" => {
+                    let Some(name) = case.take() else { continue };
+                    let message = attribute(&tag, "message");
+                    let trace = content(&mut reader, &tag)?;
+                    failed.entry(name.clone()).or_insert(FailedTest { name, message, trace });
+                }
                 name => is_junit |= name.starts_with(b"testsuite"),
             },
             Event::Eof => return if is_junit { Ok(()) } else { Err("it is not JUnit XML".to_owned()) },
@@ -75,15 +96,40 @@ fn add_failures(xml: &str, failed: &mut Vec<String>) -> Result<(), String> {
     }
 }
 
+/// Reads the text up to the end of an element.
+fn content(reader: &mut Reader<&[u8]>, element: &BytesStart<'_>) -> Result<String, String> {
+    let mut text = String::new();
+    loop {
+        match reader.read_event().map_err(|error| error.to_string())? {
+            Event::Text(part) => text.push_str(&String::from_utf8_lossy(&part)),
+            Event::CData(part) => text.push_str(&String::from_utf8_lossy(&part)),
+            Event::GeneralRef(name) => {
+                text.push_str(&unescaped(&format!("&{};", String::from_utf8_lossy(&name))))
+            }
+            Event::End(tag) if tag.name() == element.name() => return Ok(text),
+            Event::Eof => return Err("it ends within a failure".to_owned()),
+            _ => {}
+        }
+    }
+}
+
+fn unescaped(raw: &str) -> String {
+    quick_xml::escape::unescape(raw).map_or_else(|_| raw.to_owned(), String::from)
+}
+
+/// Empty if the tag has no such attribute.
+fn attribute(tag: &BytesStart<'_>, name: &str) -> String {
+    let found = tag.try_get_attribute(name).ok().flatten();
+    found.map(|found| unescaped(&String::from_utf8_lossy(&found.value))).unwrap_or_default()
+}
+
 fn name_of(case: &BytesStart<'_>) -> String {
-    let attribute = |name: &str| {
-        let raw = String::from_utf8_lossy(&case.try_get_attribute(name).ok().flatten()?.value).into_owned();
-        Some(quick_xml::escape::unescape(&raw).map_or_else(|_| raw.clone(), String::from))
-    };
-    let (class, name) = (attribute("classname").unwrap_or_default(), attribute("name").unwrap_or_default());
+    let class = attribute(case, "classname");
+    let name = attribute(case, "name");
+
     // Jest repeats the name as the class.
     let whole = if name.starts_with(&class) { name } else { format!("{class}: {name}") };
-    clip(&whole, NAME_CHARS_MAX)
+    clip(whole.trim(), NAME_CHARS_MAX)
 }
 
 #[cfg(test)]
@@ -92,7 +138,7 @@ mod tests {
 
     const XML: &str = r#"<?xml version="1.0"?><testsuites><testsuite name="s">
         <testcase classname="shop" name="passes"/>
-        <testcase classname="shop" name="café &amp; bar"><failure message="no">x</failure><error/></testcase>
+        <testcase classname="shop" name="café &amp; bar"><failure message="no">x &lt;&#10;<![CDATA[&y]]></failure><error/></testcase>
         <testcase classname="shop" name="skipped"><skipped/></testcase>
         <testcase classname="a b" name="a b"><error/></testcase></testsuite></testsuites>"#;
 
@@ -109,7 +155,10 @@ mod tests {
         for bytes in encodings {
             std::fs::write(&path, bytes).unwrap();
             for named in [&path, directory.path()] {
-                assert_eq!(failed_tests(named, SystemTime::UNIX_EPOCH).unwrap(), ["shop: café & bar", "a b"]);
+                let tests = failed_tests(named, SystemTime::UNIX_EPOCH).unwrap();
+                let fields =
+                    Vec::from_iter(tests.into_iter().map(|test| [test.name, test.message, test.trace]));
+                assert_eq!(fields, [["a b", "", ""], ["shop: café & bar", "no", "x <\n&y"]]);
             }
         }
     }

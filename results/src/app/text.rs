@@ -1,5 +1,6 @@
 //! An application's results in words, for the terminal and all reports.
 
+use super::failure::AppFailure;
 use super::file::{
     AppFile, AppFinding, CommandResult, Coverage, DeviationRecord, ExchangeRecord, FindingStatus,
 };
@@ -9,6 +10,13 @@ use crate::text::words::{clip, counted, duration, join_and};
 /// What the terminal shows of a body, in characters, and of the command's output, in lines.
 const BODY_CHARS: usize = 240;
 const OUTPUT_LINES: usize = 8;
+
+/// How many failures the terminal explains, and with how many frames.
+const FAILURES: usize = 3;
+const FRAMES: usize = 5;
+
+/// How many tests or shapes it lists.
+const NAMES: usize = 5;
 
 /// More deviations than this are not described one by one.
 const DESCRIBED: usize = 4;
@@ -29,16 +37,31 @@ impl DeviationRecord {
     /// Such as `ambiguous-write: PutItem on orders`.
     pub(super) fn title(&self) -> String {
         let tables = self.tables.join(", ");
-        // The store applies this kind to whole tables.
-        if self.shape.is_empty() && self.operation == "UpdateTimeToLive" {
+        if self.is_of_tables() {
             return format!("{}: {tables}", self.kind);
         }
         format!("{}: {} on {tables}", self.kind, self.operation)
     }
 
+    /// Whether the store applied it to whole tables, and not the proxy to requests.
+    fn is_of_tables(&self) -> bool {
+        self.shape.is_empty() && self.operation == "UpdateTimeToLive"
+    }
+
+    /// The shape, and which of its requests deviated.
     pub(super) fn place(&self) -> Option<String> {
-        (!self.shape.is_empty())
-            .then(|| format!("{} (request {} of this shape)", self.shape, self.occurrence))
+        if self.is_of_tables() {
+            return None;
+        }
+
+        let shape = if self.shape.is_empty() { &self.operation } else { &self.shape };
+        Some(match &self.scope {
+            Some(scope) if scope.numbers.is_empty() => {
+                format!("{shape} (each request of this shape that could deviate)")
+            }
+            Some(scope) => format!("{shape} ({} of this shape deviated)", counted(scope.hits, "request")),
+            None => format!("{shape} (request {} of this shape)", self.occurrence),
+        })
     }
 
     /// What the application sent next.
@@ -67,18 +90,74 @@ impl DeviationRecord {
     }
 }
 
-impl CommandResult {
+impl AppFailure {
     fn facts(&self) -> Vec<Fact> {
-        let tests = self.failed_tests.iter().take(OUTPUT_LINES).map(|test| ("failed", test.clone()));
-        let output = &self.output[self.output.len().saturating_sub(OUTPUT_LINES)..];
-        tests.chain(output.iter().map(|line| ("output", format!("| {line}")))).collect()
+        let test = self.test.iter().map(|test| ("failed", test.clone()));
+        let message = self.message.iter().map(|line| ("message", format!("| {}", clip(line, BODY_CHARS))));
+        let frames = self.frames.iter().take(FRAMES).map(|frame| ("at", frame.clone()));
+        test.chain(message).chain(frames).collect()
+    }
+}
+
+impl CommandResult {
+    /// All the text that came from the command, and so may hold a secret.
+    pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let failures = self.failures.iter_mut().flat_map(AppFailure::texts_mut);
+        self.output.iter_mut().chain(&mut self.failed_tests).chain(failures)
     }
 
-    /// The failed tests and the end of the output.
+    /// Whether a failure leads to the code, so that the output is of less interest.
+    pub(super) fn has_frames(&self) -> bool {
+        self.failures.iter().any(|failure| !failure.frames.is_empty())
+    }
+
+    /// The names of the failed tests, apart from those that are `shown`.
+    pub(super) fn other_tests(&self, shown: &[AppFailure]) -> Vec<String> {
+        let mut names = self.failed_tests.clone();
+        if names.is_empty() {
+            names.extend(self.failures.iter().filter_map(|failure| failure.test.clone()));
+        }
+        names.retain(|name| shown.iter().all(|failure| failure.test.as_ref() != Some(name)));
+        names
+    }
+
+    fn facts(&self) -> Vec<Fact> {
+        let output = &self.output[self.output.len().saturating_sub(OUTPUT_LINES)..];
+        let mut shown: Vec<AppFailure> = Vec::new();
+        for failure in &self.failures {
+            if shown.len() < FAILURES && adds_information(failure, &shown, output) {
+                shown.push(failure.clone());
+            }
+        }
+
+        let mut facts: Vec<_> = shown.iter().flat_map(AppFailure::facts).collect();
+        facts.extend(abridged(&self.other_tests(&shown)).into_iter().map(|test| ("failed", test)));
+        if !self.has_frames() {
+            facts.extend(output.iter().map(|line| ("output", format!("| {line}"))));
+        }
+        facts
+    }
+
+    /// The failed tests with their messages and frames, or the end of the output.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         aligned(&self.facts())
     }
+}
+
+/// Whether a failure has a stack that is not yet `shown`, or has none and a message that the `output` lacks.
+fn adds_information(failure: &AppFailure, shown: &[AppFailure], output: &[String]) -> bool {
+    if failure.frames.is_empty() {
+        return failure.message.iter().any(|text| !output.iter().any(|line| line.contains(text)));
+    }
+    shown.iter().all(|other| other.frames != failure.frames)
+}
+
+/// The first names of a list, and the number of the others.
+fn abridged(names: &[String]) -> Vec<String> {
+    let (first, rest) = names.split_at(names.len().min(NAMES));
+    let more = (!rest.is_empty()).then(|| format!("and {} more", rest.len()));
+    first.iter().cloned().chain(more).collect()
 }
 
 /// Each label is shown once for the lines that share it.
@@ -102,7 +181,8 @@ impl AppFinding {
     pub fn title(&self) -> String {
         let titles: Vec<_> = self.described().iter().map(DeviationRecord::title).collect();
         let cause = match titles.is_empty() {
-            false => titles.join(" together with "),
+            false if self.status == FindingStatus::Confirmed => titles.join(" together with "),
+            false => titles.join(" or "),
             true if self.without.failed > 0 => "the command also fails without deviations".to_owned(),
             true => format!("a run with {} failed", counted(self.deviations.len(), "deviation")),
         };
@@ -111,7 +191,13 @@ impl AppFinding {
             FindingStatus::Flaky => "flaky: ",
             FindingStatus::Unfinished => "unconfirmed: ",
         };
-        format!("{status}{cause}{}", if self.allowed { " (allowed)" } else { "" })
+        let acceptance = match (self.recorded, self.allowed) {
+            (true, _) => " (recorded)",
+            (false, true) => " (allowed)",
+            (false, false) if !self.new_tests.is_empty() => " (known, but new tests fail)",
+            (false, false) => "",
+        };
+        format!("{status}{cause}{acceptance}")
     }
 
     /// How the command ended, and how often.
@@ -134,13 +220,22 @@ impl AppFinding {
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         let deviations = self.described().iter().flat_map(DeviationRecord::facts);
-        let facts: Vec<_> =
-            deviations.chain([("result", self.evidence())]).chain(self.result.facts()).collect();
+        let mut facts: Vec<_> = deviations.chain([("result", self.evidence())]).collect();
+        facts.extend(abridged(&self.new_tests).into_iter().map(|test| ("new test", test)));
+        facts.extend(self.result.facts());
         aligned(&facts)
     }
 }
 
 impl Coverage {
+    /// The first shapes that never met the kind.
+    pub(super) fn untested_lines(&self) -> Vec<String> {
+        let mut shapes: Vec<_> =
+            self.untested.iter().take(NAMES).map(|shape| ("untested", shape.clone())).collect();
+        shapes.extend((self.untested.len() > NAMES).then(|| ("untested", "and more".to_owned())));
+        aligned(&shapes)
+    }
+
     /// What became of its deviations.
     pub(super) fn describe(&self) -> String {
         if self.possible == 0 {
@@ -180,8 +275,8 @@ impl AppFile {
         [self.findings[number - 1].lines(), aligned(&replay)].concat()
     }
 
-    /// The baseline's result, if it explains the verdict.
-    pub(super) fn baseline_problem(&self) -> Option<&CommandResult> {
+    /// The clean run's result, if it explains the verdict.
+    pub(super) fn clean_run_problem(&self) -> Option<&CommandResult> {
         let baseline = self.baseline.as_ref()?;
         (baseline.result.exit_code != Some(0) || baseline.requests == 0).then_some(&baseline.result)
     }
@@ -190,7 +285,7 @@ impl AppFile {
         let time = |ms: u64| duration(ms.saturating_mul(1_000_000));
         let baseline = self.baseline.as_ref();
         let baseline = baseline.map(|run| {
-            ("baseline", format!("{} in {}", counted(run.requests, "request"), time(run.took_ms)))
+            ("clean run", format!("{} in {}", counted(run.requests, "request"), time(run.took_ms)))
         });
         let runs = ("runs", format!("{} in {}", self.runs, time(self.took_ms)));
         baseline.into_iter().chain([runs, ("seed", self.seed.to_string())]).collect()
@@ -200,13 +295,16 @@ impl AppFile {
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         let mut lines: Vec<_> = self.reasons.iter().map(|reason| format!("  {reason}")).collect();
-        lines.extend(self.baseline_problem().into_iter().flat_map(CommandResult::lines));
+        lines.extend(self.clean_run_problem().into_iter().flat_map(CommandResult::lines));
         for (number, finding) in (1..).zip(&self.findings) {
             lines.extend([String::new(), format!("{number}. {}", finding.title())]);
             lines.extend(self.finding_lines(number));
         }
         lines.extend((!self.findings.is_empty()).then(String::new));
-        lines.extend(self.coverage.iter().map(|kind| format!("{}: {}", kind.kind, kind.describe())));
+        for kind in &self.coverage {
+            lines.push(format!("{}: {}", kind.kind, kind.describe()));
+            lines.extend(kind.untested_lines());
+        }
         lines.extend(self.notes.iter().map(|note| format!("note: {note}")));
         lines.extend(self.figures().iter().map(|(label, text)| format!("{label}: {text}")));
         lines
