@@ -2,6 +2,7 @@
 
 mod action;
 mod agent;
+mod application_suites;
 mod applications;
 mod audit;
 mod bad_input;

@@ -59,11 +59,7 @@ impl ProfileFiles {
             [(&self.config, in_config, false), (&self.credentials, in_credentials, true)]
         {
             let Some(path) = file else { continue };
-            let text = match std::fs::read(path) {
-                Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
-                Err(e) if e.kind() == io::ErrorKind::NotFound => continue,
-                Err(e) => return Err((path.clone(), e)),
-            };
+            let text = text_of(path)?;
             for found in sections.iter().filter_map(|section| section_of(&text, section)) {
                 has_key_in_credentials_file |= is_credentials_file && found.contains_key("aws_access_key_id");
                 settings.get_or_insert_default().extend(found);
@@ -83,33 +79,108 @@ impl Profile {
     }
 }
 
-/// The `key = value` lines of one `[section]` of an INI text. Nested settings (indented lines) are left out, but a
-/// `credential_process` continues on them.
+/// Where a profile sends requests.
+pub struct ConfiguredEndpoints {
+    /// The profile's region.
+    pub region: Option<String>,
+    /// A configuration file whose default profile has the same endpoints, and no credentials. None if there are no endpoints.
+    pub config: Option<String>,
+}
+
+/// Reads the endpoints of the profile that the environment's variables select.
+///
+/// # Errors
+/// The file that exists but cannot be read, and why.
+pub fn configured_endpoints(
+    get: &dyn Fn(&str) -> Option<String>,
+) -> Result<ConfiguredEndpoints, (PathBuf, io::Error)> {
+    let files = ProfileFiles::locate(get, None);
+    let profile = files.read()?;
+    let services = match (&files.config, profile.get("services")) {
+        (Some(path), Some(name)) => section_of(&text_of(path)?, &format!("services {}", unquoted(&name))),
+        _ => None,
+    };
+
+    let ignore =
+        get("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS").or_else(|| profile.get("ignore_configured_endpoint_urls"));
+    let are_ignored = ignore.is_some_and(|value| value.eq_ignore_ascii_case("true"));
+    let config = endpoint_config(&profile, services.as_ref()).filter(|_| !are_ignored);
+    Ok(ConfiguredEndpoints { region: profile.get("region").as_deref().map(unquoted), config })
+}
+
+/// Go's SDK accepts values in quotes.
+fn unquoted(value: &str) -> String {
+    value.trim_matches(['"', '\'']).to_owned()
+}
+
+fn endpoint_config(profile: &Profile, services: Option<&BTreeMap<String, String>>) -> Option<String> {
+    let url = profile.get("endpoint_url");
+    let section = profile.get("services").as_deref().map(unquoted);
+    if url.is_none() && section.is_none() {
+        return None;
+    }
+
+    let mut lines = vec!["[default]".to_owned()];
+    lines.extend(url.map(|url| format!("endpoint_url = {url}")));
+    lines.extend(
+        profile.get("s3.addressing_style").map(|style| format!("s3 =\n  addressing_style = {style}")),
+    );
+
+    // The name of a missing section stays, so that the SDK reports it and does not use the public service.
+    lines.extend(section.as_ref().map(|name| format!("services = {name}")));
+    if let Some((name, services)) = section.zip(services) {
+        lines.push(format!("[services {name}]"));
+        for (key, url) in services {
+            let service = key.strip_suffix(".endpoint_url");
+            lines.extend(service.map(|service| format!("{service} =\n  endpoint_url = {url}")));
+        }
+    }
+    Some(lines.join("\n") + "\n")
+}
+
+/// A file that does not exist is empty.
+fn text_of(path: &Path) -> Result<String, (PathBuf, io::Error)> {
+    match std::fs::read(path) {
+        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+        Err(error) => Err((path.to_owned(), error)),
+    }
+}
+
+/// The `key = value` lines of one `[section]` of an INI text. A line that is indented under a setting is nested, and gets
+/// a key such as `s3.endpoint_url`. A `credential_process` continues on such lines.
 fn section_of(text: &str, section: &str) -> Option<BTreeMap<String, String>> {
-    let (mut inside, mut is_continued) = (false, false);
+    let mut is_inside = false;
     let mut settings: Option<BTreeMap<String, String>> = None;
+    // The key and the indentation of the last setting that was not nested.
+    let mut outer: Option<(String, usize)> = None;
+
     for line in text.trim_start_matches('\u{feff}').split(['\n', '\r']) {
-        let (trimmed, is_indented) = (line.trim(), line.starts_with([' ', '\t']));
+        let trimmed = line.trim();
         if trimmed.is_empty() || trimmed.starts_with(['#', ';']) {
             continue;
         }
-        is_continued &= is_indented;
-        if is_continued {
+
+        let indentation = line.len() - line.trim_start().len();
+        let parent = outer.as_ref().filter(|(_, depth)| indentation > *depth).map(|(key, _)| key.as_str());
+        if parent == Some("credential_process") {
             if let Some(command) = settings.get_or_insert_default().get_mut("credential_process") {
                 command.extend([" ", trimmed]);
             }
         } else if let Some(header) = trimmed.strip_prefix('[').and_then(|rest| rest.split(']').next()) {
-            inside = header.replace(['"', '\''], "").split_whitespace().eq(section.split_whitespace());
-            if inside {
+            outer = None;
+            is_inside = header.replace(['"', '\''], "").split_whitespace().eq(section.split_whitespace());
+            if is_inside {
                 settings.get_or_insert_default();
             }
-        } else if inside
-            && !is_indented
-            && let Some((key, value)) = trimmed.split_once('=')
-        {
-            let (key, value) =
-                (key.trim().to_ascii_lowercase(), value.split(" #").next().unwrap_or_default());
-            is_continued = key == "credential_process";
+        } else if is_inside && let Some((key, value)) = trimmed.split_once(['=', ':']) {
+            let mut key = key.trim().to_ascii_lowercase();
+            match parent {
+                Some(parent) => key = format!("{parent}.{key}"),
+                None => outer = Some((key.clone(), indentation)),
+            }
+
+            let value = value.split(" #").next().unwrap_or_default();
             settings.get_or_insert_default().insert(key, value.trim().to_owned());
         }
     }
@@ -125,7 +196,23 @@ mod tests {
         let text = "[a]\r\ncredential_process = helper\r\n  --role=staging\r\ns3 =\r\n  style = path\r\n";
         let settings = section_of(text, "a").unwrap();
         assert_eq!(settings["credential_process"], "helper --role=staging");
-        assert_eq!(settings.len(), 2);
+        assert_eq!(settings["s3.style"], "path");
+        assert_eq!(settings.len(), 3);
+    }
+
+    #[test]
+    fn endpoints_are_kept_as_the_sdk_would_read_them() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let get = |name: &str| (name == "AWS_CONFIG_FILE").then(|| file.path().display().to_string());
+        for (settings, expected) in [
+            ("aws_access_key_id = a", None),
+            ("endpoint_url = http://a\nignore_configured_endpoint_urls = True", None),
+            ("endpoint_url = http://a\nrole_arn = b", Some("[default]\nendpoint_url = http://a\n")),
+            ("services = absent", Some("[default]\nservices = absent\n")),
+        ] {
+            std::fs::write(&file, format!("[default]\n{settings}")).unwrap();
+            assert_eq!(configured_endpoints(&get).unwrap().config.as_deref(), expected);
+        }
     }
 
     #[test]
@@ -134,6 +221,7 @@ mod tests {
             "[profile my work]\nregion = eu-west-1\n",
             "\u{feff}[profile my work]\r\nregion = eu-west-1 \r\n",
             "[profile \"my work\"]\rregion=eu-west-1",
+            "[profile my work]\n  region: eu-west-1\n  s3 =\n    region = other\n",
         ] {
             assert_eq!(section_of(text, "profile my work").unwrap()["region"], "eu-west-1", "{text:?}");
             assert_eq!(section_of(text, "profile my"), None);
