@@ -5,24 +5,37 @@
 //!                     ↘ a second store that lags, for stale reads
 //! ```
 //!
-//! A *place* is a request's [`Shape`] and the number of its occurrence, so it means the same in each run of a program. The
-//! proxy either lists the deviations that each place allows, or applies given ones, or draws them at random
-//! ([`Policy`]). A request deviates once: its retry, and the request for what it left over, are no places.
+//! A [`Rule`] applies one [`Effect`] to requests of one [`Shape`]. The proxy either lists a run's calls, or applies given
+//! rules, or deviates at random ([`Policy`]). A [`Survey`] of two lists shows what is random, and which rules to try.
 
 mod catalogue;
+mod compat;
 mod context;
+mod expression;
+mod items;
 mod journal;
+mod names;
 mod node;
 mod pagination;
+mod policy;
 mod proxy;
+mod recorder;
 mod replica;
 mod request;
 pub mod responses;
 mod retries;
+mod rule;
 mod shape;
+mod survey;
 mod tables;
+mod values;
 
 pub use catalogue::{Effect, Kind};
-pub use journal::{Applied, Deviation, Exchange, Journal, Precedent};
-pub use proxy::{DeviationProxy, Policy, ProxyOptions, RollOver};
-pub use shape::Shape;
+pub use journal::{Applied, Exchange, Journal};
+pub use names::Names;
+pub use policy::{Policy, Precedent};
+pub use proxy::{DeviationProxy, ProxyOptions, RollOver};
+pub use rule::{CallRecord, Filter, Hit, Matcher, Rule};
+pub use shape::{Outline, Shape};
+pub use survey::{Survey, Target, load};
+pub use values::{Fields, Values};

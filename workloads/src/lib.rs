@@ -68,9 +68,11 @@ pub mod internal {
     pub use crate::descriptor::cost::{Contribution, Cost, Load, Spending, spending};
     pub use crate::descriptor::{Descriptor, TableKind, Unrecorded};
     pub use crate::deviation::{
-        Applied, Deviation, DeviationProxy, Effect, Exchange, Journal, Kind, Policy, Precedent, ProxyOptions,
-        RollOver, Shape, responses,
+        Applied, CallRecord, DeviationProxy, Effect, Exchange, Fields, Filter, Hit, Journal, Kind, Matcher,
+        Names, Outline, Policy, Precedent, ProxyOptions, RollOver, Rule, Shape, Survey, Target, Values, load,
+        responses,
     };
+    pub use crate::dynamodb::auth::profile::configured_endpoints;
     pub use crate::dynamodb::fault_proxy::{FaultProxy, Upstream};
     pub use crate::registry::{DynamoDbWorkload, descriptor, table_kind};
     pub use crate::set_up::error::PrepareError;

@@ -8,9 +8,9 @@ use clap::{Args, value_parser};
 use growler_results::schema::Versioned;
 use growler_results::verdict::Verdict;
 
-use crate::campaign::app::{Allowance, AppTest, Application, kinds};
+use crate::campaign::app::{Allowance, AppTest, Application, Gate, kinds};
 use crate::error::{Blame, CommandError};
-use crate::spec::{any_seed, duration, listed_name};
+use crate::spec::{BaselineOptions, any_seed, duration, listed_name};
 
 const EXAMPLES: &str = "Examples:
   growler app -- python3 shop.py
@@ -38,7 +38,7 @@ pub(crate) struct AppCommand {
     #[arg(long, default_value = "10m", value_name = "TIME", value_parser = duration)]
     time: Duration,
 
-    /// A run fails if it goes on for this long after its start and its last deviation [default: 10s plus three times the baseline]
+    /// A run fails if it goes on for this long after its start and its last deviation [default: 10s plus three times the clean run]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     timeout: Option<Duration>,
 
@@ -49,6 +49,9 @@ pub(crate) struct AppCommand {
     /// Report these findings without failing, as in `short-page`, `short-page:Query` or `short-page:Query:users`
     #[arg(long, value_name = "KIND", value_delimiter = ',', value_parser = listed_name())]
     allow: Vec<String>,
+
+    #[command(flatten)]
+    baseline: BaselineOptions,
 
     /// Random seed, which decides the order of the deviations [default: a random one]
     #[arg(long, value_name = "N")]
@@ -72,6 +75,12 @@ impl AppCommand {
         if self.time.is_zero() || self.timeout == Some(Duration::ZERO) {
             return Err(anyhow!("--time and --timeout must be longer than 0s")).usage();
         }
+
+        let allowed =
+            self.allow.iter().map(|text| Allowance::parse(text)).collect::<anyhow::Result<_>>().usage()?;
+        let known = self.baseline.read().usage()?.unwrap_or_default().app;
+        let gate = Gate::new(allowed, &known, self.baseline.baseline_update, self.junit.is_some());
+
         let test = AppTest {
             application: Application {
                 command: self.command,
@@ -80,12 +89,8 @@ impl AppCommand {
                 junit: self.junit,
             },
             kinds: kinds(&self.deviations).usage()?,
-            allowed: self
-                .allow
-                .iter()
-                .map(|text| Allowance::parse(text))
-                .collect::<anyhow::Result<_>>()
-                .usage()?,
+            gate,
+            baseline: self.baseline.baseline,
             time: self.time,
             timeout: self.timeout,
             seed: self.seed.unwrap_or_else(any_seed),

@@ -94,7 +94,7 @@ fn a_program_that_relies_only_on_the_documentation_passes_every_deviation() {
         assert_eq!(kind["passed"], kind["possible"], "{kind:#}");
         assert_eq!(kind["possible"] == 0, kind["kind"] == "late-ttl", "{kind:#}");
     }
-    assert_eq!(file["coverage"][4]["possible"], 3, "two transactions, and one write of their item");
+    assert_eq!(file["coverage"][4]["possible"], 3, "two transactions, and the second write of their item");
     assert!(
         std::fs::read_to_string(project.results().join("index.html")).unwrap().contains("no chance to occur")
     );
@@ -119,7 +119,7 @@ fn a_finding_names_its_request_and_test_and_replays() {
     let (file, output) = project.test(&options, &["python3", "programs.py", "random_names"], 1);
     assert_eq!(causes(&file), ["ambiguous-write PutItem"]);
     let (finding, deviation) = (&file["findings"][0], &file["findings"][0]["deviations"][0]);
-    assert_eq!(deviation["tables"], json!([file["baseline"]["tables"][1]]));
+    assert_eq!(deviation["tables"], json!(["t-*"]));
     assert_eq!(deviation["shape"], "item password, pk, sk; if attribute_not_exists(pk)");
     let retry = &deviation["exchanges"][1];
     assert!(retry["retry"] == true && retry["error"] == "ConditionalCheckFailedException", "{retry}");
@@ -179,7 +179,7 @@ fn a_command_that_hangs_has_failed() {
 #[test]
 fn a_command_that_fails_without_deviations_is_flaky() {
     let Some(project) = Project::new() else { return };
-    let file = project.test_program(&[], "fails_after_its_baseline", 2);
+    let file = project.test_program(&[], "fails_after_its_first_run", 2);
     assert!(
         file["findings"][0]["status"] == "flaky" && file["findings"][0]["without"]["failed"] == 1,
         "{file:#}"
@@ -202,14 +202,81 @@ fn a_reader_of_one_shard_misses_the_records_of_its_children() {
 }
 
 #[test]
-fn a_filtered_scan_of_many_partition_keys_gets_an_empty_first_page() {
+fn a_filtered_search_gets_empty_pages_with_real_cursors() {
     let Some(project) = Project::new() else { return };
-    for set_up in ["python3 programs.py create_by_hash", "python3 programs.py create_by_binary_hash"] {
-        let options = ["--deviations", "short-page", "--set-up", set_up];
-        assert_eq!(causes(&project.test_program(&options, "scans_to_an_empty_page", 1)), ["short-page Scan"]);
-        let file = project.test_program(&options, "scans_to_the_end", 0);
-        assert_eq!(file["coverage"][0]["passed"], 3, "{file:#}");
+    let options = ["--deviations", "short-page"];
+    assert_eq!(causes(&project.test_program(&options, "scans_to_an_empty_page", 1)), ["short-page Scan"]);
+    project.test_program(&options, "scans_to_the_end", 0);
+}
+
+#[test]
+fn each_documented_behaviour_fails_a_program_that_ignores_it() {
+    let Some(project) = Project::new() else { return };
+    for (kind, program, effect) in [
+        ("short-page", "forgets_its_cursor", "early-end"),
+        ("transient-error", "does_not_retry_503", "unavailable"),
+        ("transient-error", "has_a_provisioned_table", "throughput-exceeded"),
+        ("throttled-transaction", "does_not_retry_a_transaction", "cancelled-for-throttling"),
+        ("slow-table", "does_not_retry_a_transaction", "still-creating"),
+        ("persistent-error", "scans_to_the_end", "persistent-error"),
+    ] {
+        let file = project.test_program(&["--deviations", kind], program, 1);
+        assert_eq!(file["findings"][0]["deviations"][0]["effect"], effect);
     }
+}
+
+#[test]
+fn two_ambiguous_writes_do_not_cancel_out() {
+    let Some(project) = Project::new() else { return };
+    for program in ["counts_up_and_down", "transfers"] {
+        let file = project.test_program(&["--deviations", "ambiguous-write"], program, 1);
+        assert_eq!(causes(&file), ["ambiguous-write UpdateItem"]);
+    }
+}
+
+#[test]
+fn an_item_with_random_optional_attributes_has_one_shape() {
+    let Some(project) = Project::new() else { return };
+    let file = project.test_program(&["--deviations", "ambiguous-write"], "has_optional_attributes", 1);
+    assert_eq!(file["findings"][0]["deviations"][0]["shape"], "item *; if attribute_not_exists(pk)");
+}
+
+#[test]
+fn the_set_up_and_a_table_that_was_awaited_are_ready_under_all_kinds() {
+    let Some(project) = Project::new() else { return };
+    let options =
+        ["--deviations", "all", "--set-up", "python3 programs.py create && python3 programs.py insert"];
+    project.test_program(&options, "reads_what_is_ready", 0);
+}
+
+#[test]
+fn a_baseline_accepts_its_findings_and_their_tests_until_they_pass() {
+    let Some(project) = Project::new() else { return };
+    let path = project.path().join("known.json");
+    let gate = ["--deviations", "ambiguous-write", "--junit", "report.xml", "--baseline", "known.json"];
+    let update = [&gate[..], &["--baseline-update"]].concat();
+
+    assert_eq!(project.test_program(&update, "random_names", 0)["findings"][0]["recorded"], true);
+    let mut known = read(&path);
+    assert_eq!(known["app"][0]["tests"], json!(["shop: inserts"]));
+    assert_eq!(project.test_program(&gate, "random_names", 0)["findings"], json!([]));
+
+    known["app"][0]["tests"] = json!(["another"]);
+    std::fs::write(&path, known.to_string()).unwrap();
+    assert_eq!(
+        project.test_program(&gate, "random_names", 1)["findings"][0]["new_tests"],
+        json!(["shop: inserts"])
+    );
+
+    project.test(&update, &["sh", "-c", "python3 programs.py random_names; true"], 0);
+    assert_eq!(read(&path)["app"], Value::Null);
+}
+
+#[test]
+fn a_random_table_is_allowed_by_its_prefix() {
+    let Some(project) = Project::new() else { return };
+    let options = ["--deviations", "ambiguous-write", "--allow", "ambiguous-write:PutItem:t-*"];
+    assert_eq!(causes(&project.test_program(&options, "random_names", 0)), ["ambiguous-write PutItem"]);
 }
 
 #[test]
@@ -222,7 +289,7 @@ fn late_ttl_applies_to_a_table_of_the_set_up() {
 }
 
 #[test]
-fn a_baseline_must_pass_and_send_requests() {
+fn the_clean_run_must_pass_and_send_requests() {
     let Some(project) = Project::new() else { return };
     let (file, output) =
         project.test(&[], &["sh", "-c", "yes | head -c 50000000; printf 'last \\377 words'; exit 7"], 4);

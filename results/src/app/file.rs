@@ -1,7 +1,10 @@
 //! `app.json` (`docs/reference/interface.md#applications`).
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
+use super::failure::AppFailure;
 use crate::verdict::Verdict;
 
 /// The test of an application.
@@ -22,7 +25,7 @@ pub struct AppFile {
     pub took_ms: u64,
     /// The seed, which decides the order of the deviations.
     pub seed: u64,
-    /// How often the command ran, the baseline included.
+    /// How often the command ran, the clean runs included.
     pub runs: u32,
     /// The program and its arguments.
     pub command: Vec<String>,
@@ -36,7 +39,7 @@ pub struct AppFile {
     pub junit: Option<String>,
     /// How long a run could go on after its last deviation, in milliseconds.
     pub timeout_ms: Option<u64>,
-    /// The run without deviations. Null if it did not end.
+    /// The first clean run. Null if it did not end.
     pub baseline: Option<Baseline>,
     /// The failures, in the order in which they were found.
     pub findings: Vec<AppFinding>,
@@ -44,7 +47,7 @@ pub struct AppFile {
     pub coverage: Vec<Coverage>,
 }
 
-/// The first run, without deviations.
+/// The first clean run, which has no deviations.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Baseline {
@@ -54,8 +57,25 @@ pub struct Baseline {
     pub requests: u64,
     /// The tables that were created, in order.
     pub tables: Vec<String>,
+    /// The names that both clean runs used. Null if one failed.
+    #[serde(default)]
+    pub names: Option<FixedNames>,
     /// How it ended.
     pub result: CommandResult,
+}
+
+/// The names that are not random. A shape has `*` in place of any other.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct FixedNames {
+    /// Of tables. In a numbered one, `*` replaces the digits.
+    pub tables: BTreeSet<String>,
+    /// Of attributes and indexes.
+    pub attributes: BTreeSet<String>,
+    /// The beginnings that random tables keep.
+    pub prefixes: BTreeSet<String>,
+    /// The shapes whose items have random sets of attributes.
+    pub varying: BTreeSet<String>,
 }
 
 /// How one run of the command ended.
@@ -66,8 +86,11 @@ pub struct CommandResult {
     pub exit_code: Option<i32>,
     /// The same in words, such as `exited with 1`.
     pub ending: String,
-    /// The first failed tests in its JUnit file.
+    /// The failed tests in its JUnit file.
     pub failed_tests: Vec<String>,
+    /// Where and why it failed: the first failed tests, or what its output shows.
+    #[serde(default)]
+    pub failures: Vec<AppFailure>,
     /// The last lines of its output.
     pub output: Vec<String>,
 }
@@ -101,13 +124,19 @@ pub struct Tally {
 pub struct AppFinding {
     /// How far it is explained.
     pub status: FindingStatus,
-    /// Whether `--allow` accepts it.
+    /// Whether `--allow` or the baseline accepts it.
     pub allowed: bool,
+    /// Whether `--baseline-update` accepted it.
+    #[serde(default)]
+    pub recorded: bool,
+    /// If the baseline has this finding, the failed tests that it does not list.
+    #[serde(default)]
+    pub new_tests: Vec<String>,
     /// Its cause: usually one deviation, and otherwise several that are all needed.
     pub deviations: Vec<DeviationRecord>,
     /// The runs with exactly these deviations.
     pub with: Tally,
-    /// The runs without any, apart from the baseline.
+    /// The runs without any, apart from the clean runs that passed.
     pub without: Tally,
     /// The last run that failed.
     pub result: CommandResult,
@@ -123,12 +152,15 @@ pub struct DeviationRecord {
     pub effect: String,
     /// The request's operation, such as `PutItem`.
     pub operation: String,
-    /// Its tables, by their names in the baseline.
+    /// Its tables. `*` stands for a random name.
     pub tables: Vec<String>,
     /// Its index, expressions and attribute names.
     pub shape: String,
-    /// Its number among the requests with this operation, tables and shape, from 1.
+    /// Its number among the calls with this operation, tables and shape that pass the filter of `scope`, from 1.
     pub occurrence: u32,
+    /// Which requests of the shape deviated. If it is absent, only this one did.
+    #[serde(default)]
+    pub scope: Option<RuleScope>,
     /// The effect as a sentence.
     pub explanation: String,
     /// Why DynamoDB may do that.
@@ -139,6 +171,32 @@ pub struct DeviationRecord {
     pub remedy: String,
     /// The request, and the next ones on its tables. For `late-ttl`, a read of an expired item or a failed condition, if there was one.
     pub exchanges: Vec<ExchangeRecord>,
+}
+
+/// The requests of a shape to which a rule applies.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct RuleScope {
+    /// Selects calls by their values. Null for any call.
+    pub filter: Option<CallFilter>,
+    /// Which of the selected calls deviate, from 1. Empty for every request.
+    pub numbers: Vec<u32>,
+    /// How many requests deviated in the run that failed. For every request, at most 256 are counted.
+    pub hits: usize,
+}
+
+/// How `growler replay` recognizes a call, in any order of the tests.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct CallFilter {
+    /// The attributes whose values are not random.
+    pub fields: Vec<String>,
+    /// Whether the digits in those values count.
+    pub digits: bool,
+    /// A digest of the values.
+    pub digest: u16,
+    /// How often the same write has come before on its item.
+    pub repeats: u32,
 }
 
 /// A request, and what the application got. Long bodies are cut short.
@@ -169,11 +227,11 @@ pub struct Coverage {
     pub needs: String,
     /// The first shapes of request on which it was possible, but never applied.
     pub untested: Vec<String>,
-    /// Those that the baseline's requests allow.
+    /// Those that the requests of the clean runs allow.
     pub possible: usize,
     /// Applied in a run that passed.
     pub passed: usize,
-    /// Of a shape that has a finding of this kind.
+    /// Of a shape that has a finding of this kind, or a known one.
     pub set_aside: usize,
     /// Their request did not occur again, or no longer allowed them.
     pub unreached: usize,

@@ -1,6 +1,6 @@
 //! The file of `--baseline`: reading it, and updating it safely beside other runs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
@@ -20,9 +20,29 @@ pub struct BaselineFile {
     // `audit.json` holds the same under the other name.
     #[serde(alias = "baseline")]
     pub workloads: BTreeMap<String, Record>,
+    /// The findings of `growler app`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub app: Vec<KnownFinding>,
     /// The sections of other commands and later releases, which an update keeps.
     #[serde(flatten)]
     others: BTreeMap<String, Value>,
+}
+
+/// A kind of deviation that fails an application on one shape of request.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct KnownFinding {
+    /// A name from `growler list deviations`.
+    pub kind: String,
+    /// The request's operation, such as `PutItem`.
+    pub operation: String,
+    /// Its tables. `*` stands for a random name.
+    pub tables: Vec<String>,
+    /// Its index, expressions and attribute names.
+    pub shape: String,
+    /// The tests that fail. If none is listed, any may.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub tests: BTreeSet<String>,
 }
 
 impl BaselineFile {

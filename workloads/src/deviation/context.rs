@@ -2,13 +2,13 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
 
 use super::catalogue::Effect;
-use super::journal::{TtlEvidence, unix_seconds};
 use super::node::Node;
 use super::pagination::page_id;
 use super::request::{Action, ApiRequest, Call, elements, members, table_name};
@@ -17,6 +17,25 @@ use crate::relay::{Broken, json};
 
 /// DynamoDB ignores a TTL that is more than five years in the past.
 const LONG_AGO: f64 = 5.0 * 365.0 * 24.0 * 3600.0;
+
+pub(super) fn unix_seconds() -> f64 {
+    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64()
+}
+
+/// What an exchange shows of late TTL, from the least to the most.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum TtlEvidence {
+    Enabled,
+    FailedCondition,
+    ExpiredItem,
+}
+
+impl TtlEvidence {
+    /// The first expired item is kept, or else the last failed condition, since a program usually stops at its failure.
+    pub(super) fn replaces(self, kept: Self) -> bool {
+        self > kept || (self == kept && kept == Self::FailedCondition)
+    }
+}
 
 /// A request, with what the proxy knows of its tables.
 pub(super) struct Context<'r> {
@@ -27,13 +46,7 @@ pub(super) struct Context<'r> {
 }
 
 impl<'r> Context<'r> {
-    /// `alias` gives a table's name in the baseline.
-    pub(super) async fn new(
-        request: &'r ApiRequest,
-        tables: &Tables,
-        store: &Node,
-        alias: impl Fn(&str) -> String,
-    ) -> Result<Self, Broken> {
+    pub(super) async fn new(request: &'r ApiRequest, tables: &Tables, store: &Node) -> Result<Self, Broken> {
         let mut actions = Vec::new();
         for action in request.actions() {
             let table = tables.get(store, request, action.table).await?;
@@ -41,12 +54,20 @@ impl<'r> Context<'r> {
         }
         let subjects = match request.call {
             Call::Search => vec![page_id(request)],
-            _ => actions
-                .iter()
-                .map(|(action, table)| hash((alias(action.table), table.item_id(action.item))))
-                .collect(),
+            _ => actions.iter().map(|(action, table)| hash((table.id, table.item_id(action.item)))).collect(),
         };
         Ok(Self { request, actions, subjects })
+    }
+
+    /// The actions of a write, each with its item.
+    pub(super) fn writes(&self) -> impl Iterator<Item = (&Action<'r>, u64)> {
+        let actions = self.actions.iter().filter(|_| self.request.is_write());
+        actions.map(|(action, _)| action).zip(self.subjects.iter().copied())
+    }
+
+    /// Identifies the keys of its items, whatever their tables are called.
+    pub(super) fn keys(&self) -> Vec<u64> {
+        self.actions.iter().map(|(action, table)| table.item_id(action.item)).collect()
     }
 
     /// Whether the request is of a type that can have this effect.
@@ -62,12 +83,21 @@ impl<'r> Context<'r> {
         };
         match effect {
             Effect::ErrorAfterWrite | Effect::NoResponse => request.is_write(),
-            Effect::InternalError | Effect::Throttled => true,
+            Effect::InternalError | Effect::Unavailable | Effect::Throttled | Effect::PersistentError => {
+                !request.is_creation()
+            }
+            Effect::ThroughputExceeded => {
+                !request.is_transaction() && self.actions.iter().any(|(_, table)| table.is_provisioned)
+            }
+            Effect::CancelledForThrottling => request.is_transaction(),
+            Effect::StillCreating => request.is_creation(),
             Effect::FirstUnprocessed | Effect::LastUnprocessed => match request.call {
                 Call::BatchGet => is_divisible(100),
                 call => call == Call::BatchWrite && is_divisible(25),
             },
-            Effect::EarlyEnd | Effect::EmptyFirstPage | Effect::EmptyLastPage => request.call == Call::Search,
+            Effect::EarlyEnd | Effect::EmptyFirstPage | Effect::EmptyPages | Effect::EmptyLastPage => {
+                request.call == Call::Search
+            }
             Effect::Conflict => request.call == Call::Write || request.is_transaction(),
             Effect::ExpiredItemsStay => false,
             Effect::StaleTable => request.is_eventual() && !is_global(),

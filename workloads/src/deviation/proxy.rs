@@ -1,4 +1,4 @@
-//! The proxy: chooses a request's effect by the policy, and applies it.
+//! The proxy: passes each request to the store, or applies the effect that was chosen for it.
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -9,56 +9,24 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http::{Request, Response, StatusCode};
 use parking_lot::Mutex;
+use serde_json::Value;
 use tokio::task::JoinSet;
 
 use super::catalogue::Effect;
 use super::context::{Context, is_failed_condition};
-use super::journal::{Applied, Deviation, Exchange, Journal, Precedent, Recorder};
+use super::journal::Journal;
 use super::node::Node;
-use super::pagination::{Cursors, limit_for};
+use super::pagination::cut;
+use super::policy::{Policy, Precedent};
+use super::recorder::{Arrival, Recorder};
 use super::replica::Replica;
 use super::request::{ApiRequest, Call};
 use super::responses;
-use super::shape::Shape;
-use super::tables::{Tables, hash};
+use super::tables::{SlowTables, Tables};
 use crate::relay::{self, Broken, Handler, Link, Reply, json, response};
-
-/// Exchanges are kept for a plan of at most this many deviations.
-const DETAILED: usize = 4;
-
-/// One request in so many deviates at random.
-const ONE_IN: u64 = 10;
 
 /// The message of an injected error.
 const MESSAGE: &str = "a deviation by growler";
-
-/// Which requests deviate.
-#[derive(Debug, Clone)]
-pub enum Policy {
-    /// None. The journal lists where these effects are possible.
-    Observe(Vec<Effect>),
-    /// Those of these deviations.
-    Plan(Vec<Deviation>),
-    /// One in ten, as the seed and the place decide.
-    Random {
-        /// The effects to choose from.
-        effects: Vec<Effect>,
-        /// The seed.
-        seed: u64,
-        /// Is called with each deviation.
-        announce: fn(&Deviation),
-    },
-}
-
-impl Policy {
-    /// Whether it may use an effect of which this is true.
-    pub fn has(&self, is_meant: impl Fn(Effect) -> bool) -> bool {
-        match self {
-            Self::Observe(effects) | Self::Random { effects, .. } => effects.iter().copied().any(is_meant),
-            Self::Plan(plan) => plan.iter().any(|deviation| is_meant(deviation.effect)),
-        }
-    }
-}
 
 /// Closes the shards of all streams, and returns whether it could.
 pub type RollOver = Box<dyn Fn() -> BoxFuture<'static, bool> + Send + Sync>;
@@ -75,7 +43,7 @@ pub struct ProxyOptions {
     pub roll_over: RollOver,
     /// Which requests deviate.
     pub policy: Policy,
-    /// What is known of the baseline.
+    /// What is known of the clean runs.
     pub precedent: Precedent,
 }
 
@@ -97,10 +65,10 @@ impl DeviationProxy {
             store: Node::new(options.store),
             replica: options.replica.map(|address| Replica::new(Node::new(address))),
             roll_over: options.roll_over,
+            recorder: Mutex::new(Recorder::new(&options.policy, options.precedent)),
             policy: options.policy,
             tables: Tables::default(),
-            cursors: Cursors::default(),
-            recorder: Mutex::new(Recorder::new(options.precedent)),
+            slow_tables: SlowTables::default(),
         });
         let mut tasks = JoinSet::new();
         let address = relay::listen((Ipv4Addr::LOCALHOST, options.port).into(), service.clone(), &mut tasks)?;
@@ -115,28 +83,25 @@ impl DeviationProxy {
         Ok(Self { address, service, tasks })
     }
 
-    /// Ends the set-up: from now on, requests are places.
+    /// Ends the set-up: from now on, requests may deviate.
     pub fn begin(&self) {
         self.service.recorder.lock().has_begun = true;
+        if let Some(replica) = &self.service.replica {
+            replica.settle();
+        }
     }
 
-    /// The number of deviations so far.
+    /// How many deviations so far may have made the application wait.
     #[must_use]
-    pub fn applied(&self) -> usize {
-        self.service.recorder.lock().journal.applied.len()
+    pub fn delays(&self) -> usize {
+        self.service.recorder.lock().delays
     }
 
     /// Closes the port, and returns what happened.
     pub async fn finish(mut self) -> Journal {
         self.tasks.shutdown().await;
         let recorder = std::mem::take(&mut *self.service.recorder.lock());
-        match &self.service.policy {
-            Policy::Observe(effects) => recorder.finish(effects, None),
-            Policy::Plan(plan) => {
-                recorder.finish(&[], plan.iter().find(|one| one.effect == Effect::ExpiredItemsStay))
-            }
-            Policy::Random { .. } => recorder.finish(&[], None),
-        }
+        recorder.finish(&self.service.policy)
     }
 }
 
@@ -146,7 +111,7 @@ struct Service {
     roll_over: RollOver,
     policy: Policy,
     tables: Tables,
-    cursors: Cursors,
+    slow_tables: SlowTables,
     recorder: Mutex<Recorder>,
 }
 
@@ -173,80 +138,43 @@ impl Handler for Service {
 impl Service {
     /// The response, or none if the connection is to be closed.
     async fn handle(&self, request: &ApiRequest) -> Result<Option<Response<Bytes>>, Broken> {
-        let context =
-            Context::new(request, &self.tables, &self.store, |table| self.recorder.lock().aliases.of(table))
-                .await?;
-        let (is_retry, place) = {
-            let mut recorder = self.recorder.lock();
-            recorder.count(request);
-            if request.call == Call::TransactWrite {
-                recorder.note_transaction(&context.subjects);
-            }
-            let is_retry = recorder.is_retry(request, &context.subjects);
-            let is_place = recorder.has_begun && request.may_deviate() && !is_retry;
-            (is_retry, is_place.then(|| recorder.place(request)).flatten())
-        };
-        let chosen = place.as_ref().and_then(|(shape, occurrence)| self.choose(&context, shape, *occurrence));
-        let outcome = match &chosen {
-            Some(deviation) => self.apply(deviation.effect, &context).await?,
-            None => Outcome::Usual(self.send(request).await?),
+        let context = Context::new(request, &self.tables, &self.store).await?;
+        let Arrival { retry, call, hit } = self.recorder.lock().arrive(&self.policy, &context);
+
+        let outcome = match (self.slow_tables.rejection(request), &hit) {
+            (Some(error), _) => Outcome::Usual(response(StatusCode::BAD_REQUEST, &error)),
+            _ if retry.is_some_and(|retry| retry.fails) => Outcome::Usual(internal_error()),
+            (None, Some(hit)) => self.apply(hit.rule.effect, &context).await?,
+            (None, None) => Outcome::Usual(self.send(request).await?),
         };
         let (response, awaited) = match outcome {
             Outcome::Usual(response) => (Some(response), None),
             Outcome::Deviated(response, awaited) => (response, Some(awaited)),
         };
-        if let (Policy::Observe(effects), Some(place), Some(response)) = (&self.policy, place, &response) {
-            let possible = self.possible(effects, &context, response).await?;
-            self.recorder.lock().allow(request, &context.subjects, place, &possible);
+
+        if request.call == Call::TableChange {
+            self.tables.forget(request.table());
         }
-        let exchange = || Exchange::new(request, response.as_ref(), is_retry);
-        let is_detailed = matches!(&self.policy, Policy::Plan(plan) if plan.len() <= DETAILED);
+        if let (Policy::Observe(_), Some(mut call), Some(response)) = (&self.policy, call, &response) {
+            call.effects = self.possible(&call.effects, &context, response).await?;
+            self.recorder.lock().list(&context, call);
+        }
+
         let mut recorder = self.recorder.lock();
-        if is_detailed {
-            recorder.note_next(request, exchange);
-        }
+        recorder.note_next(request, response.as_ref(), retry);
         if let Some(response) = &response {
-            self.learn(&mut recorder, &context, response);
+            recorder.learn(&context, response);
         }
-        if let Some((deviation, awaited)) = chosen.zip(awaited) {
-            recorder.retries.expect(request, awaited);
-            match &self.policy {
-                Policy::Random { announce, .. } => announce(&deviation),
-                _ => recorder
-                    .journal
-                    .applied
-                    .push(Applied { deviation, exchanges: Vec::from_iter(is_detailed.then(exchange)) }),
-            }
+        if let Some((hit, awaited)) = hit.zip(awaited) {
+            recorder.note_deviation(&self.policy, hit, request, response.as_ref(), awaited);
         }
         Ok(response)
     }
 
     async fn send(&self, request: &ApiRequest) -> Reply {
-        let resolved = self.cursors.resolve(request);
-        let request = resolved.as_ref().unwrap_or(request);
         match &self.replica {
             Some(replica) => replica.send(&self.store, request).await,
             None => self.store.send(request).await,
-        }
-    }
-
-    fn choose(&self, context: &Context<'_>, shape: &Arc<Shape>, occurrence: u32) -> Option<Deviation> {
-        let may_conflict = || self.recorder.lock().may_conflict(context.request, &context.subjects);
-        let fits = |effect: Effect| context.fits(effect) && (effect != Effect::Conflict || may_conflict());
-        match &self.policy {
-            Policy::Observe(_) => None,
-            Policy::Plan(plan) => plan
-                .iter()
-                .find(|one| one.occurrence == occurrence && one.shape == *shape && fits(one.effect))
-                .cloned(),
-            Policy::Random { effects, seed, .. } => {
-                let draw = Some(hash((seed, shape, occurrence)))
-                    .filter(|draw| draw.is_multiple_of(ONE_IN))?
-                    / ONE_IN;
-                let fitting: Vec<_> = effects.iter().copied().filter(|&effect| fits(effect)).collect();
-                let at = usize::try_from(draw.checked_rem(fitting.len() as u64)?).ok()?;
-                Some(Deviation { effect: fitting[at], shape: Arc::clone(shape), occurrence })
-            }
         }
     }
 
@@ -261,13 +189,11 @@ impl Service {
         // An invalid request gets its own error first.
         let is_valid = is_ok || is_failed_condition(&body);
         let mut possible = Vec::new();
-        for &effect in effects.iter().filter(|&&effect| context.fits(effect)) {
+        for &effect in effects {
             let is_possible = match effect {
-                Effect::InternalError | Effect::Throttled => is_valid,
-                Effect::Conflict => is_valid && !self.recorder.lock().is_committed(request),
-                Effect::EarlyEnd | Effect::EmptyFirstPage | Effect::EmptyLastPage => {
-                    limit_for(effect, request, &context.actions[0].1, &body).is_some()
-                }
+                Effect::Conflict | Effect::CancelledForThrottling | Effect::PersistentError => is_valid,
+                _ if effect.is_transient() => is_valid,
+                _ if effect.cuts_pages() => cut(&self.store, effect, request, &body).await?.is_some(),
                 Effect::StaleTable | Effect::StaleIndex => self.stale(request, usual).await?.is_some(),
                 _ => is_ok,
             };
@@ -282,23 +208,26 @@ impl Service {
         fresh: &Response<Bytes>,
     ) -> Result<Option<Response<Bytes>>, Broken> {
         let Some(replica) = &self.replica else { return Ok(None) };
-        replica.stale(self.cursors.resolve(request).as_ref().unwrap_or(request), fresh).await
+        replica.stale(request, fresh).await
     }
 
     async fn apply(&self, effect: Effect, context: &Context<'_>) -> Result<Outcome, Broken> {
         let request = context.request;
         let again = |response| Outcome::Deviated(response, context.subjects.clone());
         let rejected = |body| again(Some(response(StatusCode::BAD_REQUEST, &body)));
-        let internal_error =
-            || response(StatusCode::INTERNAL_SERVER_ERROR, &responses::internal_error(MESSAGE));
         Ok(match effect {
-            Effect::InternalError => again(Some(internal_error())),
-            Effect::Throttled => rejected(responses::throttled(MESSAGE)),
-            Effect::Conflict if request.is_transaction() => {
-                let is_first: Vec<_> = (0..context.actions.len()).map(|at| at == 0).collect();
-                rejected(responses::cancelled(&is_first, "TransactionConflict"))
+            Effect::InternalError | Effect::PersistentError => again(Some(internal_error())),
+            Effect::Unavailable => {
+                let body = responses::error("ServiceUnavailable", MESSAGE);
+                again(Some(response(StatusCode::SERVICE_UNAVAILABLE, &body)))
             }
-            Effect::Conflict => rejected(responses::conflict()),
+            Effect::Throttled => rejected(responses::throttled(MESSAGE)),
+            Effect::ThroughputExceeded => {
+                rejected(responses::error("ProvisionedThroughputExceededException", MESSAGE))
+            }
+            Effect::Conflict if !request.is_transaction() => rejected(responses::conflict()),
+            Effect::Conflict | Effect::CancelledForThrottling => rejected(self.cancellation(effect, context)),
+            Effect::StillCreating => self.create_slowly(request).await?,
             Effect::ErrorAfterWrite | Effect::NoResponse => match self.send(request).await? {
                 usual if usual.status().is_success() => {
                     again((effect == Effect::ErrorAfterWrite).then(internal_error))
@@ -307,10 +236,9 @@ impl Service {
             },
             Effect::FirstUnprocessed => self.leave_unprocessed(context, 0).await?,
             Effect::LastUnprocessed => self.leave_unprocessed(context, context.subjects.len() - 1).await?,
-            Effect::EarlyEnd | Effect::EmptyFirstPage | Effect::EmptyLastPage => {
+            Effect::EarlyEnd | Effect::EmptyFirstPage | Effect::EmptyPages | Effect::EmptyLastPage => {
                 let usual = self.send(request).await?;
-                let search = (request, &*context.actions[0].1);
-                match self.cursors.cut(&self.store, effect, search, &json(&usual)).await? {
+                match cut(&self.store, effect, request, &json(&usual)).await? {
                     Some((page, next)) => Outcome::Deviated(Some(page), vec![next]),
                     None => Outcome::Usual(usual),
                 }
@@ -340,25 +268,33 @@ impl Service {
         Ok(Outcome::Deviated(Some(response(StatusCode::OK, &body)), vec![context.subjects[index]]))
     }
 
-    /// Notes what a request says of tables, transactions and TTL.
-    fn learn(&self, recorder: &mut Recorder, context: &Context<'_>, response: &Response<Bytes>) {
-        let request = context.request;
-        if let Some(evidence) = context.ttl_evidence(response) {
-            recorder.note_ttl(|| Exchange::new(request, Some(response), false), evidence);
-        }
-        if !response.status().is_success() {
-            return;
-        }
-        match request.call {
-            Call::TransactWrite => recorder.note_commit(request),
-            Call::TableChange => self.tables.forget(request.table()),
-            _ => {}
-        }
-        if request.operation == "CreateTable" {
-            recorder.aliases.create(request.table());
-        }
-        for (table, expiry) in context.expiries() {
-            recorder.note_expiry(table, expiry);
-        }
+    /// Cancels a transaction because of its first item that exists, since another client can know that one.
+    fn cancellation(&self, effect: Effect, context: &Context<'_>) -> Value {
+        let recorder = self.recorder.lock();
+        let culprit = context.subjects.iter().position(|&item| recorder.items.exists(item)).unwrap_or(0);
+        let reason = match context.actions.get(culprit) {
+            _ if effect == Effect::Conflict => "TransactionConflict",
+            Some((_, table)) if table.is_provisioned => "ProvisionedThroughputExceeded",
+            _ => "ThrottlingError",
+        };
+
+        let applies: Vec<_> = (0..context.actions.len()).map(|at| at == culprit).collect();
+        responses::cancelled(&applies, reason)
     }
+
+    async fn create_slowly(&self, request: &ApiRequest) -> Result<Outcome, Broken> {
+        let usual = self.send(request).await?;
+        let mut body = json(&usual);
+        let Some(status) = body.pointer_mut("/TableDescription/TableStatus") else {
+            return Ok(Outcome::Usual(usual));
+        };
+
+        *status = "CREATING".into();
+        self.slow_tables.add(request.table());
+        Ok(Outcome::Deviated(Some(response(StatusCode::OK, &body)), Vec::new()))
+    }
+}
+
+fn internal_error() -> Response<Bytes> {
+    response(StatusCode::INTERNAL_SERVER_ERROR, &responses::internal_error(MESSAGE))
 }

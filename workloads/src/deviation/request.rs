@@ -1,5 +1,6 @@
 //! An application's request, and the actions in it.
 
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 use bytes::Bytes;
@@ -21,7 +22,7 @@ pub(super) enum Call {
     TransactWrite,
     /// A Query or a Scan.
     Search,
-    /// The remaining ones never deviate.
+    /// The remaining ones never deviate, except for CreateTable.
     Statement,
     TableChange,
     Streams,
@@ -85,19 +86,31 @@ impl ApiRequest {
         Self::new(http)
     }
 
-    /// This request with one member changed, or removed if the value is null.
+    /// This request with one member changed.
     pub(super) fn setting(&self, member: &str, value: Value) -> Self {
         let mut body = self.body.as_object().cloned().unwrap_or_default();
-        if value.is_null() {
-            body.remove(member);
-        } else {
-            body.insert(member.to_owned(), value);
-        }
+        body.insert(member.to_owned(), value);
         self.with(&self.operation, &body.into())
     }
 
     pub(super) fn may_deviate(&self) -> bool {
-        !matches!(self.call, Call::Statement | Call::TableChange | Call::Streams | Call::Other)
+        self.is_creation()
+            || !matches!(self.call, Call::Statement | Call::TableChange | Call::Streams | Call::Other)
+    }
+
+    pub(super) fn is_creation(&self) -> bool {
+        self.call == Call::TableChange && self.operation == "CreateTable"
+    }
+
+    /// Such as `Put`, `PutItem` or `PutRequest`.
+    pub(super) fn verb<'a>(&'a self, action: &Action<'a>) -> &'a str {
+        if action.verb.is_empty() { &self.operation } else { action.verb }
+    }
+
+    /// Whether an action replaces or deletes its item, whatever that holds.
+    pub(super) fn resets(&self, action: &Action<'_>) -> bool {
+        ["Put", "Delete"].iter().any(|verb| self.verb(action).starts_with(verb))
+            && ["ConditionExpression", "Expected"].iter().all(|name| action.parameters[name].is_null())
     }
 
     pub(super) fn is_write(&self) -> bool {
@@ -121,6 +134,11 @@ impl ApiRequest {
 
     pub(super) fn table(&self) -> &str {
         table_of(&self.body)
+    }
+
+    pub(super) fn tables(&self) -> BTreeSet<String> {
+        let tables = self.actions().into_iter().map(|action| action.table).chain([self.table()]);
+        tables.filter(|table| !table.is_empty()).map(str::to_owned).collect()
     }
 
     pub(super) fn actions(&self) -> Vec<Action<'_>> {

@@ -1,18 +1,20 @@
-//! What the proxy knows of tables: their keys, indexes and TTL, and their names in the baseline.
+//! What the proxy knows of tables: their keys, indexes and TTL, and which are still being created.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::node::Node;
-use super::request::{ApiRequest, elements};
+use super::request::{ApiRequest, Call, elements};
+use super::responses;
 use crate::relay::{Broken, json};
 
-/// How many names are remembered.
-const NAMES_MAX: usize = 10_000;
+/// How long a slow table takes to become active, unless the application waits for it.
+const CREATION: Duration = Duration::from_secs(3);
 
 /// A hash that is the same in each run of this build.
 pub(super) fn hash(value: impl Hash) -> u64 {
@@ -23,9 +25,12 @@ pub(super) fn hash(value: impl Hash) -> u64 {
 
 #[derive(Debug, Default)]
 pub(super) struct Table {
+    /// Tells it from an earlier table of its name too.
+    pub(super) id: u64,
     /// The partition key, and then the sort key if it has one.
     pub(super) keys: Vec<String>,
     global_indexes: Vec<String>,
+    pub(super) is_provisioned: bool,
     pub(super) has_stream: bool,
     pub(super) ttl_attribute: Option<String>,
 }
@@ -76,6 +81,8 @@ impl Tables {
                 .collect()
         };
         let table = Arc::new(Table {
+            id: hash((name, &described["TableId"], &described["CreationDateTime"])),
+            is_provisioned: described["BillingModeSummary"]["BillingMode"] != "PAY_PER_REQUEST",
             keys: names("KeySchema", "AttributeName"),
             global_indexes: names("GlobalSecondaryIndexes", "IndexName"),
             has_stream: described["StreamSpecification"]["StreamEnabled"] == true,
@@ -93,57 +100,31 @@ impl Tables {
     }
 }
 
-/// The letters that a name begins with, without those that may start a random hexadecimal number. They tell apart the tables
-/// of concurrent tests, which are created in any order.
-fn stem(name: &str) -> &str {
-    let letters = name.split(|c: char| !c.is_ascii_alphabetic()).next().unwrap_or_default();
-    letters.trim_end_matches(|c: char| c.is_ascii_hexdigit())
-}
+/// The tables that seem to be still being created, each with the time at which that began.
+#[derive(Default)]
+pub(super) struct SlowTables(Mutex<HashMap<String, Instant>>);
 
-/// Tests often give a table a random name. A name that the baseline did not have stands for the next one that it had.
-#[derive(Debug, Default)]
-pub(super) struct Aliases {
-    /// The baseline's tables that this run has not created yet, in the order of creation.
-    unused: Vec<String>,
-    aliases: HashMap<String, String>,
-    /// This run's tables, in the order of creation.
-    pub(super) created: Vec<String>,
-}
-
-impl Aliases {
-    pub(super) fn new(baseline: Vec<String>) -> Self {
-        Self { unused: baseline, ..Self::default() }
+impl SlowTables {
+    pub(super) fn add(&self, name: &str) {
+        self.0.lock().insert(name.to_owned(), Instant::now());
     }
 
-    pub(super) fn create(&mut self, name: &str) {
-        if self.aliases.contains_key(name) || self.aliases.len() == NAMES_MAX {
-            return;
+    /// The error for a request that comes too early.
+    pub(super) fn rejection(&self, request: &ApiRequest) -> Option<Value> {
+        let mut tables = self.0.lock();
+        tables.retain(|_, since| since.elapsed() < CREATION);
+        // A waiter that saw CREATING would sleep for 20 seconds.
+        if request.operation == "DescribeTable" {
+            tables.remove(request.table());
         }
-        let at = (self.unused.iter().position(|other| other == name))
-            .or_else(|| self.unused.iter().position(|other| stem(other) == stem(name)))
-            .or((!self.unused.is_empty()).then_some(0));
-        self.aliases.insert(name.to_owned(), at.map_or_else(|| name.to_owned(), |at| self.unused.remove(at)));
-        self.created.push(name.to_owned());
-    }
 
-    pub(super) fn of(&self, name: &str) -> String {
-        self.aliases.get(name).map_or(name, String::as_str).to_owned()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_random_name_stands_for_the_next_one_of_its_stem() {
-        let baseline = ["7f3", "a91", "usersa1", "fixed", "users7c", "orders-1"];
-        let mut aliases = Aliases::new(baseline.map(str::to_owned).into());
-        let names = ["a22", "orders-9", "fixed", "users55", "usersa8", "3e1", "extra"];
-        names.iter().for_each(|name| aliases.create(name));
-        assert_eq!(
-            names.map(|name| aliases.of(name)),
-            ["7f3", "orders-1", "fixed", "usersa1", "users7c", "a91", "extra"]
-        );
+        let name = request.tables().into_iter().find(|name| tables.contains_key(name))?;
+        match request.call {
+            Call::Other | Call::Streams => None,
+            Call::TableChange => {
+                Some(responses::error("ResourceInUseException", &format!("Table is being created: {name}")))
+            }
+            _ => Some(responses::error("ResourceNotFoundException", "Requested resource not found")),
+        }
     }
 }

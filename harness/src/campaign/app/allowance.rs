@@ -1,10 +1,10 @@
 //! `--allow KIND[:OPERATION[:TABLE]]`: findings that are reported, but do not fail the test.
 
-use growler_workloads::internal::{Deviation, Kind};
+use growler_workloads::internal::{Kind, Rule};
 
 use crate::spec::{What, proposal};
 
-const OPERATIONS: [&str; 10] = [
+const OPERATIONS: [&str; 11] = [
     "GetItem",
     "PutItem",
     "UpdateItem",
@@ -15,6 +15,7 @@ const OPERATIONS: [&str; 10] = [
     "TransactWriteItems",
     "Query",
     "Scan",
+    "CreateTable",
 ];
 
 #[derive(Debug, Clone)]
@@ -40,18 +41,22 @@ impl Allowance {
         Ok(Self { kind, operation: operation.to_owned(), table: table.to_owned() })
     }
 
+    pub(super) fn table(&self) -> Option<&str> {
+        Some(self.table.as_str()).filter(|table| !table.is_empty())
+    }
+
     /// A table's name may end in `*`, since tests often add a random part.
-    fn covers(&self, deviation: &Deviation, table: &str) -> bool {
+    fn covers(&self, rule: &Rule, table: &str) -> bool {
         let is_table =
             self.table.strip_suffix('*').map_or(self.table == table, |prefix| table.starts_with(prefix));
-        deviation.effect.kind() == self.kind
-            && (self.operation.is_empty() || self.operation == deviation.shape.operation)
+        rule.effect.kind() == self.kind
+            && (self.operation.is_empty() || self.operation == rule.shape.operation)
             && (self.table.is_empty() || is_table)
     }
 }
 
-/// Whether a deviation is allowed on each of its tables.
-pub(super) fn is_allowed(allowed: &[Allowance], deviation: &Deviation) -> bool {
-    let tables = &deviation.shape.tables;
-    !tables.is_empty() && tables.iter().all(|table| allowed.iter().any(|one| one.covers(deviation, table)))
+/// Whether a rule is allowed on each of its tables.
+pub(super) fn is_allowed(allowed: &[Allowance], rule: &Rule) -> bool {
+    let tables = &rule.shape.tables;
+    !tables.is_empty() && tables.iter().all(|table| allowed.iter().any(|one| one.covers(rule, table)))
 }

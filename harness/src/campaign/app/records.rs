@@ -1,16 +1,20 @@
 //! Converts runs and findings to the records of `app.json`, without secrets, and recorded deviations back.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use anyhow::Context;
-use growler_results::internal::{AppFile, AppFinding, DeviationRecord, ExchangeRecord, redacted_arguments};
-use growler_workloads::internal::{Applied, Deviation, Effect, Exchange, Shape};
+use growler_results::internal::{
+    AppFile, AppFinding, CallFilter, DeviationRecord, ExchangeRecord, FixedNames, RuleScope,
+    redacted_arguments,
+};
+use growler_workloads::internal::{Effect, Exchange, Fields, Filter, Names, Precedent, Rule, Shape};
 use serde_json::Value;
 
-use super::allowance::{Allowance, is_allowed};
+use super::gate::Gate;
 use super::redaction::{redact_json, secrets_in};
-use super::runner::Application;
-use super::search::Finding;
+use super::runner::{Application, Run};
+use super::search::{Finding, suspicion};
 use crate::spec::{Secrets, redacted};
 use crate::terminal::counted;
 
@@ -33,53 +37,62 @@ pub(super) fn description(application: &Application, secrets: &Secrets) -> AppFi
 }
 
 /// A run's deviations in a few words.
-pub(super) fn summary(applied: &[Deviation]) -> String {
-    match applied {
+pub(super) fn summary(run: &Run) -> String {
+    match &run.rules()[..] {
         [] => "no deviation".to_owned(),
         [only] => format!("{} on {}", only.effect.kind().name, only.shape.operation),
-        all => counted(all.len(), "deviation"),
+        _ => counted(run.journal.applied.len(), "deviation"),
     }
 }
 
-pub(super) fn finding(found: &Finding, allowed: &[Allowance], secrets: &Secrets) -> AppFinding {
-    let (applied, is_allowed) = (found.run.applied(), |one: &Deviation| is_allowed(allowed, one));
-    // A confirmed set needs each of its members. Otherwise any of them may be the cause.
-    let is_confirmed = found.status == growler_results::internal::FindingStatus::Confirmed;
-    let is_covered =
-        if is_confirmed { applied.iter().any(is_allowed) } else { applied.iter().all(is_allowed) };
-    let exchanges = found.run.journal.applied.iter().flat_map(|applied| &applied.exchanges);
+pub(super) fn finding(found: &Finding, gate: &Gate, secrets: &Secrets) -> AppFinding {
+    let run = &found.run;
+    let exchanges = run.journal.applied.iter().flat_map(|applied| &applied.exchanges);
     let secrets = &secrets.and(exchanges.flat_map(secrets_in));
-    let mut result = found.run.result.clone();
-    result.output.iter_mut().chain(&mut result.failed_tests).for_each(|line| *line = secrets.redact(line));
+
+    let mut result = run.result.clone();
+    result.texts_mut().for_each(|text| *text = secrets.redact(text));
     AppFinding {
         status: found.status,
-        allowed: is_covered && !applied.is_empty(),
-        deviations: found.run.journal.applied.iter().map(|applied| record(applied, secrets)).collect(),
+        allowed: found.is_allowed(gate),
+        recorded: found.is_recorded(gate),
+        new_tests: found.new_tests(gate).into_iter().flatten().map(|test| secrets.redact(test)).collect(),
+        deviations: run.rules().iter().filter_map(|rule| record(rule, run, secrets)).collect(),
         with: found.with,
         without: found.without,
         result,
     }
 }
 
-fn record(applied: &Applied, secrets: &Secrets) -> DeviationRecord {
-    let Deviation { effect, shape, occurrence } = &applied.deviation;
+/// A rule, with the most suspicious of its requests.
+fn record(rule: &Rule, run: &Run, secrets: &Secrets) -> Option<DeviationRecord> {
+    let applied = run.hits(rule).min_by_key(|applied| Reverse(suspicion(applied)))?;
+    let Rule { effect, shape, filter, numbers } = rule;
+    let filter = filter.as_ref().map(|filter| CallFilter {
+        fields: filter.fields.names.clone(),
+        digits: filter.fields.digits,
+        digest: filter.digest,
+        repeats: filter.repeats,
+    });
+
     let kind = effect.kind();
-    DeviationRecord {
+    Some(DeviationRecord {
         kind: kind.name.to_owned(),
         effect: effect.name().to_owned(),
         operation: shape.operation.clone(),
         tables: shape.tables.clone(),
         shape: shape.detail.clone(),
-        occurrence: *occurrence,
+        occurrence: applied.hit.number,
+        scope: Some(RuleScope { filter, numbers: numbers.clone(), hits: run.hits(rule).count() }),
         explanation: effect.sentence().to_owned(),
         rule: kind.rule.to_owned(),
         source: kind.source.to_owned(),
         remedy: kind.remedy.to_owned(),
         exchanges: applied.exchanges.iter().map(|one| exchange(one, secrets)).collect(),
-    }
+    })
 }
 
-pub(super) fn deviation(record: &DeviationRecord) -> anyhow::Result<Deviation> {
+pub(super) fn rule(record: &DeviationRecord) -> anyhow::Result<Rule> {
     let effect = Effect::find(&record.effect)
         .with_context(|| format!("unknown effect `{}`: update growler", record.effect))?;
     let shape = Shape {
@@ -87,7 +100,30 @@ pub(super) fn deviation(record: &DeviationRecord) -> anyhow::Result<Deviation> {
         tables: record.tables.clone(),
         detail: record.shape.clone(),
     };
-    Ok(Deviation { effect, shape: Arc::new(shape), occurrence: record.occurrence })
+
+    let scope = record.scope.as_ref();
+    let numbers = scope.map_or_else(|| vec![record.occurrence], |scope| scope.numbers.clone());
+    let filter = scope.and_then(|scope| scope.filter.as_ref()).map(|filter| Filter {
+        fields: Arc::new(Fields { names: filter.fields.clone(), digits: filter.digits }),
+        digest: filter.digest,
+        repeats: filter.repeats,
+    });
+    Ok(Rule { effect, shape: Arc::new(shape), filter, numbers })
+}
+
+pub(super) fn fixed_names(names: &Names) -> FixedNames {
+    let Names { tables, attributes, prefixes, varying } = names.clone();
+    FixedNames { tables, attributes, prefixes, varying }
+}
+
+pub(super) fn precedent(file: &AppFile) -> Precedent {
+    let clean = file.baseline.clone().unwrap_or_default();
+    match clean.names {
+        Some(FixedNames { tables, attributes, prefixes, varying }) => {
+            Precedent::Names(Arc::new(Names { tables, attributes, prefixes, varying }))
+        }
+        None => Precedent::Tables(clean.tables),
+    }
 }
 
 fn exchange(exchange: &Exchange, secrets: &Secrets) -> ExchangeRecord {

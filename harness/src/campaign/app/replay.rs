@@ -1,14 +1,14 @@
 //! Repeats one finding of an application's test, with only its deviations.
 
 use std::io::IsTerminal;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use growler_results::internal::{AppFile, AppFinding, FindingStatus, Tally};
 use growler_results::verdict::Verdict;
-use growler_workloads::internal::{Deviation, Policy, Precedent};
+use growler_workloads::internal::{Policy, Precedent, Rule};
 
+use super::gate::Gate;
 use super::records;
 use super::runner::{Application, Runner, Stop};
 use super::search::Finding;
@@ -18,8 +18,8 @@ pub(crate) struct Replay {
     pub(crate) application: Application,
     pub(crate) title: String,
     pub(crate) kind: String,
-    plan: Vec<Deviation>,
-    tables: Vec<String>,
+    plan: Vec<Rule>,
+    precedent: Precedent,
     timeout: Option<Duration>,
     /// Whether a debugger may be waiting for its user.
     is_attached: bool,
@@ -57,8 +57,8 @@ impl Replay {
             application,
             title: finding.title(),
             kind: last.kind.clone(),
-            plan: finding.deviations.iter().map(records::deviation).collect::<anyhow::Result<_>>()?,
-            tables: file.baseline.iter().flat_map(|baseline| baseline.tables.clone()).collect(),
+            plan: finding.deviations.iter().map(records::rule).collect::<anyhow::Result<_>>()?,
+            precedent: records::precedent(file),
             timeout: file.timeout_ms.map(Duration::from_millis),
             is_attached,
         })
@@ -67,7 +67,7 @@ impl Replay {
     /// A function that runs it once, and returns the verdict and the lines that explain it.
     pub(crate) fn start(&self) -> Result<impl FnMut() -> (Verdict, Vec<String>), CommandError> {
         let mut runner = Runner::new(&self.application, self.is_attached)?;
-        runner.precedent = Precedent { tables: self.tables.clone(), exempt: Some(Arc::default()) };
+        runner.precedent = self.precedent.clone();
         runner.timeout = self.timeout.filter(|_| !self.is_attached);
         Ok(move || {
             let run = match runner.run(Policy::Plan(self.plan.clone())) {
@@ -80,24 +80,27 @@ impl Replay {
                     );
                 }
             };
-            if run.journal.applied.len() < self.plan.len() {
-                let why = format!(
-                    "the command {} without sending the request that should deviate; if that has changed, run `growler app` again",
-                    run.result.ending
-                );
+            if run.rules().len() < self.plan.len() {
+                let has_come = run
+                    .journal
+                    .twins
+                    .iter()
+                    .all(|(rule, &calls)| calls >= rule.numbers.first().copied().unwrap_or(1));
+                let what = if has_come {
+                    "after a request on which the deviation is no longer possible;"
+                } else {
+                    "without sending the request that should deviate; if that has changed,"
+                };
+                let why = format!("the command {} {what} run `growler app` again", run.result.ending);
                 let verdict = if run.has_failed() { Verdict::Environment } else { Verdict::Vacuous };
                 return (verdict, [vec![why], run.result.lines()].concat());
             }
             if !run.has_failed() {
                 return (Verdict::Pass, vec!["the deviation was applied, and the command exited with 0 (as a debugger may after a failure)".to_owned()]);
             }
-            let found = Finding {
-                status: FindingStatus::Confirmed,
-                run,
-                with: Tally::default(),
-                without: Tally::default(),
-            };
-            (Verdict::Violation, records::finding(&found, &[], &runner.secrets).lines())
+            let found =
+                Finding { status: FindingStatus::Confirmed, with: Tally::default(), ..Finding::new(run) };
+            (Verdict::Violation, records::finding(&found, &Gate::default(), &runner.secrets).lines())
         })
     }
 }

@@ -1,5 +1,6 @@
 //! One run of the application: a new store and proxy, the set-up, and then the command.
 
+use std::collections::HashSet;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
@@ -7,26 +8,23 @@ use std::process::ExitStatus;
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, anyhow};
-use growler_results::internal::{CommandResult, failed_tests};
-use growler_workloads::internal::{Deviation, DeviationProxy, Journal, Policy, Precedent};
+use growler_results::internal::CommandResult;
+use growler_workloads::internal::{Applied, DeviationProxy, Journal, Policy, Precedent, Rule};
 use nix::sys::signal::Signal;
 use tokio::process::Command;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::sleep;
 
 use super::backend::{Backend, start_store, store_settings};
-use super::environment::point_at;
+use super::diagnosis::{Diagnosis, last_lines};
+use super::environment::Environment;
 use super::process::Processes;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
-use crate::spec::{Secrets, redacted};
+use crate::spec::Secrets;
 
 /// How often a running command's limits are checked.
 const POLL: Duration = Duration::from_millis(100);
-
-/// What is kept of the output.
-const OUTPUT_LINES: usize = 100;
-const LINE_CHARS: usize = 500;
 
 /// The user's program.
 #[derive(Debug, Clone)]
@@ -62,6 +60,8 @@ impl Application {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Run {
     pub(super) result: CommandResult,
+    /// The end of the output, with any secrets.
+    pub(super) output: String,
     pub(super) journal: Journal,
     /// The command's own time.
     pub(super) took: Duration,
@@ -72,8 +72,15 @@ impl Run {
         self.result.exit_code != Some(0)
     }
 
-    pub(super) fn applied(&self) -> Vec<Deviation> {
-        self.journal.applied.iter().map(|applied| applied.deviation.clone()).collect()
+    /// The rules that were applied, in the order of their first hits.
+    pub(super) fn rules(&self) -> Vec<Rule> {
+        let mut seen = HashSet::new();
+        let rules = self.journal.applied.iter().map(|applied| &*applied.hit.rule);
+        rules.filter(|&rule| seen.insert(rule)).cloned().collect()
+    }
+
+    pub(super) fn hits(&self, rule: &Rule) -> impl Iterator<Item = &Applied> {
+        self.journal.applied.iter().filter(move |applied| *applied.hit.rule == *rule)
     }
 }
 
@@ -99,6 +106,9 @@ pub(super) struct Runner<'a> {
     is_attached: bool,
     runtime: Runtime,
     interrupt: Interrupt,
+    environment: Environment,
+    diagnosis: Diagnosis,
+    has_missed_junit: bool,
     pub(super) secrets: Secrets,
     /// The end of `--time`.
     pub(super) deadline: Option<Instant>,
@@ -117,7 +127,7 @@ impl<'a> Runner<'a> {
         let interrupt = runtime.block_on(async { install() }).environment()?;
         let secrets =
             Secrets::of(application.set_up.as_deref().into_iter()).with_arguments(&application.command);
-        let (precedent, notes) = Default::default();
+        let environment = Environment::of_user();
         Ok(Self {
             application,
             is_attached,
@@ -126,9 +136,12 @@ impl<'a> Runner<'a> {
             secrets,
             deadline: None,
             timeout: None,
-            precedent,
+            precedent: Precedent::default(),
             runs: 0,
-            notes,
+            notes: environment.notes(),
+            environment,
+            diagnosis: Diagnosis::default(),
+            has_missed_junit: false,
         })
     }
 
@@ -144,16 +157,13 @@ impl<'a> Runner<'a> {
         let mut run =
             served.map_err(|error| Stop::Failed(self.secrets.redact(&format!("{error:#}")), None))??;
         self.runs += 1;
-        if let Some(path) = self.application.junit.as_ref().filter(|_| run.result.exit_code.is_some()) {
-            match failed_tests(path, since) {
-                Ok(tests) => {
-                    run.result.failed_tests = tests.iter().map(|test| self.secrets.redact(test)).collect();
-                }
-                Err(why) if self.notes.is_empty() => {
-                    self.notes.push(format!("--junit: in run {}, {why}", self.runs));
-                }
-                Err(_) => {}
-            }
+
+        let junit = self.application.junit.as_deref();
+        let read = self.diagnosis.explain(&mut run.result, &run.output, junit, since, &self.secrets);
+        if let Err(why) = read
+            && !std::mem::replace(&mut self.has_missed_junit, true)
+        {
+            self.notes.push(format!("--junit: in run {}, {why}", self.runs));
         }
         Ok(run)
     }
@@ -164,7 +174,7 @@ impl<'a> Runner<'a> {
         let backend = Backend::start(&store, policy, port, self.precedent.clone()).await?;
         let processes = Processes::new(self.is_attached).context("cannot start a process")?;
         let executed = self.execute(&processes, &backend.proxy).await;
-        let output = self.lines(&processes.stop().await);
+        let output = processes.stop().await;
         let journal = backend.stop().await;
         let crash = store.cluster.processes.unexpected_exits().first().map(|exit| exit.status.to_string());
         store.shut_down().await;
@@ -172,8 +182,12 @@ impl<'a> Runner<'a> {
             return Err(anyhow!("the bundled store failed: {why}"));
         }
         let (ending, took) = executed?;
-        let result =
-            |exit_code, ending| CommandResult { exit_code, ending, failed_tests: Vec::new(), output };
+        let result = |exit_code, ending| CommandResult {
+            exit_code,
+            ending,
+            output: last_lines(&output, &self.secrets),
+            ..CommandResult::default()
+        };
         let result = match ending {
             Ending::Interrupted => return Ok(Err(Stop::Interrupted)),
             Ending::OutOfTime => return Ok(Err(Stop::Time(Some(result(None, "was stopped".to_owned()))))),
@@ -181,7 +195,7 @@ impl<'a> Runner<'a> {
             Ending::Exited(status) => result(status.code(), describe(status)),
         };
         Ok(match took {
-            Some(took) => Ok(Run { result, journal, took }),
+            Some(took) => Ok(Run { result, output, journal, took }),
             None => Err(Stop::Failed(format!("the set-up {}", result.ending), Some(result))),
         })
     }
@@ -212,9 +226,9 @@ impl<'a> Runner<'a> {
         timeout: Option<Duration>,
     ) -> anyhow::Result<Ending> {
         let mut command = Command::new(words[0]);
-        point_at(proxy.address, command.args(&words[1..]));
+        self.environment.point_at(proxy.address, command.args(&words[1..]));
         let mut child = processes.spawn(command).with_context(|| format!("cannot start `{}`", words[0]))?;
-        let (mut applied, mut last_deviation) = (0, Instant::now());
+        let (mut delays, mut last_deviation) = (0, Instant::now());
         loop {
             tokio::select! {
                 biased;
@@ -226,8 +240,8 @@ impl<'a> Runner<'a> {
                 }
                 () = sleep(POLL) => {}
             }
-            if proxy.applied() > applied {
-                (applied, last_deviation) = (proxy.applied(), Instant::now());
+            if proxy.delays() > delays {
+                (delays, last_deviation) = (proxy.delays(), Instant::now());
             }
             if let Some(limit) = timeout.filter(|&limit| last_deviation.elapsed() > limit) {
                 return Ok(Ending::Hung(limit));
@@ -236,18 +250,6 @@ impl<'a> Runner<'a> {
                 return Ok(Ending::OutOfTime);
             }
         }
-    }
-
-    /// The last lines of the output, without colours and secrets. A progress bar keeps its last state.
-    fn lines(&self, output: &str) -> Vec<String> {
-        let output = self.secrets.redact(output);
-        let lines: Vec<&str> = output.trim_end().lines().collect();
-        let clean = |line: &&str| {
-            let last = line.trim_end().rsplit('\r').next().unwrap_or_default();
-            let plain = anstream::adapter::strip_str(last).to_string().replace('\t', "    ");
-            redacted(&self.secrets.redact(&plain)).chars().take(LINE_CHARS).collect()
-        };
-        lines[lines.len().saturating_sub(OUTPUT_LINES)..].iter().map(clean).collect()
     }
 }
 

@@ -1,144 +1,353 @@
-//! The order in which deviations are tried, and what became of each.
+//! The order in which rules are tried, and what became of each.
 //!
-//! Every shape gets each of its effects once before any gets one twice, so a short test still covers the whole program.
+//! Every shape first gets each kind once, so a short test still covers the whole program. Then every call gets each kind,
+//! and then each effect.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use growler_results::internal::Coverage;
-use growler_workloads::internal::{Deviation, Effect, Kind, Shape};
+use growler_workloads::internal::{Effect, Kind, Rule, Shape, Survey, Target};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
 
-/// A deviation is given up after so many passing runs that did not reach it. Others may have changed the program's path.
+use super::batch::{Batch, RETRIES_TOLERATED};
+use super::gate::{Case, Gate, Standing};
+use super::runner::Run;
+
+/// A rule is given up after so many runs that did not reach it. Others may have changed the program's path.
 const MISSES_MAX: u8 = 3;
 
-/// Each rollover doubles the store's partitions.
-const ROLLOVERS_MAX: usize = 4;
+/// One call in so many is retried in a run, within these bounds.
+const RETRY_RATIO: usize = 3;
+const RETRIES_MIN: usize = 8;
+const RETRIES_MAX: usize = 128;
 
 /// How many untested shapes are listed for a kind.
 const LISTED: usize = 50;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum State {
-    Waiting { misses: u8 },
-    Passed,
-    Unreached,
+struct Entry {
+    target: Target,
+    case: Case,
+    standing: Standing,
+    /// The twins that have not had the effect.
+    left: Vec<u32>,
+    passed: usize,
+    misses: u8,
 }
 
-pub(super) struct Schedule {
-    order: Vec<Deviation>,
-    states: HashMap<Deviation, State>,
-    /// For each kind, the shapes that have a finding.
-    set_aside: HashMap<&'static str, HashSet<Arc<Shape>>>,
-}
-
-impl Schedule {
-    pub(super) fn new(possible: &[Deviation], seed: u64) -> Self {
-        let mut order = possible.to_vec();
-        // Concurrent requests are listed in any order.
-        order.sort_by(|a, b| (&a.shape, a.occurrence, a.effect).cmp(&(&b.shape, b.occurrence, b.effect)));
-        order.shuffle(&mut ChaCha8Rng::seed_from_u64(seed));
-        let mut counts: HashMap<(Effect, Arc<Shape>), u32> = HashMap::new();
-        let rank = |deviation: Deviation| {
-            let count = counts.entry((deviation.effect, Arc::clone(&deviation.shape))).or_default();
-            *count += 1;
-            (*count, deviation)
-        };
-        let mut ranked: Vec<_> = order.into_iter().map(rank).collect();
-        ranked.sort_by_key(|(rank, _)| *rank);
-        let states =
-            possible.iter().map(|deviation| (deviation.clone(), State::Waiting { misses: 0 })).collect();
+impl Entry {
+    fn new(target: Target, standing: Standing) -> Self {
         Self {
-            order: ranked.into_iter().map(|(_, deviation)| deviation).collect(),
-            states,
-            set_aside: HashMap::new(),
+            case: Case::of(&target.rule),
+            left: target.possible.clone(),
+            target,
+            standing,
+            passed: 0,
+            misses: 0,
         }
     }
 
-    fn is_set_aside(&self, deviation: &Deviation) -> bool {
-        self.set_aside
-            .get(deviation.effect.kind().name)
-            .is_some_and(|shapes| shapes.contains(&deviation.shape))
+    fn is_for(&self, rule: &Rule) -> bool {
+        let own = &self.target.rule;
+        own.effect == rule.effect && own.filter == rule.filter && own.shape == rule.shape
     }
 
-    pub(super) fn is_possible(&self, deviation: &Deviation) -> bool {
-        self.states.contains_key(deviation)
+    fn is_untouched(&self) -> bool {
+        self.left.len() == self.target.possible.len()
     }
 
-    /// The next deviations, at different places. Kinds with fewer findings go first, so that one common bug cannot use up
-    /// the time.
-    pub(super) fn batch(&self, size: usize) -> Vec<Deviation> {
-        let findings =
-            |deviation: &Deviation| self.set_aside.get(deviation.effect.kind().name).map_or(0, HashSet::len);
-        let is_waiting = |deviation: &&Deviation| {
-            matches!(self.states[*deviation], State::Waiting { .. }) && !self.is_set_aside(deviation)
-        };
-        let fewest = self.order.iter().filter(is_waiting).map(findings).min();
-        let (mut places, mut rollovers) = (HashSet::new(), 0);
-        let candidates =
-            self.order.iter().filter(is_waiting).filter(|deviation| Some(findings(deviation)) == fewest);
-        let fits = |deviation: &&Deviation| {
-            let is_rollover = deviation.effect == Effect::Rollover;
-            let fits = (!is_rollover || rollovers < ROLLOVERS_MAX)
-                && places.insert((Arc::clone(&deviation.shape), deviation.occurrence));
-            rollovers += usize::from(fits && is_rollover);
-            fits
-        };
-        candidates.filter(fits).take(size).cloned().collect()
+    /// All twins go together if they can, since their numbers depend on the order of the tests.
+    fn next_rule(&self, limit: Option<usize>) -> Rule {
+        let mut rule = self.target.rule.clone();
+        let size = if limit.is_some() { rule.numbers.len() } else { self.target.load };
+        let limit = if rule.effect == Effect::PersistentError { 1 } else { limit.unwrap_or(RETRIES_MAX) };
+        if !self.is_untouched() || size > limit {
+            rule.numbers = self.left.iter().take(limit).copied().collect();
+        }
+        rule
     }
 
-    /// Notes a run that passed.
-    pub(super) fn pass(&mut self, applied: &[Deviation]) {
-        for deviation in applied {
-            self.states.get_mut(deviation).into_iter().for_each(|state| *state = State::Passed);
+    /// Strikes the twins that a run hit, and returns their number.
+    fn strike(&mut self, rule: &Rule, run: &Run) -> usize {
+        let is_aligned = run.journal.twins.get(rule).is_some_and(|&twins| twins >= self.target.twins);
+        let hits = run.hits(rule).filter(|applied| is_aligned || !applied.hit.is_doubtful);
+        let numbers: Vec<_> = hits.map(|applied| applied.hit.number).collect();
+
+        let before = self.left.len();
+        let is_whole = *rule == self.target.rule && numbers.len() >= self.target.possible.len();
+        self.left.retain(|number| !is_whole && !numbers.contains(number));
+        before - self.left.len()
+    }
+}
+
+pub(super) struct Schedule<'s> {
+    pub(super) survey: &'s Survey,
+    entries: Vec<Entry>,
+    /// The cases that have a finding.
+    set_aside: HashSet<Case>,
+    /// The most retries in a run.
+    budget: usize,
+    /// Whether a run has had too many.
+    is_cautious: bool,
+    /// The most twins in a run, for the shapes whose retries were too many.
+    limits: HashMap<Arc<Shape>, usize>,
+}
+
+impl<'s> Schedule<'s> {
+    pub(super) fn new(survey: &'s Survey, gate: &Gate, seed: u64) -> Self {
+        let mut targets = survey.targets.clone();
+        targets.shuffle(&mut ChaCha8Rng::seed_from_u64(seed));
+        targets.sort_by_key(|target| !target.is_regular);
+
+        let mut cases = HashSet::new();
+        let mut calls = HashSet::new();
+        let mut effects = HashSet::new();
+        let mut ranked = Vec::new();
+        for target in targets {
+            let rule = &target.rule;
+            let standing = gate.standing(rule);
+            let is_new_case = cases.insert(Case::of(rule));
+            let is_new_call = calls.insert((Case::of(rule), rule.filter.clone()));
+            let is_new_effect = effects.insert((Case::of(rule), rule.effect));
+
+            let rank = (standing, !is_new_case, !is_new_call && !is_new_effect, rule.effect.is_transient());
+            ranked.push((rank, Entry::new(target, standing)));
+        }
+        ranked.sort_by_key(|(rank, _)| *rank);
+
+        let calls = survey.calls.values().sum::<u32>() as usize;
+        Self {
+            survey,
+            entries: ranked.into_iter().map(|(_, entry)| entry).collect(),
+            set_aside: HashSet::new(),
+            budget: (calls / RETRY_RATIO).clamp(RETRIES_MIN, RETRIES_MAX),
+            is_cautious: false,
+            limits: HashMap::new(),
         }
     }
 
-    /// Notes what a passing batch did not reach. If nothing deviated, another try would be the same.
-    pub(super) fn miss<'d>(&mut self, batch: impl Iterator<Item = &'d Deviation>, is_final: bool) {
-        for deviation in batch {
-            if let Some(state) = self.states.get_mut(deviation)
-                && let State::Waiting { misses } = *state
-            {
-                let misses = misses + 1;
-                *state = if is_final || misses == MISSES_MAX {
-                    State::Unreached
-                } else {
-                    State::Waiting { misses }
-                };
+    fn waiting(&self) -> impl Iterator<Item = &Entry> {
+        let open = self.entries.iter().filter(|entry| !entry.left.is_empty() && entry.misses < MISSES_MAX);
+        open.filter(|entry| !self.set_aside.contains(&entry.case))
+    }
+
+    /// The next rules, which have the same standing.
+    pub(super) fn batch(&self) -> Vec<Rule> {
+        let standing = self.waiting().map(|entry| entry.standing).min();
+        let mut entries: Vec<_> = self.waiting().filter(|entry| Some(entry.standing) == standing).collect();
+
+        // A handler that mistakes every cancellation is reported for conflicts, so those go first.
+        let conflicts = entries.iter().filter(|entry| entry.target.rule.effect == Effect::Conflict);
+        let shapes: HashSet<_> = conflicts.map(|entry| Arc::clone(&entry.case.shape)).collect();
+        entries.retain(|entry| {
+            entry.target.rule.effect != Effect::CancelledForThrottling || !shapes.contains(&entry.case.shape)
+        });
+        self.pack(entries.into_iter())
+    }
+
+    /// The next rules of one case.
+    pub(super) fn batch_of(&self, case: &Case) -> Vec<Rule> {
+        self.pack(self.waiting().filter(|entry| entry.case == *case))
+    }
+
+    fn pack<'e>(&self, entries: impl Iterator<Item = &'e Entry>) -> Vec<Rule> {
+        let mut batch = Batch::default();
+        for entry in entries {
+            let rule = entry.next_rule(self.limits.get(&entry.case.shape).copied());
+            // Until an overload shows otherwise, twins on different tables belong to different tests.
+            let twins = rule.numbers.len();
+            let weight = if self.is_cautious { twins } else { twins.min(entry.target.load) };
+            batch.offer(rule, &entry.target, weight, self.budget);
+        }
+        batch.rules
+    }
+
+    /// Notes a run that passed, or failed as expected. Returns the rules that got no further.
+    pub(super) fn advance(&mut self, plan: &[Rule], run: &Run) -> Vec<Rule> {
+        let mut missed = Vec::new();
+        for rule in plan {
+            let Some(entry) = self.entries.iter_mut().find(|entry| entry.is_for(rule)) else { continue };
+
+            match entry.strike(rule, run) {
+                0 => missed.push(rule.clone()),
+                count if !run.has_failed() => entry.passed += count,
+                _ => {}
+            }
+        }
+        missed
+    }
+
+    /// Like [`advance`](Self::advance), for a batch: its rules are given up if they are missed too often.
+    pub(super) fn finish(&mut self, batch: &[Rule], run: &Run) {
+        let missed = self.advance(batch, run);
+        // A failure may have kept the program from the rest.
+        if run.has_failed() && missed.len() < batch.len() {
+            return;
+        }
+
+        // Then another try would be the same.
+        let is_final = run.journal.applied.is_empty() && self.survey.is_ordered;
+        for rule in &missed {
+            let Some(entry) = self.entries.iter_mut().find(|entry| entry.is_for(rule)) else { continue };
+
+            entry.misses = if is_final { MISSES_MAX } else { entry.misses + 1 };
+            if entry.misses == MISSES_MAX && entry.target.is_regular && entry.is_untouched() {
+                let standing = entry.standing;
+                self.add_unfiltered(rule, standing);
             }
         }
     }
 
-    /// Tries no further deviation of this kind on this shape.
-    pub(super) fn set_aside(&mut self, deviation: &Deviation) {
-        self.set_aside.entry(deviation.effect.kind().name).or_default().insert(Arc::clone(&deviation.shape));
+    /// A call is lost if a value changes that the clean runs agreed on. Then all calls of its shape get the effect.
+    fn add_unfiltered(&mut self, lost: &Rule, standing: Standing) {
+        let rule = self.for_shape(lost);
+        if self.entries.iter().any(|entry| entry.is_for(&rule)) {
+            return;
+        }
+
+        let target = Target {
+            possible: rule.numbers.clone(),
+            twins: rule.numbers.last().copied().unwrap_or(0),
+            load: rule.numbers.len(),
+            written: Vec::new(),
+            is_regular: false,
+            rule,
+        };
+        self.entries.push(Entry::new(target, standing));
+    }
+
+    /// The rule for all twins of this one's calls.
+    pub(super) fn for_twins(&self, rule: &Rule) -> Rule {
+        self.entries.iter().find(|entry| entry.is_for(rule)).map_or(rule, |entry| &entry.target.rule).clone()
+    }
+
+    /// The rule for all calls of its shape, if any of them may have its effect.
+    pub(super) fn for_shape(&self, rule: &Rule) -> Rule {
+        if rule.effect.is_blanket() || matches!(rule.effect, Effect::Rollover | Effect::Conflict) {
+            return self.for_twins(rule);
+        }
+
+        let calls = self.survey.calls.get(&rule.shape).copied().unwrap_or(1);
+        Rule { filter: None, numbers: (1..=calls).collect(), ..rule.clone() }
+    }
+
+    /// Lets later runs have fewer retries than these. Returns whether that is possible.
+    pub(super) fn lower_budget(&mut self, retries: usize) -> bool {
+        self.is_cautious = true;
+        let lower = RETRIES_TOLERATED.max(self.budget.min(retries) / 2);
+        std::mem::replace(&mut self.budget, lower) > lower
+    }
+
+    /// Lets at most so many twins of a shape deviate in a run. Returns whether that is fewer than before.
+    pub(super) fn lower_limit(&mut self, shape: &Arc<Shape>, twins: usize) -> bool {
+        let limit = self.limits.entry(Arc::clone(shape)).or_insert(usize::MAX);
+        let before = *limit;
+        *limit = before.min(twins.max(RETRIES_TOLERATED));
+        *limit < before
+    }
+
+    /// Tries no further rule of this case.
+    pub(super) fn set_aside(&mut self, case: Case) {
+        self.set_aside.insert(case);
+    }
+
+    /// Whether all of its rules have been tried, and none has failed.
+    pub(super) fn has_passed(&self, case: &Case) -> bool {
+        let mut entries = self.entries.iter().filter(|entry| entry.case == *case).peekable();
+        entries.peek().is_some()
+            && !self.set_aside.contains(case)
+            && entries.all(|entry| entry.passed == entry.target.possible.len())
+    }
+
+    /// The entries of the cases that never had a result.
+    fn untested(&self) -> impl Iterator<Item = &Entry> {
+        let touched = self.entries.iter().filter(|entry| !entry.is_untouched());
+        let tested: HashSet<_> = touched.map(|entry| &entry.case).chain(&self.set_aside).collect();
+        self.entries.iter().filter(move |entry| !tested.contains(&entry.case))
+    }
+
+    /// The untested cases that could have a new finding.
+    pub(super) fn gaps(&self) -> Gaps {
+        let mut cases: BTreeMap<&Case, Vec<&Entry>> = BTreeMap::new();
+        let untested = self.untested().filter(|entry| entry.standing <= Standing::KnownByTests);
+        // Any call of a known shape may belong to a new test.
+        let unfinished = self.waiting().filter(|entry| entry.standing == Standing::KnownByTests);
+        for entry in untested.chain(unfinished) {
+            cases.entry(&entry.case).or_default().push(entry);
+        }
+
+        let mut gaps = Gaps::default();
+        let mut next = Vec::new();
+        for (case, entries) in cases {
+            match entries.iter().find(|entry| entry.misses < MISSES_MAX) {
+                Some(&entry) => next.push(entry),
+                None if self.survey.sporadic.contains(&case.shape)
+                    || entries.iter().any(|entry| entry.target.is_regular) =>
+                {
+                    gaps.unreached.push(case.clone());
+                }
+                None => gaps.irregular.push(case.clone()),
+            }
+        }
+
+        gaps.untried = next.iter().map(|entry| entry.case.clone()).collect();
+        // Known rules wait for all others.
+        if next.iter().any(|entry| entry.standing == Standing::KnownByTests) {
+            next = self.waiting().filter(|entry| entry.standing <= Standing::KnownByTests).collect();
+        }
+        gaps.runs = self.runs_for(next);
+        gaps
+    }
+
+    /// Packs the first batches, and extrapolates from them.
+    fn runs_for(&self, mut entries: Vec<&Entry>) -> usize {
+        const PACKED: usize = 20;
+
+        let total = entries.len();
+        let mut runs = 0;
+        while !entries.is_empty() && runs < PACKED {
+            let batch = self.pack(entries.iter().copied());
+            entries.retain(|entry| !batch.iter().any(|rule| entry.is_for(rule)));
+            runs += 1;
+        }
+        (runs * total).div_ceil((total - entries.len()).max(1))
     }
 
     pub(super) fn coverage(&self, kind: &Kind) -> Coverage {
         let mut coverage =
             Coverage { kind: kind.name.to_owned(), needs: kind.needs.to_owned(), ..Coverage::default() };
-        let mut is_tested: BTreeMap<&Shape, bool> = BTreeMap::new();
-        for (deviation, state) in
-            self.states.iter().filter(|(deviation, _)| deviation.effect.kind().name == kind.name)
-        {
-            let is_set_aside = self.is_set_aside(deviation);
-            coverage.possible += 1;
-            *match state {
-                _ if is_set_aside => &mut coverage.set_aside,
-                State::Passed => &mut coverage.passed,
-                State::Unreached => &mut coverage.unreached,
-                State::Waiting { .. } => &mut coverage.untried,
-            } += 1;
-            *is_tested.entry(&deviation.shape).or_default() |= is_set_aside || *state == State::Passed;
+        for entry in self.entries.iter().filter(|entry| entry.case.kind == kind.name) {
+            let possible = entry.target.possible.len();
+            coverage.possible += possible;
+            if self.set_aside.contains(&entry.case) {
+                coverage.set_aside += possible;
+                continue;
+            }
+
+            let left =
+                if entry.misses < MISSES_MAX { &mut coverage.untried } else { &mut coverage.unreached };
+            *left += entry.left.len();
+            coverage.passed += entry.passed;
+            coverage.set_aside += possible - entry.passed - entry.left.len();
         }
-        let untested = is_tested.into_iter().filter(|(_, is_tested)| !is_tested).take(LISTED);
-        let describe = |(shape, _): (&Shape, _)| {
-            format!("{} on {}: {}", shape.operation, shape.tables.join(", "), shape.detail)
-        };
-        coverage.untested = untested.map(describe).collect();
+
+        let untested = self.untested().filter(|entry| entry.case.kind == kind.name);
+        let shapes: BTreeSet<_> = untested.map(|entry| &entry.case.shape).collect();
+        coverage.untested = shapes.iter().take(LISTED).map(ToString::to_string).collect();
         coverage
     }
+}
+
+/// The cases without a result.
+#[derive(Debug, Default)]
+pub(super) struct Gaps {
+    pub(super) untried: Vec<Case>,
+    /// About how many more runs would try those.
+    pub(super) runs: usize,
+    /// Their requests did not come again.
+    pub(super) unreached: Vec<Case>,
+    /// They depend on timing or on random data: both clean runs had the shape, but only one allowed the kind.
+    pub(super) irregular: Vec<Case>,
 }

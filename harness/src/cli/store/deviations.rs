@@ -2,7 +2,7 @@
 
 use anyhow::ensure;
 use growler_store::node::Style;
-use growler_workloads::internal::{Deviation, Effect, Kind, Policy};
+use growler_workloads::internal::{Effect, Kind, Policy, Rule};
 
 use crate::campaign::app::kinds;
 use crate::terminal::say;
@@ -19,8 +19,8 @@ pub(super) fn policy(names: &[String], seed: u64, style: Style, has_data: bool) 
     Ok(policy)
 }
 
-fn announce(deviation: &Deviation) {
-    let Deviation { effect, shape, .. } = deviation;
+fn announce(rule: &Rule) {
+    let Rule { effect, shape, .. } = rule;
     say(&format!(
         "{}: {} on {}. {}",
         effect.kind().name,

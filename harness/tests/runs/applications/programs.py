@@ -8,6 +8,8 @@ import time
 import uuid
 from pathlib import Path
 
+FINAL_STATUSES = {400}
+
 
 class Rejected(Exception):
     pass
@@ -32,7 +34,7 @@ def call(operation, attempts=2, **body):
             continue
         if response.status == 200:
             return answer
-        if response.status == 400 and "Throttling" not in answer["__type"]:
+        if response.status in FINAL_STATUSES and "Throttling" not in answer["__type"]:
             raise Rejected(answer["__type"].split("#")[1])
     sys.exit("a retry deviated")
 
@@ -114,6 +116,8 @@ def careful():
     values = {":p": {"S": "p"}, ":s": {"S": "1"}}
     one = call("Query", TableName="items", KeyConditionExpression="pk = :p AND sk = :s", FilterExpression="tag <> :s", ExpressionAttributeValues=values)
     assert one["Items"] == items[1:2]
+    # The write that creates an item cannot conflict.
+    call("PutItem", TableName="items", Item=item("touched"))
     until_accepted("PutItem", TableName="items", Item=item("touched"))
     delete = {"ClientRequestToken": "once", "TransactItems": [{"Delete": {"TableName": "items", "Key": item("touched")}}]}
     until_accepted("TransactWriteItems", **delete)
@@ -155,7 +159,7 @@ def hangs():
         time.sleep(3600)
 
 
-def fails_after_its_baseline():
+def fails_after_its_first_run():
     create()
     call("GetItem", TableName="items", Key=item(1))
     Path("leftover").touch(exist_ok=False)
@@ -181,28 +185,75 @@ def follows_one_shard():
     assert len(call("GetRecords", ShardIterator=iterator)["Records"]) == 1, "the record is in another shard"
 
 
-def create_by_hash(kind="S"):
-    """A table without a sort key, and with so many items that no key before the first is easy to guess."""
-    call("CreateTable", TableName="users", KeySchema=[{"AttributeName": "pk", "KeyType": "HASH"}],
-         AttributeDefinitions=[{"AttributeName": "pk", "AttributeType": kind}], BillingMode="PAY_PER_REQUEST")
-    for first in range(0, 500, 25):
-        puts = [{"PutRequest": {"Item": {"pk": {kind: f"u{n:03}"}}}} for n in range(first, first + 25)]
-        call("BatchWriteItem", RequestItems={"users": puts})
+def fill():
+    create()
+    call("BatchWriteItem", RequestItems={"items": [{"PutRequest": {"Item": item(n, tag="ab"[n == 1])}} for n in range(6)]})
 
 
-def create_by_binary_hash():
-    create_by_hash("B")
+def forgets_its_cursor():
+    fill()
+    assert any(call("Scan", TableName="items")["Count"] == 6 for _ in range(5))
+
+
+def does_not_retry_503():
+    FINAL_STATUSES.add(503)
+    fill()
+
+
+def has_a_provisioned_table():
+    call("CreateTable", TableName="items", KeySchema=[{"AttributeName": "pk", "KeyType": "HASH"}],
+         AttributeDefinitions=[{"AttributeName": "pk", "AttributeType": "S"}],
+         ProvisionedThroughput={"ReadCapacityUnits": 5, "WriteCapacityUnits": 5})
+    insert()
+
+
+def does_not_retry_a_transaction():
+    create()
+    call("TransactWriteItems", TransactItems=[{"Put": {"TableName": "items", "Item": item(1)}}])
+
+
+def counts_up_and_down():
+    create()
+    name = uuid.uuid4().hex
+    for step in ("1", "-1"):
+        call("UpdateItem", TableName="items", Key=item(1), UpdateExpression="ADD #n :n",
+             ExpressionAttributeNames={"#n": name}, ExpressionAttributeValues={":n": {"N": step}})
+    assert call("GetItem", TableName="items", Key=item(1))["Item"][name] == {"N": "0"}
+
+
+def transfers():
+    create()
+    for step in ("-10", "10"):
+        call("UpdateItem", TableName="items", Key=item(step), UpdateExpression="ADD funds :n", ExpressionAttributeValues={":n": {"N": step}})
+    assert sum(int(one["funds"]["N"]) for one in search("Scan")) == 0
+
+
+def has_optional_attributes():
+    create()
+    attributes = {f"a{n}": "x" for n in range(40)}
+    call("PutItem", TableName="items", Item=item(0, **attributes))
+    insert(**{name: value for name, value in attributes.items() if os.urandom(1)[0] % 2})
+
+
+def reads_what_is_ready():
+    assert "Item" in call("GetItem", TableName="items", Key=item(1))
+    create("others")
+    while call("DescribeTable", TableName="others")["Table"]["TableStatus"] != "ACTIVE":
+        time.sleep(0.1)
+    call("GetItem", TableName="others", Key=item(1))
 
 
 def scans_to_the_end(stops_at_an_empty_page=False):
-    body, found = {"TableName": "users", "FilterExpression": "attribute_exists(pk)"}, 0
+    fill()
+    body, found = {"TableName": "items", "FilterExpression": "tag = :a", "ExpressionAttributeValues": {":a": {"S": "a"}}}, 0
     while True:
         page = call("Scan", **body)
         found += page["Count"]
         if "LastEvaluatedKey" not in page or (stops_at_an_empty_page and not page["Count"]):
             break
+        assert page["LastEvaluatedKey"] in map(item, range(6))
         body["ExclusiveStartKey"] = page["LastEvaluatedKey"]
-    assert found == 500, found
+    assert found == 5, found
 
 
 def scans_to_an_empty_page():

@@ -1,151 +1,366 @@
-//! The search against simulated programs.
+//! The search against simulated suites, with the real survey and matcher.
 
-use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
-use growler_workloads::internal::{Applied, Effect, Kind, Shape};
+use growler_results::internal::{AppFile, Coverage};
+use growler_results::verdict::Verdict;
+use growler_workloads::internal::{CallRecord, Kind, Matcher, Outline, Survey};
 use rand::rngs::ChaCha8Rng;
+use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 
+use super::super::schedule::Gaps;
+use super::super::verdict::conclude;
 use super::*;
 
 const EFFECTS: [Effect; 4] =
     [Effect::ErrorAfterWrite, Effect::NoResponse, Effect::InternalError, Effect::Throttled];
+const SEEDS: Range<u64> = 0..4;
 
-/// A program of 200 writes, whose shapes repeat after `shapes` of them.
-struct Program {
-    shapes: u32,
-    /// Whether it stops at a failure, unlike a test suite.
-    stops_early: bool,
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Order {
+    Fixed,
+    Shuffled,
+    Parallel,
 }
 
-impl Program {
-    fn deviation(&self, line: u32, effect: Effect) -> Deviation {
-        let shape = Shape {
-            operation: "PutItem".to_owned(),
-            tables: Vec::new(),
-            detail: (line % self.shapes).to_string(),
-        };
-        Deviation { effect, shape: Arc::new(shape), occurrence: line / self.shapes + 1 }
+#[derive(Debug, Clone, Copy)]
+enum Keys {
+    Fixed,
+    Random,
+    /// From a counter that all tests share.
+    Counted,
+    /// The same in both clean runs, and then others.
+    Drifting,
+}
+
+/// Tests of the same number of writes. The lines are numbered across the tests.
+#[derive(Debug, Clone, Copy)]
+struct Suite {
+    tests: u64,
+    calls: u64,
+    shapes: u64,
+    order: Order,
+    keys: Keys,
+    has_table_per_test: bool,
+    /// A test fails with more retries.
+    patience: usize,
+    flakiness: f64,
+    /// Whether the ambiguous writes of these lines fail their test.
+    is_broken: fn(&[u64]) -> bool,
+}
+
+const SUITE: Suite = Suite {
+    tests: 30,
+    calls: 3,
+    shapes: 3,
+    order: Order::Fixed,
+    keys: Keys::Fixed,
+    has_table_per_test: false,
+    patience: usize::MAX,
+    flakiness: 0.0,
+    is_broken: |_| false,
+};
+
+struct Outcome {
+    findings: Vec<Finding>,
+    coverage: Vec<Coverage>,
+    gaps: Gaps,
+    runs: u32,
+}
+
+impl Outcome {
+    /// The failing tests of each finding, which must be confirmed.
+    #[track_caller]
+    fn tests(&self) -> Vec<String> {
+        assert!(self.findings.iter().all(|finding| finding.status == FindingStatus::Confirmed));
+        let tests = self.findings.iter().map(|finding| Vec::from_iter(finding.tests.clone()).join(" "));
+        Vec::from_iter(tests.collect::<BTreeSet<_>>())
     }
 
-    fn line(&self, deviation: &Deviation) -> u32 {
-        deviation.shape.detail.parse::<u32>().unwrap() + (deviation.occurrence - 1) * self.shapes
+    fn has(&self, status: FindingStatus) -> bool {
+        self.findings.iter().any(|finding| finding.status == status)
     }
 
-    /// Searches for at most `limit` runs. `is_broken` gets the lines with an ambiguous write so far.
-    fn search(
-        &self,
-        seed: u64,
-        limit: u32,
-        mut is_broken: impl FnMut(&[u32], bool) -> bool,
-    ) -> (Search<'static>, u32) {
-        let possible: Vec<_> =
-            (0..200).flat_map(|line| EFFECTS.map(|effect| self.deviation(line, effect))).collect();
-        let baseline = Box::leak(Box::new(Run::default()));
-        baseline.journal.requests = 200;
-        let baseline = &*baseline;
-        let (mut search, mut runs) =
-            (Search::new(Schedule::new(&possible, seed), baseline, &[], Duration::from_secs(600)), 1);
+    fn baseline(&self) -> Gate {
+        let known =
+            self.findings.iter().map(|finding| (finding.case.clone().unwrap(), finding.tests.clone()));
+        Gate { known: known.collect(), ..Gate::default() }
+    }
+}
+
+fn word(number: u64) -> String {
+    number.to_string().bytes().map(|digit| char::from(digit - b'0' + b'k')).collect()
+}
+
+impl Suite {
+    fn lines(&self, random: &mut ChaCha8Rng) -> Vec<u64> {
+        let mut tests = Vec::from_iter(0..self.tests);
+        if self.order == Order::Shuffled {
+            tests.shuffle(random);
+        }
+
+        let mut pending: Vec<_> =
+            tests.iter().map(|test| test * self.calls..(test + 1) * self.calls).collect();
+        let workers = if self.order == Order::Parallel { 4 } else { 1 };
+        let mut lines = Vec::new();
+        while !pending.is_empty() {
+            let worker = random.random_range(0..pending.len().min(workers));
+            lines.extend(pending[worker].next());
+            pending.retain(|rest| !rest.is_empty());
+        }
+        lines
+    }
+
+    fn calls(&self, run: u32, random: &mut ChaCha8Rng) -> Vec<(u64, CallRecord)> {
+        let mut calls = Vec::new();
+        for line in self.lines(random) {
+            let table = if self.has_table_per_test { line / self.calls } else { 0 };
+            let name = if self.has_table_per_test { format!("t{run}-{table}") } else { "shop".to_owned() };
+            let outline = Arc::new(Outline::bare(&word(line % self.shapes), [name].into()));
+            let key = match self.keys {
+                Keys::Fixed => word(line),
+                Keys::Random => word(random.random()),
+                Keys::Counted => format!("user{}", calls.len()),
+                Keys::Drifting => format!("{} {}", word(line), run > 2),
+            };
+
+            let mut call = CallRecord {
+                outline,
+                table,
+                written: vec![line],
+                effects: EFFECTS.into(),
+                ..CallRecord::default()
+            };
+            call.values.add("pk", &key);
+            // A real suite has some call that shows its order.
+            if line % self.shapes == 0 {
+                call.values.add("name", &word(line));
+            }
+            calls.push((line, call));
+        }
+        calls
+    }
+
+    fn run(&self, survey: &Survey, plan: &[Rule], number: u32, random: &mut ChaCha8Rng) -> Run {
+        let mut run = Run::default();
+        let mut matcher = Matcher::new(plan);
+        let mut hits = Vec::new();
+        for (line, call) in self.calls(number, random) {
+            let Some(hit) = matcher.choose(&call.outline.shape(Some(&survey.names)), &call, false) else {
+                continue;
+            };
+            hits.push((line, hit.rule.effect));
+            run.journal.applied.push(Applied {
+                hit,
+                is_recovered: true,
+                tables: BTreeSet::new(),
+                exchanges: Vec::new(),
+            });
+        }
+
+        for test in 0..self.tests {
+            let own: Vec<_> = hits.iter().filter(|(line, _)| line / self.calls == test).collect();
+            let ambiguous: Vec<_> =
+                own.iter().filter(|(_, effect)| effect.is_ambiguous()).map(|(line, _)| *line).collect();
+            if own.len() > self.patience || (self.is_broken)(&ambiguous) {
+                run.result.failed_tests.push(test.to_string());
+            }
+        }
+
+        let has_failed = !run.result.failed_tests.is_empty() || random.random_bool(self.flakiness);
+        run.result.exit_code = Some(has_failed.into());
+        run.journal.twins = matcher.twins();
+        run
+    }
+
+    /// Searches for at most `limit` runs.
+    fn search_with(&self, gate: &Gate, seed: u64, limit: u32) -> Outcome {
+        let mut random = ChaCha8Rng::seed_from_u64(seed);
+        let clean =
+            [1, 2].map(|run| Vec::from_iter(self.calls(run, &mut random).into_iter().map(|(_, call)| call)));
+        let survey = Survey::of([&clean[0], &clean[1]], &[], &|_| false);
+
+        let mut search = Search::new(Schedule::new(&survey, gate, seed), gate, 0);
+        let mut runs = 2;
         let _ = search.run(&mut |plan| {
             if runs == limit {
                 return Err(Stop::Time(None));
             }
             runs += 1;
-            let (mut run, mut plan, mut lines) = (baseline.clone(), plan.to_vec(), Vec::new());
-            plan.sort_by_key(|deviation| self.line(deviation));
-            for deviation in plan {
-                let line = self.line(&deviation);
-                lines.extend((deviation.effect.kind().name == "ambiguous-write").then_some(line));
-                run.journal.applied.push(Applied { deviation, exchanges: Vec::new() });
-                if self.stops_early && is_broken(&lines, false) {
-                    run.journal.requests = line.into();
-                    break;
-                }
-            }
-            run.result.exit_code = Some(is_broken(&lines, true).into());
-            Ok(run)
+            Ok(self.run(&survey, plan, runs, &mut random))
         });
-        (search, runs)
+
+        let coverage = Kind::ALL.map(|kind| search.schedule.coverage(kind)).into();
+        Outcome { coverage, gaps: search.schedule.gaps(), findings: search.findings, runs }
     }
 
-    fn causes(&self, search: &Search<'_>) -> BTreeSet<Vec<u32>> {
-        assert!(search.findings.iter().all(|finding| finding.status == FindingStatus::Confirmed));
-        search
-            .findings
-            .iter()
-            .map(|found| found.run.applied().iter().map(|one| self.line(one)).collect())
-            .collect()
+    fn search(&self, seed: u64) -> Outcome {
+        let outcome = self.search_with(&Gate::default(), seed, 1_000);
+        assert!(outcome.runs < 1_000, "{self:?}");
+        outcome
+    }
+
+    fn variants(self) -> Vec<Self> {
+        let mut variants = Vec::new();
+        for order in [Order::Fixed, Order::Shuffled, Order::Parallel] {
+            for keys in [Keys::Fixed, Keys::Random, Keys::Counted] {
+                variants.extend([false, true].map(|has_table_per_test| Self {
+                    order,
+                    keys,
+                    has_table_per_test,
+                    ..self
+                }));
+            }
+        }
+        variants
     }
 }
 
-const SUITE: Program = Program { shapes: 200, stops_early: false };
+const TWO_BUGS: Suite = Suite { is_broken: |lines| lines.contains(&31) || lines.contains(&77), ..SUITE };
 
 #[test]
-fn two_bugs_among_200_places_take_at_most_40_runs() {
-    for (shapes, stops_early) in [(200, false), (200, true), (10, false), (10, true)] {
-        let program = Program { shapes, stops_early };
-        for seed in 0..25 {
-            let bugs = [seed * 7 + 1, 199 - seed * 3];
-            let (search, runs) =
-                program.search(seed.into(), 1_000, |lines, _| bugs.iter().any(|bug| lines.contains(bug)));
-            let expected = if bugs[0] % shapes == bugs[1] % shapes { 1 } else { 2 };
-            let causes = program.causes(&search);
-            assert!(
-                causes.len() == expected && causes.is_subset(&bugs.map(|bug| vec![bug]).into()),
-                "{causes:?}"
-            );
-            assert!(runs <= 40, "{runs} runs with {shapes} shapes and seed {seed}");
-            assert!(Kind::ALL.iter().all(|kind| search.schedule.coverage(kind).untried == 0));
+fn one_faulty_call_among_those_of_its_shape_is_found_in_any_order() {
+    for suite in TWO_BUGS.variants() {
+        for seed in SEEDS {
+            assert_eq!(suite.search(seed).tests(), ["10", "25"], "{suite:?}, seed {seed}");
         }
     }
 }
 
 #[test]
-fn a_correct_program_gets_every_deviation() {
-    let (search, runs) = SUITE.search(1, 1_000, |_, _| false);
-    assert!(search.findings.is_empty() && runs < 10, "{runs}");
-    let coverage = search.schedule.coverage(Kind::ALL[0]);
-    assert_eq!((coverage.possible, coverage.passed, coverage.untested.len()), (400, 400, 0));
+fn two_bugs_among_200_calls_take_at_most_40_runs() {
+    for shapes in [10, 200] {
+        for seed in SEEDS {
+            let outcome = Suite { tests: 50, calls: 4, shapes, ..TWO_BUGS }.search(seed);
+            assert_eq!(outcome.tests(), ["19", "7"]);
+            assert!(outcome.runs <= 40, "{} runs with {shapes} shapes and seed {seed}", outcome.runs);
+        }
+    }
 }
 
 #[test]
-fn a_failure_that_needs_two_deviations_names_both() {
-    let (search, _) =
-        SUITE.search(1, 1_000, |lines, _| lines.iter().any(|&line| line < 50) && lines.contains(&150));
-    let causes = Vec::from_iter(SUITE.causes(&search));
-    assert!(
-        matches!(&causes[..], [cause] if cause.len() == 2 && cause[0] < 50 && cause[1] == 150),
-        "{causes:?}"
+fn a_call_whose_values_change_after_the_clean_runs_is_still_tried() {
+    assert_eq!(Suite { keys: Keys::Drifting, ..TWO_BUGS }.search(1).tests(), ["10", "25"]);
+}
+
+#[test]
+fn a_correct_suite_gets_every_effect_on_every_call() {
+    for suite in SUITE.variants() {
+        let outcome = suite.search(1);
+        assert!(outcome.findings.is_empty() && outcome.runs <= 18, "{suite:?}: {} runs", outcome.runs);
+        assert!(
+            outcome.coverage[..2].iter().all(|kind| kind.possible == 180 && kind.passed == 180),
+            "{suite:?}"
+        );
+    }
+}
+
+#[test]
+fn retries_that_add_up_are_no_finding_and_hide_none() {
+    for suite in (Suite { tests: 4, calls: 15, patience: RETRIES_TOLERATED, ..SUITE }).variants() {
+        for seed in 0..3 {
+            let outcome = suite.search(seed);
+            assert!(outcome.findings.is_empty(), "{suite:?}, seed {seed}");
+            assert!(
+                outcome.coverage[..2].iter().all(|kind| kind.untried == 0 && kind.passed >= 120),
+                "{suite:?}"
+            );
+        }
+    }
+    assert_eq!(
+        Suite { tests: 4, calls: 15, patience: RETRIES_TOLERATED, ..TWO_BUGS }.search(1).tests(),
+        ["2"]
     );
 }
 
 #[test]
+fn a_failure_that_needs_two_rules_names_both() {
+    let suite = Suite {
+        tests: 1,
+        calls: 6,
+        shapes: 6,
+        is_broken: |lines| lines.contains(&1) && lines.contains(&4),
+        ..SUITE
+    };
+    let outcome = suite.search(1);
+
+    assert_eq!(outcome.tests(), ["0"]);
+    let rules = outcome.findings[0].run.rules();
+    assert_eq!(Vec::from_iter(rules.iter().map(|rule| rule.shape.operation.clone())), [word(1), word(4)]);
+}
+
+#[test]
 fn a_flaky_program_is_rarely_blamed_on_a_deviation() {
-    let (mut blamed, mut flaky) = (0, 0);
-    for seed in 0..100 {
-        let mut random = ChaCha8Rng::seed_from_u64(seed);
-        let (search, _) = SUITE.search(seed, 1_000, |_, is_end| is_end && random.random_bool(0.3));
-        let has = |status| search.findings.iter().any(|finding| finding.status == status);
-        blamed += u32::from(has(FindingStatus::Confirmed));
-        flaky += u32::from(has(FindingStatus::Flaky));
-    }
+    let outcomes = Vec::from_iter((0..100).map(|seed| Suite { flakiness: 0.3, ..SUITE }.search(seed)));
+
+    let [blamed, flaky] = [FindingStatus::Confirmed, FindingStatus::Flaky]
+        .map(|status| outcomes.iter().filter(|outcome| outcome.has(status)).count());
     assert!(blamed <= 4 && flaky >= 80, "{blamed} blamed, {flaky} flaky");
 }
 
 #[test]
 fn a_failure_that_the_time_cuts_short_is_not_confirmed() {
-    let (search, _) = SUITE.search(1, 4, |lines, _| !lines.is_empty());
-    assert!(matches!(&search.findings[..], [finding] if finding.status == FindingStatus::Unfinished));
-    let coverage = search.schedule.coverage(Kind::ALL[0]);
-    assert_eq!((coverage.untried, coverage.untested.len()), (400, 50));
+    let outcome = Suite { is_broken: |lines| !lines.is_empty(), ..SUITE }.search_with(&Gate::default(), 1, 4);
+    assert!(outcome.findings.len() == 1 && outcome.has(FindingStatus::Unfinished));
 }
 
 #[test]
-fn a_single_flaky_failure_costs_few_runs() {
-    let mut has_failed = false;
-    let (search, runs) =
-        SUITE.search(1, 1_000, |_, is_end| is_end && !std::mem::replace(&mut has_failed, true));
-    assert!(matches!(&search.findings[..], [finding] if finding.status == FindingStatus::Flaky));
-    assert!(runs < 25, "{runs}");
+fn untested_shapes_are_no_pass_and_the_proposed_time_tests_them() {
+    let suite = Suite { shapes: 90, ..SUITE };
+    for (minutes, expected) in [(4, Verdict::Unknown), (12, Verdict::Pass)] {
+        let Outcome { coverage, gaps, runs, .. } = suite.search_with(&Gate::default(), 1, minutes);
+        let mut file = AppFile { coverage, runs, ..AppFile::default() };
+
+        let verdict = conclude(&mut file, Some(Stop::Time(None)), &gaps, Duration::from_secs(60) * minutes);
+        assert_eq!(verdict, expected);
+        assert!(file.reasons.iter().all(|reason| reason.contains("--time 12m")), "{:?}", file.reasons);
+    }
+}
+
+#[test]
+fn a_new_bug_is_found_before_30_known_ones_are_tried() {
+    let before = Suite { shapes: 90, is_broken: |lines| lines.iter().any(|line| line % 3 == 0), ..SUITE };
+    let gate = before.search_with(&Gate { is_update: true, ..Gate::default() }, 1, 1_000).baseline();
+    assert_eq!(gate.known.len(), 30);
+
+    let after = Suite { is_broken: |lines| lines.iter().any(|&line| line % 3 == 0 || line == 31), ..before };
+    for seed in SEEDS {
+        assert!(before.search_with(&gate, seed, 1_000).findings.is_empty());
+        assert_eq!(after.search_with(&gate, seed, 15).tests(), ["10"]);
+    }
+}
+
+#[test]
+fn a_crash_under_a_known_rule_is_new() {
+    let mut outcome = TWO_BUGS.search(1);
+    let gate = outcome.baseline();
+    let run = &mut outcome.findings[0].run;
+    assert!(gate.expects(run));
+
+    run.result.failed_tests.clear();
+    assert!(!gate.expects(run));
+}
+
+#[test]
+fn another_failing_test_of_a_known_shape_is_new() {
+    for before in
+        (Suite { is_broken: |lines| lines.contains(&31) || lines.contains(&61), ..SUITE }).variants()
+    {
+        let recorded = before.search_with(&Gate { is_update: true, ..Gate::default() }, 1, 1_000);
+        assert_eq!(recorded.tests(), ["10 20"], "{before:?}");
+
+        let gate = recorded.baseline();
+        assert!(before.search_with(&gate, 2, 1_000).findings.is_empty(), "{before:?}");
+
+        let after =
+            Suite { is_broken: |lines| [31, 61, 76].iter().any(|line| lines.contains(line)), ..before };
+        let findings = after.search_with(&gate, 2, 1_000).findings;
+        assert!(
+            matches!(&findings[..], [new] if new.tests.contains("25") && !new.is_allowed(&gate)),
+            "{after:?}"
+        );
+    }
 }

@@ -1,0 +1,107 @@
+//! What `--allow` and `--baseline` accept.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use growler_results::internal::KnownFinding;
+use growler_workloads::internal::{Kind, Rule, Shape, Survey};
+
+use super::allowance::{Allowance, is_allowed};
+use super::runner::Run;
+
+/// A kind of deviation on a shape. It has at most one finding.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(super) struct Case {
+    pub(super) kind: &'static str,
+    pub(super) shape: Arc<Shape>,
+}
+
+impl Case {
+    pub(super) fn of(rule: &Rule) -> Self {
+        Self { kind: rule.effect.kind().name, shape: Arc::clone(&rule.shape) }
+    }
+
+    /// None if its kind is from a later release.
+    pub(super) fn read(known: &KnownFinding) -> Option<Self> {
+        let shape = Shape {
+            operation: known.operation.clone(),
+            tables: known.tables.clone(),
+            detail: known.shape.clone(),
+        };
+        Some(Self { kind: Kind::find(&known.kind)?.name, shape: Arc::new(shape) })
+    }
+}
+
+/// What a rule's failure would mean. Rules are tried in this order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Standing {
+    New,
+    /// The baseline lists the tests that fail, so another one is new.
+    KnownByTests,
+    Known,
+    /// It is reported, and does not fail the test.
+    Accepted,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Gate {
+    pub(super) allowed: Vec<Allowance>,
+    /// The tests that each known case fails. If there is none, any may.
+    pub(super) known: BTreeMap<Case, BTreeSet<String>>,
+    pub(super) is_update: bool,
+    pub(super) has_junit: bool,
+}
+
+impl Gate {
+    pub(crate) fn new(
+        allowed: Vec<Allowance>,
+        baseline: &[KnownFinding],
+        is_update: bool,
+        has_junit: bool,
+    ) -> Self {
+        let mut gate = Self { allowed, known: BTreeMap::new(), is_update, has_junit };
+        for finding in baseline {
+            let Some(case) = Case::read(finding) else { continue };
+            gate.known.entry(case).or_default().extend(finding.tests.iter().filter(|_| has_junit).cloned());
+        }
+        gate
+    }
+
+    /// Which names are random depends on the whole suite. So a known shape that did not occur stands for those like it.
+    pub(super) fn adapted(&self, survey: &Survey) -> Self {
+        let mut gate = self.clone();
+        for (case, tests) in self.known.iter().filter(|(case, _)| !survey.calls.contains_key(&case.shape)) {
+            for shape in survey.calls.keys().filter(|shape| shape.resembles(&case.shape)) {
+                let alike = Case { kind: case.kind, shape: Arc::clone(shape) };
+                gate.known.remove(case);
+                gate.known.entry(alike).or_default().extend(tests.iter().cloned());
+            }
+        }
+        gate
+    }
+
+    pub(super) fn allows(&self, rule: &Rule) -> bool {
+        is_allowed(&self.allowed, rule)
+    }
+
+    pub(super) fn standing(&self, rule: &Rule) -> Standing {
+        match self.known.get(&Case::of(rule)) {
+            _ if self.allows(rule) => Standing::Accepted,
+            None => Standing::New,
+            Some(_) if self.is_update => Standing::Accepted,
+            Some(tests) if tests.is_empty() => Standing::Known,
+            Some(_) => Standing::KnownByTests,
+        }
+    }
+
+    /// Whether the baseline explains the whole failure of a run.
+    pub(super) fn expects(&self, run: &Run) -> bool {
+        let known: Vec<_> = run.rules().iter().filter_map(|rule| self.known.get(&Case::of(rule))).collect();
+        let failed = &run.result.failed_tests;
+
+        // A crash or a hang names no test.
+        let is_listed =
+            !failed.is_empty() && failed.iter().all(|test| known.iter().any(|tests| tests.contains(test)));
+        !self.is_update && (is_listed || known.iter().any(|tests| tests.is_empty()))
+    }
+}
