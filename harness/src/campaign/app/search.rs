@@ -368,7 +368,10 @@ impl<'s> Search<'s> {
                 return Ok(false);
             }
             finding.with.failed += 1;
-            finding.run = run;
+            // On a busy machine, a repeat may time out before it names its failed tests.
+            if time == 0 || run.result.exit_code.is_some() {
+                finding.run = run;
+            }
         }
         Ok(true)
     }

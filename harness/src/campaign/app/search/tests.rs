@@ -302,6 +302,25 @@ fn a_flaky_program_is_rarely_blamed_on_a_deviation() {
 }
 
 #[test]
+fn a_repeat_that_times_out_does_not_replace_the_failed_tests() {
+    let mut finding = TWO_BUGS.search(1).findings.remove(0);
+    let failed = finding.run.clone();
+    let mut timed_out = failed.clone();
+    timed_out.result.exit_code = None;
+    timed_out.result.failed_tests.clear();
+    let mut control = Run::default();
+    control.result.exit_code = Some(0);
+
+    let survey = Survey::of([&[], &[]], &[], &|_| false);
+    let gate = Gate::default();
+    let search = Search::new(Schedule::new(&survey, &gate, 1), &gate, 0);
+    let mut runs = [failed.clone(), control, timed_out].into_iter();
+
+    assert!(search.repeats(&failed.rules(), 2, &mut finding, &mut |_| Ok(runs.next().unwrap())).unwrap());
+    assert_eq!(finding.run.result.failed_tests, failed.result.failed_tests);
+}
+
+#[test]
 fn a_failure_that_the_time_cuts_short_is_not_confirmed() {
     let outcome = Suite { is_broken: |lines| !lines.is_empty(), ..SUITE }.search_with(&Gate::default(), 1, 4);
     assert!(outcome.findings.len() == 1 && outcome.has(FindingStatus::Unfinished));
