@@ -181,7 +181,7 @@ impl AppTest {
                 }
                 Stop::Failed(why, result) => (Verdict::Environment, why, result),
             };
-            file.baseline = result.map(|result| Baseline { result, ..Baseline::default() });
+            file.baseline = result.map(|result| Baseline { result: *result, ..Baseline::default() });
             (verdict, reason)
         })?;
 

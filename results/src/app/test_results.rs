@@ -104,7 +104,7 @@ fn content(reader: &mut Reader<&[u8]>, element: &BytesStart<'_>) -> Result<Strin
             Event::Text(part) => text.push_str(&String::from_utf8_lossy(&part)),
             Event::CData(part) => text.push_str(&String::from_utf8_lossy(&part)),
             Event::GeneralRef(name) => {
-                text.push_str(&unescaped(&format!("&{};", String::from_utf8_lossy(&name))))
+                text.push_str(&unescaped(&format!("&{};", String::from_utf8_lossy(&name))));
             }
             Event::End(tag) if tag.name() == element.name() => return Ok(text),
             Event::Eof => return Err("it ends within a failure".to_owned()),

@@ -73,7 +73,7 @@ impl Found {
             match Kind::of(&target) {
                 Some(kind) => self.directories.push((link, kind)),
                 None => {
-                    self.notes.push(format!("{} was not searched: it is a symbolic link", path.display()))
+                    self.notes.push(format!("{} was not searched: it is a symbolic link", path.display()));
                 }
             }
         }

@@ -87,9 +87,9 @@ impl Run {
 /// Why a run has no result, and no other can follow. It has the output, if a command had started.
 #[derive(Debug)]
 pub(super) enum Stop {
-    Time(Option<CommandResult>),
+    Time(Option<Box<CommandResult>>),
     Interrupted,
-    Failed(String, Option<CommandResult>),
+    Failed(String, Option<Box<CommandResult>>),
 }
 
 /// How a process ended.
@@ -190,13 +190,15 @@ impl<'a> Runner<'a> {
         };
         let result = match ending {
             Ending::Interrupted => return Ok(Err(Stop::Interrupted)),
-            Ending::OutOfTime => return Ok(Err(Stop::Time(Some(result(None, "was stopped".to_owned()))))),
+            Ending::OutOfTime => {
+                return Ok(Err(Stop::Time(Some(result(None, "was stopped".to_owned()).into()))));
+            }
             Ending::Hung(limit) => result(None, format!("did not end within {limit:.1?}")),
             Ending::Exited(status) => result(status.code(), describe(status)),
         };
         Ok(match took {
             Some(took) => Ok(Run { result, output, journal, took }),
-            None => Err(Stop::Failed(format!("the set-up {}", result.ending), Some(result))),
+            None => Err(Stop::Failed(format!("the set-up {}", result.ending), Some(result.into()))),
         })
     }
 

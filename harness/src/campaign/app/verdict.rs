@@ -29,12 +29,12 @@ pub(super) fn conclude(file: &mut AppFile, stop: Option<Stop>, gaps: &Gaps, elap
             ));
         }
         Some(Stop::Interrupted) => {
-            reasons.push((Verdict::Interrupted, "the test was interrupted".to_owned()))
+            reasons.push((Verdict::Interrupted, "the test was interrupted".to_owned()));
         }
         Some(Stop::Failed(why, _)) => reasons.push((Verdict::Environment, why)),
         None if gaps.untried.is_empty() => {}
         None => {
-            reasons.push((Verdict::Unknown, format!("the search gave up with {}", untested(&gaps.untried))))
+            reasons.push((Verdict::Unknown, format!("the search gave up with {}", untested(&gaps.untried))));
         }
     }
 
