@@ -15,7 +15,7 @@ pub struct CasePlan {
     pub suspects: BTreeSet<String>,
     /// Only this case runs, even if it is skipped, and then the load ends.
     pub only: Option<String>,
-    /// Whether a baseline will record the run. It then leaves a part of each cap unused, for later runs.
+    /// Whether a baseline will record the run. It then tries the suspects, and hazards that are not yet recorded.
     pub is_recording: bool,
 }
 

@@ -42,7 +42,7 @@ use crate::workload::Options;
 const COPIES: [&str; 6] = [PLAIN, PLAIN, PLAIN, PLAIN, STRINGS, HASH];
 /// The most requests that `api` has open on a local endpoint.
 const LOCAL_SESSIONS: usize = 8;
-/// The share of the load's part of a cap after which a run that is recorded starts no new case of the sweep.
+/// The share of the load's part of a cap after which a run starts no new case of the sweep.
 const RECORDED_SHARE: f64 = 0.8;
 
 /// The most requests that `api` has open on a remote endpoint.

@@ -111,12 +111,10 @@ impl Schedule {
         !self.has_one_case() && !self.is_saving
     }
 
-    /// The run has spent most of a cap.
+    /// The run has spent most of a cap. Even a gate leaves room, because its `audit.json` may be the next baseline.
     pub(super) fn near_cap(&mut self) {
         self.is_saving = self.last.iter().any(|task| task.rank == Rank::Recorded);
-        if self.is_saving || self.selection.plan.is_recording {
-            self.end_sweep();
-        }
+        self.end_sweep();
     }
 
     pub(super) fn len(&self) -> usize {
@@ -275,5 +273,25 @@ impl Schedule {
         } else if !self.is_final && !is_random {
             self.postponed.push(task);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::builtin::api::{sweep, tables};
+    use crate::case_plan::CasePlan;
+
+    #[test]
+    fn near_a_cap_a_gate_starts_only_recorded_cases() {
+        let recorded = sweep::cases().iter().take(3).map(|case| case.id.clone()).collect();
+        let plan = CasePlan { recorded, ..CasePlan::default() };
+        let created =
+            Vec::from_iter(tables::schemas().into_iter().map(|schema| (schema.name.clone(), schema)));
+        let mut schedule = Schedule::new(Selection::new(&plan, &created), 1, false);
+        assert!(schedule.len() > 3);
+
+        schedule.near_cap();
+        assert_eq!(schedule.len(), 3);
     }
 }
