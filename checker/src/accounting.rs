@@ -64,8 +64,8 @@ pub fn account(check: &str, model: &str, history: &History<'_>, result: &mut Che
     *result = report.view();
 }
 
-pub(crate) fn account_for(check: &str, model: &str, history: &History<'_>, result: &mut Report) {
-    let check = checks::find(check);
+pub(crate) fn account_for(name: &str, model: &str, history: &History<'_>, result: &mut Report) {
+    let check = checks::find(name);
     let descriptor = descriptor_of(model);
     let (Usage { examined, context }, ignored) = count(check, descriptor, history, result.usage);
     let ignored = ignored.into_iter().map(|(rule, count)| (format!("ignored_{rule}"), count));
@@ -85,11 +85,14 @@ pub(crate) fn account_for(check: &str, model: &str, history: &History<'_>, resul
     let nothing = (examined == 0).then_some("no response in this history could fail it");
     match (check.why_unchecked)(&pass).or(nothing) {
         Some(why) => result.unchecked = Some(why.to_owned()),
-        None => {
-            let spots = (check.blind_spots)(&pass).into_iter();
-            result.notes.extend(spots.map(|spot| Note::new(NoteKind::BlindSpot, spot)));
-        }
+        None => result.notes.extend(blind_spots(name, model, history, result)),
     }
+}
+
+/// What a check with this valid report could not see.
+pub(crate) fn blind_spots(check: &str, model: &str, history: &History<'_>, report: &Report) -> Vec<Note> {
+    let spots = (checks::find(check).blind_spots)(&Pass { model: descriptor_of(model), history, report });
+    spots.into_iter().map(|spot| Note::new(NoteKind::BlindSpot, spot)).collect()
 }
 
 /// Counts the operations that a check uses, and those that it ignores by rule. `own` is the check's own count.

@@ -2,6 +2,7 @@
 
 pub(crate) mod counter_search;
 pub(crate) mod groups;
+pub(crate) mod histogram;
 pub(crate) mod ids;
 pub(crate) mod index_sort;
 pub(crate) mod parallel;

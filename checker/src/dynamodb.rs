@@ -21,7 +21,7 @@ mod responses;
 pub mod restore;
 mod rule;
 pub mod stream;
-mod ttl;
+pub(crate) mod ttl;
 
 use crate::finding::Finding;
 use crate::history::{History, INDEX_READ, Operation, POLL};

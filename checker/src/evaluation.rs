@@ -3,6 +3,7 @@
 //! Each check goes through the same steps: it examines the history, accounts for every operation, has its findings verified
 //! and diagnosed, and only then has them put into words. A panic in any step is a bug in growler; the other checks still run.
 
+pub(crate) mod batches;
 pub(crate) mod details;
 mod final_state;
 mod naming;
@@ -212,8 +213,18 @@ impl Plan {
 
     /// Runs the checks in turn, on the history for which the plan was made.
     pub fn run(&self, history: &History<'_>, progress: &mut dyn Progress) {
+        self.run_selected(history, &|_| true, progress);
+    }
+
+    fn run_selected(
+        &self,
+        history: &History<'_>,
+        selected: &dyn Fn(&dyn Check) -> bool,
+        progress: &mut dyn Progress,
+    ) {
+        let checks = || self.checks.iter().filter(|check| selected(check.as_ref()));
         let run = |histories: &Histories<'_, '_>, progress: &mut dyn Progress| {
-            for check in &self.checks {
+            for check in checks() {
                 let Some(budget) = progress.budget(check.name(), self.budget) else { return };
                 let outcome = self.run_check(&**check, histories, &budget, progress);
                 progress.finished(check.name(), outcome);
@@ -230,7 +241,7 @@ impl Plan {
                     initial.filter(|initial| initial.has_process()).map(|initial| initial.process);
                 run(&Histories { checked: &checked, given: &given, initial }, progress);
             }
-            Err(error) => self.checks.iter().for_each(|check| {
+            Err(error) => checks().for_each(|check| {
                 let report = Report::undecided(error.to_string());
                 progress.finished(check.name(), report.into());
             }),
@@ -285,7 +296,15 @@ impl Plan {
             histories.conclude(&mut report, |report| {
                 let mut examine =
                     |rest: &History<'_>| self.examine_again(check, rest, budget, &mut later_defects);
-                final_state::name_wrong_final_reads(history, self.setting(history), report, &mut examine);
+                if !self.is_of_prefix {
+                    final_state::name_wrong_final_reads(
+                        history,
+                        self.setting(history),
+                        self.load_end_ns,
+                        report,
+                        &mut examine,
+                    );
+                }
             });
             details::complete_all(&mut report.findings, self.setting(histories.given));
         });

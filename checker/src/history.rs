@@ -4,6 +4,7 @@
 //! operations, and rejects a malformed history with a [`PairError`] that names the event. [`by_key`] groups operations by
 //! object. [`HistoryBuilder`] builds small histories for tests and examples.
 
+pub(crate) mod binary;
 mod builder;
 mod completions;
 mod event;

@@ -61,9 +61,18 @@ pub mod internal {
         pub use crate::model::api::{FINAL_READS, anomaly_name, outcome};
         pub use crate::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus, Cases};
     }
+    /// Checks of histories that are not in memory.
+    pub mod batches {
+        pub use crate::accounting::checks::is_per_key;
+        pub use crate::evaluation::batches::{
+            Batch, Extent, Observer, Sample, Standing, Storage, evaluate_stored,
+        };
+        pub use crate::history::binary::{decode, encode, footprint};
+    }
     pub use crate::accounting::checks::RuleSource;
-    pub use crate::accounting::final_coverage::FinalCoverage;
+    pub use crate::accounting::final_coverage::{FinalCoverage, RunCoverage};
     pub use crate::accounting::impossible_values::without_impossible_values;
+    pub use crate::collections::histogram::{Histogram, Ranks};
     /// What reports draw of a finding.
     pub mod details {
         pub use crate::evaluation::details::*;

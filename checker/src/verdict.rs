@@ -13,6 +13,7 @@ mod report;
 #[cfg(feature = "schema")]
 pub(crate) mod schema;
 pub(crate) mod status;
+pub(crate) mod summands;
 
 use std::collections::BTreeMap;
 

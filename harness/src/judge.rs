@@ -9,11 +9,13 @@
 
 pub(crate) mod baseline;
 mod checks;
+mod loaded;
 pub(crate) mod model_command;
 pub(crate) mod sensitivity;
 mod terms;
 mod time_budget;
 
 pub(crate) use checks::{Checks, LINEARIZABLE};
+pub(crate) use loaded::{Loaded, reading_progress};
 pub(crate) use terms::{recorded_terms, terms};
 pub(crate) use time_budget::Pace;

@@ -1,4 +1,4 @@
-//! The memory limit of `growler check`.
+//! The memory limit of `growler check`, `growler report` and the end of a run.
 //!
 //! Work runs in other threads while the main one watches the resident size, so it can report a verdict before the kernel
 //! kills the process. Under an rlimit the kernel refuses memory instead: then the [`allocator`] stops the thread that asked.
@@ -6,12 +6,12 @@
 mod allocator;
 mod available;
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::OnceLock;
-use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
 pub use allocator::Allocator;
-pub(crate) use allocator::suit_pages_to;
+pub(crate) use allocator::{never_stop_this_thread, suit_pages_to};
 pub(crate) use available::bytes as available;
 use parking_lot::Mutex;
 
@@ -21,7 +21,10 @@ use crate::platform::ResidentSize;
 const POLL: Duration = Duration::from_millis(10);
 
 /// Address space that is set aside for reporting the verdict.
-const RESERVE: usize = 4 << 20;
+const RESERVE: u64 = 4 << 20;
+
+/// The same for a run, which writes its reports too.
+const RESERVE_OF_RUN: u64 = 16 << 20;
 
 pub(crate) struct MemoryLimit {
     bytes: u64,
@@ -38,13 +41,35 @@ impl MemoryLimit {
             bytes: u64::MAX,
             is_given: bytes.is_some(),
             resident: ResidentSize::open(),
-            reserve: Mutex::new(Vec::with_capacity(RESERVE)),
+            reserve: Mutex::default(),
             reason: OnceLock::new(),
         };
         let default = || Some(available::bytes()?.saturating_add(limit.resident()) / 10 * 9);
         limit.bytes = bytes.or_else(default).unwrap_or(u64::MAX);
+        limit.set_aside(RESERVE);
         allocator::watch();
         Box::leak(Box::new(limit))
+    }
+
+    /// The default limit, which all runs of a process share. Makes the calling thread a watcher.
+    pub(crate) fn of_runs() -> &'static Self {
+        static SHARED: OnceLock<&MemoryLimit> = OnceLock::new();
+        never_stop_this_thread();
+        SHARED.get_or_init(|| {
+            let limit = Self::watch(None);
+            limit.set_aside(RESERVE_OF_RUN.min(limit.room() / 4));
+            limit
+        })
+    }
+
+    /// If even that is refused, the work will be too.
+    fn set_aside(&self, bytes: u64) {
+        let _ = self.reserve.lock().try_reserve_exact(bytes as usize);
+    }
+
+    /// How much more the work should plan to use. An rlimit also counts memory that is not resident. A given limit is trusted.
+    pub(crate) fn room(&self) -> u64 {
+        self.left().min(available::under_rlimits().filter(|_| !self.is_given).unwrap_or(u64::MAX))
     }
 
     /// 0 where the kernel does not say.
@@ -84,7 +109,9 @@ impl MemoryLimit {
     pub(crate) fn advice(&self) -> String {
         let megabytes = self.bytes.div_ceil(1_000_000);
         let origin = if self.is_given { "" } else { " (90 % of the available memory)" };
-        format!("the limit is {megabytes} MB{origin}; raise --memory-limit, or split the history")
+        let remedy =
+            if self.is_given { "raise --memory-limit" } else { "run `growler check` with more memory" };
+        format!("the limit is {megabytes} MB{origin}; {remedy}, or split the history")
     }
 
     /// Ends, with the reason, once memory has run out.
@@ -98,26 +125,31 @@ impl MemoryLimit {
     }
 
     /// Does work in another thread. If memory runs out first, returns the reason; that thread then ends with the process.
+    pub(crate) async fn guard<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<std::thread::Result<T>, String> {
+        if let Some(reason) = self.poll() {
+            return Err(reason.to_owned());
+        }
+        let (done, outcome) = tokio::sync::oneshot::channel();
+        let work = move || drop(done.send(catch_unwind(AssertUnwindSafe(work))));
+        std::thread::Builder::new().spawn(work).map_err(|e| no_thread(&e))?;
+        tokio::select! {
+            biased;
+            Ok(outcome) = outcome => Ok(outcome),
+            reason = self.reached() => Err(reason),
+        }
+    }
+
+    /// [`Self::guard`] outside a runtime. It passes a panic on.
     pub(crate) fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, String> {
-        if let Some(reason) = self.poll() {
-            return Err(reason.to_owned());
-        }
-        let (running, ended) = channel::<()>();
-        let work = move || {
-            let _running = running;
-            work()
-        };
-        let thread = std::thread::Builder::new().spawn(work);
-        let thread = thread.map_err(|e| no_thread(&e))?;
-        while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
-            if let Some(reason) = self.poll() {
-                return Err(reason.to_owned());
-            }
-        }
-        Ok(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().enable_time().build().map_err(|e| e.to_string())?;
+        Ok(runtime.block_on(self.guard(work))?.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
     }
 }
 

@@ -42,12 +42,12 @@ use growler_results::history::Recorder;
 use growler_results::internal::PhaseKind;
 use growler_results::run::RunFolder;
 use growler_results::test_file::{Phase, TestFile};
-use growler_results::verdict::Crash;
+use growler_results::verdict::{Crash, Verdict};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use driver::try_client;
 pub(crate) use dry_run::{Allowance, CAP_FLAGS, Need, sampled_share, shortfall};
-pub(crate) use dry_run::{hourly_outlook, memory_warning, outlook, outlook_of_all};
+pub(crate) use dry_run::{hourly_outlook, outlook, outlook_of_all, size_warnings};
 pub(crate) use dry_run::{on_aws, watch_permissions};
 pub(crate) use end::Finished;
 pub(crate) use health::{Access, Listener, Outage, Scope};
@@ -125,6 +125,9 @@ struct Notes {
     crashes: Vec<Crash>,
     /// What the machine ran out of: then nobody is blamed for a death or a silence.
     shortage: Option<String>,
+    /// The steps after the load that did not finish, and that `growler check` or `growler report` can repeat.
+    #[serde(skip)]
+    unfinished: Vec<(Verdict, String)>,
 }
 
 /// Checks what a spec alone does not tell: that its violations can be seen early if they are to, and its faults planned. Gives
@@ -164,8 +167,14 @@ pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
     prepare(&spec)?;
     let panics = crate::panics::Panics::current();
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
-    let runtime =
-        runtime.enable_all().on_thread_start(move || panics.adopt_thread()).build().environment()?;
+    let runtime = runtime
+        .enable_all()
+        .on_thread_start(move || {
+            panics.adopt_thread();
+            crate::memory::never_stop_this_thread();
+        })
+        .build()
+        .environment()?;
     let finished = runtime.block_on(async {
         let mut access = spec.target.access().cloned().unwrap_or_default();
         access.regions = spec.target.regions();

@@ -9,6 +9,7 @@ pub(crate) mod leaders;
 pub(crate) mod node_log;
 pub(crate) mod outside_cpu;
 pub(crate) mod phase_kind;
+pub(crate) mod recording;
 pub mod run;
 pub(crate) mod run_file;
 pub mod schema;

@@ -12,6 +12,7 @@
 //! The EDN parser on crates.io is not used: it needs the whole file in one string, which may not fit in memory beside the
 //! events, and counts lines only from where it was called.
 
+pub(crate) mod bounded;
 pub(crate) mod broadcast;
 mod collect;
 mod edn;
@@ -32,6 +33,7 @@ use serde::Serialize;
 pub use export::{ExportError, ExportOptions, Exported, export, export_annotated};
 pub use perfetto::Annotations;
 
+use crate::history::limits::{Allowance, Limits};
 use crate::history::{BOM, ReadError, ReadHistory, Source, read_lines, skip_bom};
 use edn::ParseError;
 use jepsen_edn::Dialect;
@@ -169,41 +171,71 @@ impl Format {
 /// # Errors
 /// [`ReadError`] when the file is missing or malformed.
 pub fn read(path: &Path, format: Option<Format>) -> Result<(Format, ReadHistory), ReadError> {
-    let Source { file, compressed, text: mut input } = Source::open(path)?;
-    let (guessed, strange) = match input.fill_buf() {
-        Ok(head) => (guess(head, &file), !head.trim_ascii_start().starts_with(b"{")),
-        // Too truncated to decompress anything. The reader reports that.
-        Err(_) => (Format::Jsonl, false),
-    };
-    let history = match format {
-        Some(format) => read_from(input, &file, format),
-        // A guessed dialect is not enforced.
-        None if guessed == Format::PorcupineKv => read_from(input, &file, Format::JepsenEdn),
-        None => read_from(input, &file, guessed).map_err(|mut error| {
-            if guessed == Format::Jsonl && strange {
-                error.reason += "; see `growler list formats` for the supported formats";
-            }
-            error
-        }),
-    }?;
-    let format = format.unwrap_or(guessed);
-    Ok((if compressed && format == Format::Jsonl { Format::JsonlZst } else { format }, history))
+    let mut input = Input::open(path, format)?;
+    let history = read_from(&mut input.source.text, &input.source.file, input.parser)
+        .map_err(|error| input.with_advice(error))?;
+    let is_packed = input.source.compressed && input.format == Format::Jsonl;
+    Ok((if is_packed { Format::JsonlZst } else { input.format }, history))
+}
+
+/// An open history, and its format.
+struct Input {
+    source: Source,
+    format: Format,
+    /// The format to read it as: a guessed dialect is not enforced.
+    parser: Format,
+    /// Whether it is taken for JSON Lines only because it looks like nothing else.
+    is_strange: bool,
+}
+
+impl Input {
+    fn open(path: &Path, given: Option<Format>) -> Result<Self, ReadError> {
+        let mut source = Source::open(path)?;
+        let (guessed, is_strange) = match source.text.fill_buf() {
+            Ok(head) => (guess(head, &source.file), !head.trim_ascii_start().starts_with(b"{")),
+            // Too truncated to decompress anything. The reader reports that.
+            Err(_) => (Format::Jsonl, false),
+        };
+        Ok(Self {
+            source,
+            format: given.unwrap_or(guessed),
+            parser: given.unwrap_or(if guessed == Format::PorcupineKv { Format::JepsenEdn } else { guessed }),
+            is_strange: is_strange && given.is_none() && guessed == Format::Jsonl,
+        })
+    }
+
+    fn with_advice(&self, mut error: ReadError) -> ReadError {
+        if self.is_strange {
+            error.reason += "; see `growler list formats` for the supported formats";
+        }
+        error
+    }
 }
 
 /// Reads a history from uncompressed bytes. `file` names them in errors.
 ///
 /// # Errors
 /// [`ReadError`] when they are malformed.
-pub fn read_from(mut input: impl BufRead, file: &Path, format: Format) -> Result<ReadHistory, ReadError> {
+pub fn read_from(input: impl BufRead, file: &Path, format: Format) -> Result<ReadHistory, ReadError> {
+    read_within(input, file, format, &mut Limits::NONE.whole())
+}
+
+/// The readers of other formats than JSON Lines keep only what the allowance admits.
+fn read_within(
+    mut input: impl BufRead,
+    file: &Path,
+    format: Format,
+    allowance: &mut Allowance,
+) -> Result<ReadHistory, ReadError> {
     skip_bom(&mut input);
     let size = || file.metadata().map_or(0, |file| file.len());
     match format {
         Format::Jsonl | Format::JsonlZst => read_lines(file, input).map(collect::number_json_names),
-        Format::JsonArray => json_array::read(input, file).map(collect::number_json_names),
-        Format::JepsenEdn => named(file, jepsen_edn::read(input, size(), Dialect::Jepsen)),
-        Format::PorcupineKv => named(file, jepsen_edn::read(input, size(), Dialect::KeyValue)),
-        Format::JepsenTxt => named(file, porcupine::read(input, LineFormat::Plain)),
-        Format::PorcupineEtcd => named(file, porcupine::read(input, LineFormat::Log)),
+        Format::JsonArray => json_array::read(input, file, allowance).map(collect::number_json_names),
+        Format::JepsenEdn => named(file, jepsen_edn::read(input, size(), Dialect::Jepsen, allowance)),
+        Format::PorcupineKv => named(file, jepsen_edn::read(input, size(), Dialect::KeyValue, allowance)),
+        Format::JepsenTxt => named(file, porcupine::read(input, LineFormat::Plain, allowance)),
+        Format::PorcupineEtcd => named(file, porcupine::read(input, LineFormat::Log, allowance)),
         Format::Perfetto => Err(ReadError {
             file: file.to_owned(),
             line: None,

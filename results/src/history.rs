@@ -5,19 +5,24 @@
 //! a prefix of the full history, and all its complete lines are valid.
 
 mod held_events;
+pub(crate) mod limits;
+pub(crate) mod long;
 mod order;
 mod read_error;
 mod reader;
+pub(crate) mod requests;
 mod source;
+mod tape;
 pub(crate) mod timestamp;
 pub(crate) mod writer;
 
 use std::path::{Path, PathBuf};
 
+pub(crate) use order::Times;
 pub use order::{Contradiction, Order};
 pub use read_error::ReadError;
 pub use reader::{ReadHistory, read_history};
-pub(crate) use reader::{place, read_lines, reason};
+pub(crate) use reader::{place, read_blocks, read_lines, reason};
 pub(crate) use source::{BOM, EVENT_BYTES_MAX, Source, TOO_LONG, skip_bom};
 pub use writer::{RecordError, Recorder, Written};
 

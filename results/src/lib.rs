@@ -83,7 +83,11 @@ pub mod internal {
     pub use crate::files::directory::ResultDirectory;
     pub use crate::files::node_log::capture_time;
     pub use crate::files::phase_kind::PhaseKind;
+    pub use crate::files::recording::{Reading, Recording, RecordingError};
+    pub use crate::formats::bounded::{Imported, Interpretation};
     pub use crate::formats::broadcast::broadcast_as_set;
+    pub use crate::history::limits::Limits;
+    pub use crate::history::long::{LongHistory, Operations};
     pub use crate::history::writer::hold_for_session;
     pub use crate::repro::suite::SuiteRepro;
     pub use crate::text::escape::{json_file, json_line};
@@ -91,6 +95,8 @@ pub mod internal {
     pub use crate::text::redaction::supplied::redacted_arguments;
     pub use crate::text::values;
     pub use crate::verdict::input::VerdictInput;
+    pub use crate::verdict::load_coverage::LoadCoverage;
+    pub use crate::verdict::outcomes::Outcomes;
 
     /// The faults whose effect outlasts their heal.
     pub const LASTING_FAULTS: &[&str] = &crate::plan::LASTING;

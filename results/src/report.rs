@@ -34,12 +34,14 @@ use minijinja::value::Serde;
 use minijinja::{Environment, Value, context};
 use serde::Serialize;
 
-use crate::analysis::availability::{availability, disturbances};
+use crate::analysis::activity::Activity;
+use crate::analysis::availability::disturbances;
 use crate::baseline::{self, Digest};
-use crate::files::contents::{Contents, FaultSource, ReportError, open};
+use crate::files::contents::{Abridged, Contents, FaultSource, ReportError, open_with, with_shown};
+use crate::files::recording::{Reading, Recording};
 use crate::files::run::{RunFolder, replace_file};
 use crate::files::test_file::Timings;
-use crate::series::{bucket_for, series};
+
 use crate::text::escape;
 use crate::text::visible::visible;
 use crate::text::words::{seconds, sentence_case};
@@ -81,7 +83,17 @@ const EXPLORER_STYLE: &str = include_str!("report/page/explorer/explorer.css");
 /// # Errors
 /// [`ReportError`] when the history cannot be read, or the page cannot be written.
 pub fn build(run: &RunFolder) -> Result<PathBuf, ReportError> {
-    open(run, |contents| build_from(contents, run))
+    Reading::default().build_report(run)
+}
+
+impl Reading<'_> {
+    /// [`build`], with these limits.
+    ///
+    /// # Errors
+    /// As for that.
+    pub fn build_report(self, run: &RunFolder) -> Result<PathBuf, ReportError> {
+        open_with(run, self, |contents| build_from(contents, run))
+    }
 }
 
 /// Like [`build`], from contents that were already read.
@@ -97,6 +109,28 @@ pub(crate) fn build_from(contents: &Contents<'_>, run: &RunFolder) -> Result<Pat
 /// # Errors
 /// [`ReportError`] when the page cannot be written.
 pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path) -> Result<(), ReportError> {
+    write_page(file, history, None, results, to)
+}
+
+impl Recording {
+    /// [`page_of`] for a history of any length.
+    ///
+    /// # Errors
+    /// As for that.
+    pub fn write_page(&self, file: &Path, results: &Results, to: &Path) -> Result<(), ReportError> {
+        with_shown(self, file, Some(results), |history, abridged, _| {
+            write_page(file, history, abridged, results, to)
+        })
+    }
+}
+
+fn write_page(
+    file: &Path,
+    history: &History<'_>,
+    abridged: Option<Abridged<'_>>,
+    results: &Results,
+    to: &Path,
+) -> Result<(), ReportError> {
     let shifted = bare_history::Shifted::of(history.events());
     let paired = shifted.as_ref().and_then(|shifted| History::new(&shifted.events).ok());
     let (events, operations) = match &paired {
@@ -113,6 +147,8 @@ pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path)
         notes: shifted.iter().map(bare_history::Shifted::note).chain(about_faults).collect(),
         events,
         operations,
+        abridged,
+        origin_ns,
         ..Contents::default()
     };
 
@@ -127,19 +163,18 @@ fn render(
     folder: &str,
     started: Option<jiff::Timestamp>,
 ) -> Result<String, ReportError> {
-    let operations = contents.operations;
     let axis = axis::Axis::new(contents.end_ns());
-    let series = series(operations, bucket_for(axis.run_ns), axis.run_ns);
+
     let no_plan = crate::plan::PlanFile::default();
     let no_timings = Timings::default();
     let timings = contents.test.as_ref().map_or(&no_timings, |test| &test.timings);
     let disturbed = disturbances(contents.plan.as_ref().unwrap_or(&no_plan), timings, axis.run_ns);
-    let availability = availability(operations, &disturbed, axis.run_ns);
+    let Activity { series, availability, functions } = Activity::of(contents, &disturbed, axis.run_ns);
     let measured = crate::analysis::performance::shown(contents);
 
     let (listed, unlisted) = findings::numbered(contents);
     let anomalies: Vec<_> = listed.iter().map(|(_, anomaly)| *anomaly).collect();
-    let (data, shown) = timeline::data(operations, &anomalies, &series, axis.run_ns);
+    let (data, shown) = timeline::data(contents, &anomalies, &series, axis.run_ns);
     let findings = findings::findings(contents, &listed, unlisted, folder, axis);
     let convergence = convergence::section(contents);
     let needs_style = convergence.is_some() || findings.show_replicas();
@@ -173,7 +208,7 @@ fn render(
         wall_clock => started.map(wall_clock::wall_clock),
         has_times => contents.has_times(),
         is_run => contents.test.is_some(),
-        tables => tables::tables(contents, &availability),
+        tables => tables::tables(contents, functions, &availability),
         node_logs => Serde(cause::node_logs(contents)),
         notes => contents.all_notes(),
     };

@@ -3,6 +3,11 @@
 use std::collections::BTreeMap;
 
 use growler_checker::history::{Event, Operation, Outcome};
+use growler_checker::internal::Histogram;
+
+/// Errors that name their request never repeat. Those beyond so many are counted together.
+pub(crate) const ERRORS_MAX: usize = 10_000;
+pub(crate) const OTHER_ERRORS: &str = "other errors";
 
 /// Figures in equal time buckets.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,26 +70,54 @@ pub fn bucket_for(run_ns: u64) -> u64 {
 /// Puts operations into buckets by their completion times. Those that never completed are left out.
 #[must_use]
 pub fn series(operations: &[Operation<'_>], bucket_ns: u64, run_ns: u64) -> Series {
-    let bucket_ns = bucket_ns.max(1);
-    let slices = usize::try_from(run_ns.div_ceil(bucket_ns).max(1)).unwrap_or(usize::MAX);
-    let mut buckets = vec![Bucket::default(); slices];
-    let mut latencies = vec![Vec::new(); slices];
-    for op in operations {
-        let (Some(end), Some(latency)) = (op.end_ns(), op.latency_ns()) else { continue };
-        let slot = usize::try_from(end / bucket_ns).unwrap_or(usize::MAX).min(slices - 1);
-        match op.outcome() {
-            Outcome::Ok => buckets[slot].ok += 1,
-            Outcome::Fail => buckets[slot].fail += 1,
-            Outcome::Info => buckets[slot].info += 1,
-        }
-        if op.is_served() {
-            latencies[slot].push(latency);
+    let mut sum = SeriesSum::new(bucket_ns, run_ns, Histogram::default());
+    sum.add(operations);
+    sum.finish()
+}
+
+/// Builds a [`Series`] from one chunk of operations at a time.
+pub(crate) struct SeriesSum {
+    series: Series,
+    latencies: Vec<Histogram>,
+}
+
+impl SeriesSum {
+    pub(crate) fn new(bucket_ns: u64, run_ns: u64, empty: Histogram) -> Self {
+        let bucket_ns = bucket_ns.max(1);
+        let slices = usize::try_from(run_ns.div_ceil(bucket_ns).max(1)).unwrap_or(usize::MAX);
+        Self {
+            series: Series { bucket_ns, buckets: vec![Bucket::default(); slices] },
+            latencies: vec![empty; slices],
         }
     }
-    for (bucket, latencies) in buckets.iter_mut().zip(&mut latencies) {
-        bucket.latency = Latency::of(latencies);
+
+    pub(crate) fn add(&mut self, operations: &[Operation<'_>]) {
+        let Self { series: Series { bucket_ns, buckets }, latencies } = self;
+        for op in operations {
+            let (Some(end), Some(latency)) = (op.end_ns(), op.latency_ns()) else { continue };
+            let slot = usize::try_from(end / *bucket_ns).unwrap_or(usize::MAX).min(buckets.len() - 1);
+            match op.outcome() {
+                Outcome::Ok => buckets[slot].ok += 1,
+                Outcome::Fail => buckets[slot].fail += 1,
+                Outcome::Info => buckets[slot].info += 1,
+            }
+            if op.is_served() {
+                latencies[slot].push(latency);
+            }
+        }
     }
-    Series { bucket_ns, buckets }
+
+    pub(crate) fn finish(mut self) -> Series {
+        for (bucket, latencies) in self.series.buckets.iter_mut().zip(self.latencies) {
+            let ranks = latencies.ranks();
+            if let [Some(p50_ns), Some(p99_ns), Some(max_ns)] =
+                [500, 990, 1000].map(|rank| ranks.percentile(rank))
+            {
+                bucket.latency = Some(Latency { p50_ns, p99_ns, max_ns });
+            }
+        }
+        self.series
+    }
 }
 
 /// The outcomes of one function's operations.
@@ -109,9 +142,29 @@ pub struct FunctionCounts {
 /// Counts by function.
 #[must_use]
 pub fn by_function(operations: &[Operation<'_>]) -> BTreeMap<String, FunctionCounts> {
-    let mut functions: BTreeMap<&str, (FunctionCounts, Vec<u64>)> = BTreeMap::new();
+    let mut functions = BTreeMap::new();
+    count_by_function(&mut functions, operations);
+
+    let mut latencies: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
+    for op in operations.iter().filter(|op| op.is_served()) {
+        latencies.entry(op.f()).or_default().extend(op.latency_ns());
+    }
+    for (f, counts) in &mut functions {
+        counts.latency = latencies.get_mut(f.as_str()).and_then(|all| Latency::of(all));
+    }
+    functions
+}
+
+/// Adds to all counts but the latencies.
+pub(crate) fn count_by_function(
+    functions: &mut BTreeMap<String, FunctionCounts>,
+    operations: &[Operation<'_>],
+) {
     for op in operations {
-        let (counts, latencies) = functions.entry(&op.invocation.f).or_default();
+        let counts = match functions.get_mut(op.f()) {
+            Some(counts) => counts,
+            None => functions.entry(op.f().to_owned()).or_default(),
+        };
         counts.ops += 1;
         match op.outcome() {
             Outcome::Ok => counts.ok += 1,
@@ -119,20 +172,12 @@ pub fn by_function(operations: &[Operation<'_>]) -> BTreeMap<String, FunctionCou
             Outcome::Fail => counts.fail += 1,
             Outcome::Info => counts.info += 1,
         }
-        match op.latency_ns() {
-            Some(latency) if op.is_served() => latencies.push(latency),
-            _ => {
-                let name =
-                    op.completion.map_or(Some("open at the end"), Event::error_name).unwrap_or("unnamed");
-                *counts.errors.entry(name.to_owned()).or_default() += 1;
-            }
+        if !op.is_served() {
+            let name = op.completion.map_or(Some("open at the end"), Event::error_name).unwrap_or("unnamed");
+            let has_room = counts.errors.len() < ERRORS_MAX || counts.errors.contains_key(name);
+            *counts.errors.entry(if has_room { name } else { OTHER_ERRORS }.to_owned()).or_default() += 1;
         }
     }
-    let finished = functions.into_iter().map(|(f, (mut counts, mut latencies))| {
-        counts.latency = Latency::of(&mut latencies);
-        (f.to_owned(), counts)
-    });
-    finished.collect()
 }
 
 #[cfg(test)]

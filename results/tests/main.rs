@@ -4,6 +4,7 @@
 mod api_findings;
 mod bare_history;
 mod baseline;
+mod batches;
 mod cause;
 mod comparison;
 mod contradictions;

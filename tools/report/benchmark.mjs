@@ -3,12 +3,13 @@
 //   npm install --prefix .ci
 //   node tools/report/benchmark.mjs RUN/index.html porcupine.html [QUERY...]
 //
-// The report is meant to hold a million register operations (results/examples/long_history.rs writes such a history),
+// The report is meant to hold 250,000 register operations (results/examples/long_history.rs writes such a history),
 // and Porcupine's page 20,000 (its VisualizePath writes one). A page is open once it has painted its operations. A search
 // lasts from the input event to the first paint after the match count changes, so it includes any debouncing. Porcupine's
 // page has no search. The pages take turns, and each figure is the median of ROUNDS (default 3). CHROMIUM names the browser.
+// The report of a longer history holds only an excerpt, and is rejected.
 
-import { statSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { pathToFileURL } from "node:url";
 
@@ -22,7 +23,11 @@ if (!porcupine || !(rounds >= 1)) {
   console.error("usage: [ROUNDS=3] [CHROMIUM=PATH] node tools/report/benchmark.mjs REPORT.html PORCUPINE.html [QUERY...]");
   process.exit(2);
 }
-const queries = given.length ? given : ["k7", "500001", "cas fail", "timeout"];
+if (!readFileSync(report, "utf8").includes("This report holds all ")) {
+  console.error(`${report} holds only some of its operations: use a history of fewer than 300,000`);
+  process.exit(2);
+}
+const queries = given.length ? given : ["k7", "50001", "cas fail", "timeout"];
 const sizes = [report, porcupine].map(file => statSync(file).size / 1e6);
 
 /**

@@ -16,7 +16,7 @@ pub(crate) use crate::set_up::error::PrepareError;
 use crate::workload::{Description, Generator, Options, Shape};
 pub(crate) use binding::Binding;
 pub use binding::Unrecorded;
-pub(crate) use cost::{Contribution, Cost, Load, spending};
+pub(crate) use cost::{Contribution, Cost, Footprint, Load, spending};
 use promised::Row;
 
 /// [`Description::needs`] of a workload that creates and deletes a table, and also needs these operations.
@@ -35,8 +35,8 @@ pub(crate) mod prelude {
     pub(crate) use serde_json::Value;
 
     pub(crate) use super::{
-        Audited, Binding, Cause, Contribution, Cost, Descriptor, External, Load, Object, PrepareError,
-        Scenario, TableKind, model_checks, promised, spending, table_and,
+        Audited, Binding, Cause, Contribution, Cost, Descriptor, External, Footprint, Load, Object,
+        PrepareError, Scenario, TableKind, model_checks, promised, spending, table_and,
     };
     pub(crate) use crate::dynamodb::{Answer, Client, Failure, Item, Number, Outcome, Pairs};
     pub(crate) use crate::set_up::retry::Retrier;
@@ -62,6 +62,8 @@ pub struct Descriptor {
     pub cost: fn(&Load) -> Cost,
     /// What each of its operations is expected to contribute to a verdict.
     pub contribution: Contribution,
+    /// What each operation in its history takes.
+    pub footprint: Footprint,
     pub(crate) audit: Option<Audited>,
     pub(crate) external: Option<External>,
 }

@@ -65,7 +65,7 @@ pub mod internal {
     pub use crate::builtin::WORKLOADS;
     pub use crate::builtin::api::{REMOTE_SESSIONS, is_case, sweep_ids, with_cases};
     pub use crate::case_plan::{CasePlan, KnownFailure};
-    pub use crate::descriptor::cost::{Contribution, Cost, Load, Spending, spending};
+    pub use crate::descriptor::cost::{Contribution, Cost, Footprint, Load, Spending, spending};
     pub use crate::descriptor::{Descriptor, TableKind, Unrecorded};
     pub use crate::deviation::{
         Applied, CallRecord, DeviationProxy, Effect, Exchange, Fields, Filter, Hit, Journal, Kind, Matcher,

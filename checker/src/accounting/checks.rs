@@ -5,8 +5,10 @@
 
 use super::roles::{self, Role};
 use super::summary::{self, Pass};
-use crate::history::Operation;
-use crate::model::descriptor::Access;
+use crate::history::{History, Operation};
+use crate::model::descriptor::{Access, Descriptor as Model, Replicated};
+use crate::model::descriptor_of;
+use crate::verdict::{Budget, Check};
 
 pub(super) struct Descriptor {
     name: &'static str,
@@ -17,6 +19,45 @@ pub(super) struct Descriptor {
     pub(super) why_unchecked: fn(&Pass<'_, '_>) -> Option<&'static str>,
     /// What it could not see, as sentences.
     pub(super) blind_spots: fn(&Pass<'_, '_>) -> Vec<String>,
+    /// Whether its result for a key is independent of all other keys, so that it can check them in batches.
+    is_per_key: fn(&dyn Check, &Model) -> bool,
+    on_prefix: OnPrefix,
+    /// Whether it lists the findings of every key, and not only the first few of each name.
+    lists_every_key: bool,
+}
+
+/// Whether a violation in the beginning of a history is one in all of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OnPrefix {
+    Sound,
+    /// If the consistency model includes real-time order.
+    InRealTime,
+    /// If it includes that, or every value that was read has its write in the prefix.
+    WithoutPhantoms,
+    /// If the later writes of the values that were read are added.
+    WithLaterWrites,
+    /// It needs the end of the history.
+    Unsound,
+}
+
+/// Whether a check of this model treats keys independently.
+#[must_use]
+pub fn is_per_key(check: &dyn Check, model: &str) -> bool {
+    let model = descriptor_of(model);
+    model.single_key.is_none() && !model.kind.is_api() && (find(check.name()).is_per_key)(check, model)
+}
+
+pub(crate) fn on_prefix(check: &str) -> OnPrefix {
+    find(check).on_prefix
+}
+
+pub(crate) fn lists_every_key(check: &str) -> bool {
+    find(check).lists_every_key
+}
+
+/// A floor applies to the requests of all keys together. Without one, they are only counted.
+fn has_no_floor(availability: &dyn Check, _: &Model) -> bool {
+    !availability.examine(&History::default(), &Budget::default()).stats.contains_key("floor")
 }
 
 /// What forbids the findings of a check.
@@ -52,7 +93,12 @@ const ORDINARY: Descriptor = Descriptor {
     role: roles::data,
     why_unchecked: |_| None,
     blind_spots: |_| Vec::new(),
+    is_per_key: |_, _| false,
+    on_prefix: OnPrefix::Unsound,
+    lists_every_key: false,
 };
+
+const PER_KEY: Descriptor = Descriptor { is_per_key: |_, _| true, ..ORDINARY };
 
 static CHECKS: &[Descriptor] = &[
     Descriptor {
@@ -60,6 +106,7 @@ static CHECKS: &[Descriptor] = &[
         source: RuleSource::Documentation(
             "DynamoDB's documentation forbids it: with one client, it determines each response.",
         ),
+        on_prefix: OnPrefix::Sound,
         ..ORDINARY
     },
     Descriptor {
@@ -69,16 +116,23 @@ static CHECKS: &[Descriptor] = &[
         ),
         role: roles::availability,
         why_unchecked: summary::no_floor,
+        is_per_key: has_no_floor,
         ..ORDINARY
     },
-    Descriptor { name: "bank", role: roles::of_clients, blind_spots: summary::no_snapshots, ..ORDINARY },
-    Descriptor { name: "bounds", ..ORDINARY },
-    Descriptor { name: "causal", role: roles::of_clients, ..ORDINARY },
+    Descriptor {
+        name: "bank",
+        role: roles::of_clients,
+        blind_spots: summary::no_snapshots,
+        on_prefix: OnPrefix::Sound,
+        ..ORDINARY
+    },
+    Descriptor { name: "bounds", on_prefix: OnPrefix::Sound, ..PER_KEY },
+    Descriptor { name: "causal", role: roles::of_clients, on_prefix: OnPrefix::WithLaterWrites, ..ORDINARY },
     Descriptor {
         name: "convergence",
         why_unchecked: summary::no_writes,
         blind_spots: summary::unseen_state,
-        ..ORDINARY
+        ..PER_KEY
     },
     Descriptor {
         name: "crashes",
@@ -87,7 +141,7 @@ static CHECKS: &[Descriptor] = &[
         ),
         ..ORDINARY
     },
-    Descriptor { name: "final-sum", ..ORDINARY },
+    Descriptor { name: "final-sum", ..PER_KEY },
     Descriptor { name: "global-table", role: roles::with_failed_writes, ..ORDINARY },
     Descriptor {
         name: "goodput",
@@ -108,6 +162,7 @@ static CHECKS: &[Descriptor] = &[
         name: "isolation",
         role: roles::isolation,
         why_unchecked: summary::no_transactional_reads,
+        on_prefix: OnPrefix::WithoutPhantoms,
         ..ORDINARY
     },
     Descriptor { name: "leases", ..ORDINARY },
@@ -116,10 +171,12 @@ static CHECKS: &[Descriptor] = &[
         role: roles::linearizable,
         why_unchecked: summary::nothing_to_order,
         blind_spots: summary::indeterminate_drain,
-        ..ORDINARY
+        lists_every_key: true,
+        on_prefix: OnPrefix::Sound,
+        ..PER_KEY
     },
-    Descriptor { name: "log", role: roles::log, ..ORDINARY },
-    Descriptor { name: "lww", why_unchecked: summary::no_timestamps, ..ORDINARY },
+    Descriptor { name: "log", role: roles::log, ..PER_KEY },
+    Descriptor { name: "lww", why_unchecked: summary::no_timestamps, ..PER_KEY },
     Descriptor {
         name: "objectives",
         source: RuleSource::Requirement(
@@ -133,6 +190,9 @@ static CHECKS: &[Descriptor] = &[
             "DynamoDB's API Reference forbids it: pages hold each matching item once, in order, within Limit.",
         ),
         role: roles::pagination,
+        // A page of a set has one key. Other pages are compared with the writes of all keys.
+        is_per_key: |_, model| model.replicated == Some(Replicated::Set),
+        on_prefix: OnPrefix::Sound,
         ..ORDINARY
     },
     Descriptor {
@@ -147,7 +207,8 @@ static CHECKS: &[Descriptor] = &[
         source: RuleSource::EveryPromise,
         role: roles::with_failed_writes,
         why_unchecked: summary::no_values,
-        ..ORDINARY
+        on_prefix: OnPrefix::Sound,
+        ..PER_KEY
     },
     Descriptor {
         name: "recovery",
@@ -163,7 +224,8 @@ static CHECKS: &[Descriptor] = &[
             "DynamoDB's API Reference forbids it: it documents what each field of a response holds.",
         ),
         role: roles::api_calls,
-        ..ORDINARY
+        on_prefix: OnPrefix::Sound,
+        ..PER_KEY
     },
     Descriptor {
         name: "restore",
@@ -174,17 +236,27 @@ static CHECKS: &[Descriptor] = &[
         role: roles::restore,
         ..ORDINARY
     },
-    Descriptor { name: "result-types", source: RuleSource::EveryPromise, ..ORDINARY },
-    Descriptor { name: "resurrection", why_unchecked: summary::no_deletes, ..ORDINARY },
-    Descriptor { name: "sequential", role: roles::strong, ..ORDINARY },
-    Descriptor { name: "sessions", role: roles::of_clients, ..ORDINARY },
+    Descriptor {
+        name: "result-types",
+        source: RuleSource::EveryPromise,
+        on_prefix: OnPrefix::Sound,
+        ..PER_KEY
+    },
+    Descriptor { name: "resurrection", why_unchecked: summary::no_deletes, ..PER_KEY },
+    Descriptor { name: "sequential", role: roles::strong, on_prefix: OnPrefix::WithLaterWrites, ..ORDINARY },
+    Descriptor {
+        name: "sessions",
+        role: roles::of_clients,
+        on_prefix: OnPrefix::WithLaterWrites,
+        ..ORDINARY
+    },
     Descriptor {
         name: "set-full",
         role: roles::with_failed_writes,
         blind_spots: summary::removed_elements,
-        ..ORDINARY
+        ..PER_KEY
     },
-    Descriptor { name: "siblings", why_unchecked: summary::no_vectors, ..ORDINARY },
+    Descriptor { name: "siblings", why_unchecked: summary::no_vectors, ..PER_KEY },
     Descriptor {
         name: "staleness",
         source: RuleSource::Requirement(
@@ -192,7 +264,8 @@ static CHECKS: &[Descriptor] = &[
         ),
         role: roles::staleness,
         why_unchecked: summary::no_bound,
-        ..ORDINARY
+        on_prefix: OnPrefix::Sound,
+        ..PER_KEY
     },
     Descriptor {
         name: "stream",
@@ -202,16 +275,23 @@ static CHECKS: &[Descriptor] = &[
         role: roles::stream,
         ..ORDINARY
     },
-    Descriptor { name: "transfers", role: roles::strong, why_unchecked: summary::no_balances, ..ORDINARY },
+    Descriptor {
+        name: "transfers",
+        role: roles::strong,
+        why_unchecked: summary::no_balances,
+        on_prefix: OnPrefix::InRealTime,
+        ..ORDINARY
+    },
     Descriptor {
         name: "ttl",
         source: RuleSource::Documentation(
             "DynamoDB's Developer Guide forbids it: an item expires by the time that was last written to it.",
         ),
         role: roles::api_calls,
-        ..ORDINARY
+        on_prefix: OnPrefix::Sound,
+        ..PER_KEY
     },
-    Descriptor { name: "unique-ids", ..ORDINARY },
+    Descriptor { name: "unique-ids", on_prefix: OnPrefix::Sound, ..ORDINARY },
 ];
 
 #[cfg(test)]

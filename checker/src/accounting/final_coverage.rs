@@ -7,11 +7,12 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use rustc_hash::FxHashMap;
+use serde_json::Value;
 
-use super::accesses::{Object, each_access, load_end_ns};
+use super::accesses::{Object, each_access};
 use crate::convergence::final_reads::{QuietPeriods, Round, SETTLE};
 use crate::dynamodb::global_table::FINAL_READ;
-use crate::history::{History, Key, Operation, Outcome, POLL, elements, key_name};
+use crate::history::{Event, History, Key, Operation, Outcome, POLL, elements, key_name, pair};
 use crate::model::descriptor::FinalState;
 use crate::model::{MODELS, api};
 
@@ -87,7 +88,7 @@ impl LastReads<'_> {
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ReadOutcome {
     NotAttempted,
     Failed,
@@ -95,13 +96,25 @@ enum ReadOutcome {
     Succeeded,
 }
 
-impl FinalCoverage {
+/// The coverage of some objects, to which that of others can be added.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Count {
+    coverage: FinalCoverage,
+    /// The least part and key without a successful final read.
+    first: Option<(Option<String>, Option<Key>)>,
+}
+
+impl Count {
     /// The coverage of a history by itself. It follows each [`Round`] of reads. If reads `may_lag`, one node
     /// does not stand for the others.
-    pub(crate) fn of_history(state: FinalState<'_>, may_lag: bool, history: &History<'_>) -> Self {
+    pub(crate) fn of_history(
+        state: FinalState<'_>,
+        may_lag: bool,
+        history: &History<'_>,
+        load_end_ns: u64,
+    ) -> Self {
         let operations = history.operations();
         let quiet = QuietPeriods::new(history.events(), SETTLE);
-        let load_end_ns = load_end_ns(state, operations);
 
         let mut objects: FxHashMap<Object<'_>, LastReads<'_>> = FxHashMap::default();
         for operation in operations {
@@ -121,74 +134,134 @@ impl FinalCoverage {
             }
         }
 
-        let coverage = Self::count(state, &objects, |last| {
+        let outcome = |last: &LastReads<'_>| {
             let first_final = last.reads.iter().position(|read| is_final(state, read, &quiet, load_end_ns));
             if may_lag && first_final.is_some() && last.skips_a_node() {
                 return ReadOutcome::SkippedNode;
             }
             last.outcome(state, first_final)
-        });
-        if matches!(state, FinalState::MarkedRequests) && coverage.not_attempted == coverage.keys {
-            return Self::default();
-        }
-        Self { is_required: coverage.failed > 0, ..coverage }
+        };
+        let written = objects.iter().filter(|(_, last)| last.is_written);
+        let written = written.map(|((key, part), last)| (*key, part.as_ref(), outcome(last)));
+        Self::of(state, objects.get(&(None, None)).map(outcome), written)
     }
 
-    /// The coverage of a run whose final reads began at `from_ns`. `reads` are the read-only functions of a custom model.
-    #[must_use]
-    pub fn of_run(operations: &[Operation<'_>], from_ns: u64, reads: Option<&[&str]>) -> Self {
-        let state = reads.map_or_else(|| final_state_of_workload(operations), FinalState::Reads);
+    /// `keyless` is the outcome of the reads without a key.
+    fn of<'o>(
+        state: FinalState<'_>,
+        keyless: Option<ReadOutcome>,
+        written: impl Iterator<Item = (Option<&'o Key>, Option<&'o Value>, ReadOutcome)>,
+    ) -> Self {
+        // The polls of a stream have no key, and show the changes of every one.
+        let of_stream = keyless.filter(|_| matches!(state, FinalState::Stream));
+        let mut count = Self::default();
+        for (key, part, outcome) in written {
+            let outcome = of_stream.unwrap_or(outcome);
+            let coverage = FinalCoverage {
+                keys: 1,
+                failed: matches!(outcome, ReadOutcome::Failed | ReadOutcome::SkippedNode).into(),
+                has_skipped_node: outcome == ReadOutcome::SkippedNode,
+                not_attempted: (outcome == ReadOutcome::NotAttempted).into(),
+                ..FinalCoverage::default()
+            };
+            let first = (outcome != ReadOutcome::Succeeded).then(|| (part.map(key_name), key.cloned()));
+            count.add(Self { coverage, first });
+        }
+        count
+    }
 
-        let mut objects: FxHashMap<Object<'_>, LastReads<'_>> = FxHashMap::default();
-        let mut has_reads = false;
+    pub(crate) fn add(&mut self, other: Self) {
+        self.coverage.keys += other.coverage.keys;
+        self.coverage.failed += other.coverage.failed;
+        self.coverage.has_skipped_node |= other.coverage.has_skipped_node;
+        self.coverage.not_attempted += other.coverage.not_attempted;
+        self.first = self.first.take().into_iter().chain(other.first).min();
+    }
+
+    /// The coverage of a history with just these objects.
+    pub(crate) fn total(&self, state: FinalState<'_>) -> FinalCoverage {
+        if matches!(state, FinalState::MarkedRequests) && self.coverage.not_attempted == self.coverage.keys {
+            return FinalCoverage::default();
+        }
+        self.with_example(self.coverage.failed > 0)
+    }
+
+    fn with_example(&self, is_required: bool) -> FinalCoverage {
+        let name = |(part, key): (Option<String>, Option<Key>)| {
+            part.or_else(|| key.as_ref().map(Key::to_string)).unwrap_or_else(|| "the object".to_owned())
+        };
+        FinalCoverage { example: self.first.clone().map(name), is_required, ..self.coverage }
+    }
+}
+
+/// Follows the final reads of a run through its operations.
+pub struct RunCoverage<'f> {
+    state: FinalState<'f>,
+    from_ns: u64,
+    has_reads: bool,
+    objects: FxHashMap<(Option<Key>, Option<Value>), RunObject>,
+}
+
+#[derive(Default)]
+struct RunObject {
+    is_written: bool,
+    /// The best outcome of a single read.
+    best: Option<ReadOutcome>,
+    /// The events of its reads, if they only count together.
+    sweep: Vec<Event>,
+}
+
+impl<'f> RunCoverage<'f> {
+    /// For a run with the functions of `sample`, whose final reads began at `from_ns`. `reads` are the read-only functions of a
+    /// custom model.
+    #[must_use]
+    pub fn new(sample: &[Operation<'_>], from_ns: u64, reads: Option<&'f [&'f str]>) -> Self {
+        let state = reads.map_or_else(|| final_state_of_workload(sample), FinalState::Reads);
+        Self { state, from_ns, has_reads: false, objects: FxHashMap::default() }
+    }
+
+    /// Takes further operations.
+    pub fn add(&mut self, operations: &[Operation<'_>]) {
         for operation in operations {
-            each_access(state, operation, |object, is_write| {
-                let last = objects.entry(object).or_default();
-                has_reads |= !is_write;
-                last.is_written |= is_write && Round::is_started_by(operation);
-                if !is_write && operation.start_ns() >= from_ns {
-                    last.reads.push(*operation);
+            each_access(self.state, operation, |(key, part), is_write| {
+                let object = self.objects.entry((key.cloned(), part)).or_default();
+                self.has_reads |= !is_write;
+                object.is_written |= is_write && Round::is_started_by(operation);
+                if is_write || operation.start_ns() < self.from_ns {
+                    return;
+                }
+                if matches!(self.state, FinalState::Sweep { .. }) {
+                    object
+                        .sweep
+                        .extend(std::iter::once(operation.invocation).chain(operation.completion).cloned());
+                } else {
+                    object.best = object.best.max(Some(outcome(self.state, &[*operation])));
                 }
             });
         }
-
-        // Some workloads, such as DynamoDB's locks, have no reads.
-        if !has_reads {
-            objects.clear();
-        }
-        Self { is_required: true, ..Self::count(state, &objects, |last| outcome(state, &last.reads)) }
     }
 
-    fn count(
-        state: FinalState<'_>,
-        objects: &FxHashMap<Object<'_>, LastReads<'_>>,
-        outcome: impl Fn(&LastReads<'_>) -> ReadOutcome,
-    ) -> Self {
-        // The polls of a stream have no key, and show the changes of every one.
-        let polls = objects.get(&(None, None)).filter(|_| matches!(state, FinalState::Stream));
-        let of_stream = polls.map(&outcome);
+    /// The coverage.
+    #[must_use]
+    pub fn finish(mut self) -> FinalCoverage {
+        self.objects.values_mut().for_each(|object| object.sweep.sort_by_key(|event| event.index));
+        let outcome = |object: &RunObject| {
+            object.best.unwrap_or_else(|| outcome(self.state, &pair(&object.sweep).unwrap_or_default()))
+        };
+        // Some workloads, such as DynamoDB's locks, have no reads.
+        let written = self.objects.iter().filter(|(_, object)| object.is_written && self.has_reads);
+        let written = written.map(|((key, part), object)| (key.as_ref(), part.as_ref(), outcome(object)));
+        Count::of(self.state, self.objects.get(&(None, None)).map(outcome), written).with_example(true)
+    }
+}
 
-        let mut coverage = Self::default();
-        let mut unread = Vec::new();
-        for (object, last) in objects.iter().filter(|(_, last)| last.is_written) {
-            coverage.keys += 1;
-            match of_stream.unwrap_or_else(|| outcome(last)) {
-                ReadOutcome::Succeeded => continue,
-                ReadOutcome::Failed => coverage.failed += 1,
-                ReadOutcome::SkippedNode => {
-                    coverage.failed += 1;
-                    coverage.has_skipped_node = true;
-                }
-                ReadOutcome::NotAttempted => coverage.not_attempted += 1,
-            }
-            unread.push(object);
-        }
-
-        let first = unread.into_iter().map(|(key, part)| (part.as_ref().map(key_name), key)).min();
-        coverage.example = first.map(|(part, key)| {
-            part.or_else(|| key.map(Key::to_string)).unwrap_or_else(|| "the object".to_owned())
-        });
-        coverage
+impl FinalCoverage {
+    /// The [`RunCoverage`] of these operations.
+    #[must_use]
+    pub fn of_run(operations: &[Operation<'_>], from_ns: u64, reads: Option<&[&str]>) -> Self {
+        let mut coverage = RunCoverage::new(operations, from_ns, reads);
+        coverage.add(operations);
+        coverage.finish()
     }
 
     /// Whether so many objects lack a successful final read that the history proves too little.

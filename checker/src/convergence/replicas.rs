@@ -58,7 +58,8 @@ use crate::finding::facts::eventual::{EventualFacts, SetState};
 use crate::history::version_index::{Action, OpId, Rules, VersionIndex, covers};
 use crate::history::{History, Outcome, elements};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::verdict::collector::{Findings, distribution};
+use crate::verdict::collector::Findings;
+use crate::verdict::summands::Counted;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// Missing elements that a finding lists. All are counted.
@@ -289,29 +290,30 @@ impl Audit<'_, '_> {
 
     fn report(mut self, settle: Duration) -> Report {
         let counts = self.counts;
-        for (node, keys) in &counts.uncovered {
-            let text = format!("{node} did not return its final state for {keys} keys");
-            self.findings.undecided(text);
+        for (node, &keys) in &counts.uncovered {
+            let before = format!("{node} did not return its final state for ");
+            self.findings.undecided_for(Counted::new(&before, keys, " keys"));
         }
-        for (fault, keys) in &counts.unhealed {
-            let text =
-                format!("the fault at event {fault} was still active during the final reads of {keys} keys");
-            self.findings.undecided(text);
+        for (fault, &keys) in &counts.unhealed {
+            let before = format!("the fault at event {fault} was still active during the final reads of ");
+            self.findings.undecided_for(Counted::new(&before, keys, " keys"));
         }
         if counts.undecided > 0 {
-            let text = format!(
-                "the final reads of {} key{} disagree, but writes that had not been acknowledged when the first of them \
-                 began may have been applied between them",
-                counts.undecided,
-                if counts.undecided == 1 { "" } else { "s" }
-            );
-            self.findings.undecided(text);
+            let after = ["key", "keys"].map(|keys| format!(
+" {keys} disagree, but writes that had not been acknowledged when the first of them began may \
+                     have been applied between them"));
+            self.findings.undecided_for(Counted {
+                before: "the final reads of ".to_owned(),
+                count: counts.undecided,
+                after,
+            });
         }
-        if counts.keys > 0 && counts.unread == counts.keys {
-            self.findings.undecided(
-                format!("convergence needs a `replica-read` of a key, a read marked as final, or a read {settle:?} or more \
-                 after its last write and the last fault, and this history has none"),
+        if counts.keys > 0 {
+            let reason = format!(
+                "convergence needs a `replica-read` of a key, a read marked as final, or a read {settle:?} or more \
+                 after its last write and the last fault, and this history has none"
             );
+            self.findings.undecided_unless(counts.unread < counts.keys, &reason);
         }
         let coverage =
             if counts.judged > 0 && counts.by_replicas == counts.judged { "all" } else { "unknown" };
@@ -321,7 +323,7 @@ impl Audit<'_, '_> {
         self.findings.stat("keys_unread", counts.unread);
         self.findings.stat("keys_undecided", counts.undecided);
         self.findings.stat("keys_unversioned", counts.unversioned);
-        self.findings.stat("converged_ms", distribution(self.converged_ms));
+        self.findings.distribution("converged_ms", &self.converged_ms);
         let mut report = self.findings.report();
         // Losses with a more specific name are lost writes too.
         report.stats.extend((counts.lost > 0).then(|| (LOST_WRITE.to_owned(), counts.lost.into())));

@@ -228,8 +228,13 @@ impl<'b, 'h> Audit<'b, 'h> {
         let (index, mut findings) = (self.index, Findings::new());
         let kinds =
             self.distributions.into_iter().enumerate().filter(|(_, distribution)| distribution.reads() > 0);
-        let kinds = kinds.map(|(kind, distribution)| (index.kinds.name(kind), distribution.json()));
-        findings.stat("by", serde_json::Value::Object(kinds.collect()));
+        let kinds = kinds.map(|(kind, distribution)| {
+            let name = index.kinds.name(kind);
+            let stat = distribution.json(&name, findings.summands());
+            (name, stat)
+        });
+        let by_kind = serde_json::Value::Object(kinds.collect());
+        findings.stat("by", by_kind);
         stats::summarize(index, &mut findings);
         let Some(bound_ns) = self.max_ns else { return findings.report() };
         findings.stat("max_ns", bound_ns);

@@ -35,7 +35,7 @@ impl Expiry {
     }
 }
 
-pub(super) fn sets_expiry(operation: &Operation<'_>) -> bool {
+pub(crate) fn sets_expiry(operation: &Operation<'_>) -> bool {
     matches!(Expiry::of(operation), Some(Expiry::Set(Some(_))))
 }
 

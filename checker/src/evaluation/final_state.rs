@@ -37,11 +37,12 @@ struct Ending<'a, 'h> {
 pub(super) fn name_wrong_final_reads<'h>(
     history: &History<'h>,
     setting: Setting<'_, 'h>,
+    load_end_ns: Option<u64>,
     report: &mut Report,
     examine: Examine<'_>,
 ) {
     let Some(model) = compared_model(setting).filter(|_| !report.findings.is_empty()) else { return };
-    let mut ending = Ending { history, setting, finals: FinalReads::of(history, model) };
+    let mut ending = Ending { history, setting, finals: FinalReads::of(history, model, load_end_ns) };
     if ending.finals.are_unanimous() {
         return;
     }

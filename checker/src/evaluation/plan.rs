@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::responses::Responses;
-use crate::accounting::impossible_values::{ResultTypes, without_impossible_values};
+use crate::accounting::impossible_values::{CHECK, ResultTypes, without_impossible_values};
 use crate::dynamodb::add_checks;
 use crate::history::{Event, History};
 use crate::initial::{Begun, InitialError};
@@ -57,6 +57,10 @@ pub struct Plan {
     pub(super) possible_events: Option<Vec<Event>>,
     pub(super) responses: Responses,
     pub(super) budget: Budget,
+    /// When the last write ended, if the history is only a part of the one that had it.
+    pub(super) load_end_ns: Option<u64>,
+    /// Whether the history is cut off, so that no read in it is final.
+    pub(super) is_of_prefix: bool,
 }
 
 impl Plan {
@@ -94,23 +98,41 @@ impl Plan {
     ) -> Self {
         add_checks(&mut checks, history, strict_indexes);
 
-        let possible_events = without_impossible_values(model, history);
-        if let Some(model) = built_in(model).filter(|_| possible_events.is_some()) {
-            checks.push(Box::new(ResultTypes(model)));
-        }
-
-        let responses = match possible_events.as_deref().map(History::new) {
-            Some(Ok(possible)) => Responses::of(model, promise, &possible),
-            _ => Responses::of(model, promise, history),
-        };
-        Self {
+        let mut plan = Self {
             model: model.to_owned(),
             promise: promise.to_owned(),
             checks,
             initial: None,
-            possible_events,
-            responses,
+            possible_events: None,
+            responses: Responses::default(),
             budget: Budget::default(),
+            load_end_ns: None,
+            is_of_prefix: false,
+        };
+        plan.survey(history);
+        plan
+    }
+
+    /// Makes it the plan for another part of the same history.
+    pub(super) fn turn_to(&mut self, part: &History<'_>) -> Result<(), InitialError> {
+        self.survey(part);
+        if let Some((value, begun)) = &mut self.initial {
+            *begun =
+                Begun::new(&self.model, value, self.possible_events.as_deref().unwrap_or(part.events()))?;
         }
+        Ok(())
+    }
+
+    fn survey(&mut self, history: &History<'_>) {
+        self.possible_events = without_impossible_values(&self.model, history);
+        let is_planned = self.checks.iter().any(|check| check.name() == CHECK);
+        if let Some(model) = built_in(&self.model).filter(|_| self.possible_events.is_some() && !is_planned) {
+            self.checks.push(Box::new(ResultTypes(model)));
+        }
+
+        self.responses = match self.possible_events.as_deref().map(History::new) {
+            Some(Ok(possible)) => Responses::of(&self.model, &self.promise, &possible, self.load_end_ns),
+            _ => Responses::of(&self.model, &self.promise, history, self.load_end_ns),
+        };
     }
 }

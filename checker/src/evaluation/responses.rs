@@ -1,6 +1,7 @@
 //! What a history's responses can prove, whatever its checks find.
 
-use crate::accounting::final_coverage::FinalCoverage;
+use crate::accounting::accesses;
+use crate::accounting::final_coverage::{Count, FinalCoverage};
 use crate::dynamodb::error_class::ClientFailure;
 use crate::finding::{Note, NoteKind};
 use crate::history::{Event, History, Outcome};
@@ -16,12 +17,13 @@ pub(super) struct Responses {
     /// The operations that ended with [`DISCARDED_RESULT`].
     pub(super) discarded: u64,
     pub(super) final_reads: FinalCoverage,
+    count: Count,
     /// What the final reads leave unchecked, although the history may pass.
     pub(super) blind_spot: Option<Note>,
 }
 
 impl Responses {
-    pub(super) fn of(model: &str, promise: &str, history: &History<'_>) -> Self {
+    pub(super) fn of(model: &str, promise: &str, history: &History<'_>, load_end_ns: Option<u64>) -> Self {
         let operations = history.operations();
         let unknown = operations.iter().filter(|operation| operation.outcome() == Outcome::Info);
         let errors = unknown.filter_map(|operation| operation.completion.and_then(Event::error_name));
@@ -34,9 +36,23 @@ impl Responses {
         if constrains_final_state(model, promise) {
             let state = descriptor_of(model).final_state;
 
-            responses.set_final_reads(FinalCoverage::of_history(state, reads_may_lag(promise), history));
+            let load_end_ns = load_end_ns.unwrap_or_else(|| accesses::load_end_ns(state, operations));
+            responses.count = Count::of_history(state, reads_may_lag(promise), history, load_end_ns);
+            responses.set_final_reads(responses.count.total(state));
         }
         responses
+    }
+
+    /// Only what a sample of the history shows as well.
+    pub(super) fn without_counts(&self) -> Self {
+        Self { is_none_ok: self.is_none_ok, ..Self::default() }
+    }
+
+    /// Adds the responses on other keys.
+    pub(super) fn add(&mut self, model: &str, other: &Self) {
+        self.discarded += other.discarded;
+        self.count.add(other.count.clone());
+        self.set_final_reads(self.count.total(descriptor_of(model).final_state));
     }
 
     pub(super) fn set_final_reads(&mut self, coverage: FinalCoverage) {

@@ -90,6 +90,13 @@ impl Names {
         }
     }
 
+    /// Reads an event that this process has read and written before. Its numbers are already exact, and its values fit.
+    pub(super) fn own_event(&mut self, line: &[u8]) -> Option<Event> {
+        self.room = super::Room::default();
+        self.room.read(usize::MAX / 2);
+        self.scanned(line).or_else(|| self.general(line).ok())
+    }
+
     /// The event, if the [`scanner`] can read it.
     #[inline]
     fn scanned(&mut self, line: &[u8]) -> Option<Event> {

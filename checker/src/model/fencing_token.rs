@@ -7,6 +7,7 @@ use crate::finding::{Note, NoteKind};
 use crate::history::{History, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::interim::Interim;
+use crate::verdict::summands::Counted;
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
 /// The value of a token that can be compared.
@@ -61,8 +62,8 @@ fn report_incomparable(history: &History<'_>, report: &mut Report) {
             quoted(value)
         ));
     } else if !incomparable.is_empty() && tokens.iter().any(|(_, value)| !value.is_null()) {
-        let text =
-            format!("grants without an integer token are not checked for order: {}", incomparable.len());
+        let before = "grants without an integer token are not checked for order: ";
+        let text = report.summands.count(before, Counted::new(before, incomparable.len() as u64, ""));
         report.notes.push(Note::new(NoteKind::BlindSpot, text));
     }
 }

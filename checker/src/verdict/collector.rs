@@ -5,21 +5,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use crate::collections::histogram::Histogram;
 use crate::collections::index_sort::IndexSort;
 use crate::finding::{Finding, Note, NoteKind, Op};
 use crate::history::Key;
+use crate::verdict::summands::{Counted, Points, Summands};
 use crate::verdict::{Report, Validity};
 
 /// Findings of one name that a report lists.
-const LISTED: u64 = 10;
+pub(crate) const LISTED: u64 = 10;
 
 /// Findings of one name that are built, so that a diagnosis can tell their causes apart.
 pub(crate) const KEPT: u64 = 1_000;
 
 /// Reasons for an unknown result that a report lists.
-const REASONS: usize = 10;
+pub(crate) const REASONS: usize = 10;
 
 #[derive(Debug)]
 pub(crate) struct Findings {
@@ -130,6 +132,37 @@ impl Findings {
         }
     }
 
+    /// Something that could not be decided for a number of keys.
+    pub(crate) fn undecided_for(&mut self, reason: Counted) {
+        let text = self.report.summands.count(&reason.before.clone(), reason);
+        self.undecided(text);
+    }
+
+    /// A warning that counts the cases of its subject.
+    pub(crate) fn counted_warning(&mut self, subject: &str, warning: Counted) {
+        let text = self.report.summands.count(subject, warning);
+        self.warning(text);
+    }
+
+    /// Nothing is decided unless some key has evidence.
+    pub(crate) fn undecided_unless(&mut self, has_evidence: bool, reason: &str) {
+        self.report.summands.has_evidence = has_evidence;
+        if !has_evidence {
+            self.report.summands.no_evidence = Some(reason.to_owned());
+            self.undecided(reason.to_owned());
+        }
+    }
+
+    pub(crate) fn summands(&mut self) -> &mut Summands {
+        &mut self.report.summands
+    }
+
+    /// A stat with the points of a distribution.
+    pub(crate) fn distribution(&mut self, name: &str, values: &[u64]) {
+        let points = self.report.summands.distribution(&[name], Points::Jepsen, values, 0);
+        self.stat(name, points);
+    }
+
     pub(crate) fn stat(&mut self, name: &str, value: impl Into<Value>) {
         self.report.stats.insert(name.to_owned(), value.into());
     }
@@ -150,17 +183,17 @@ impl Findings {
     }
 }
 
-/// The points of a distribution, as Jepsen takes them: the value at ⌊n · point⌋ of the sorted ones. Null where
-/// there are no values. O(n log n).
-pub(crate) fn distribution(mut values: Vec<u64>) -> Value {
-    values.sort_unstable();
-    let Some(last) = values.len().checked_sub(1) else { return Value::Null };
-    let at = |percent: usize| values[(values.len() * percent / 100).min(last)];
-    json!({"count": values.len(), "p0": at(0), "p50": at(50), "p95": at(95), "p99": at(99), "p100": at(100)})
+/// The points of a distribution, for a check that is never divided.
+pub(crate) fn distribution(values: Vec<u64>) -> Value {
+    let mut histogram = Histogram::default();
+    values.into_iter().for_each(|value| histogram.push(value));
+    Points::Jepsen.of(&histogram.ranks())
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::finding::Facts;
 

@@ -45,6 +45,19 @@ impl Facets {
     /// All facets are valid: the state before any key is added.
     pub const RIGHT: Self = Self { reads: Share::RIGHT, conditions: Share::RIGHT, images: Share::RIGHT };
 
+    /// Adds the results of other keys.
+    pub(crate) fn merge(&mut self, other: Self) {
+        let pairs = [
+            (&mut self.reads, other.reads),
+            (&mut self.conditions, other.conditions),
+            (&mut self.images, other.images),
+        ];
+        for (share, more) in pairs {
+            share.valid = share.valid.max(more.valid);
+            share.keys += more.keys;
+        }
+    }
+
     /// Adds one key's results for reads, conditions and images.
     pub(crate) fn add(&mut self, [reads, conditions, images]: [Validity; 3]) {
         self.reads.add(reads);

@@ -4,30 +4,33 @@
 //! repeated, and everything else comes from its files ([`RecordedRun`]). `--model` and `--promise` change only the checks.
 
 mod completions;
+mod initial;
 mod objectives;
+mod parsers;
 mod suite;
 
-use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use clap::Args;
 use growler_checker::finding::Note;
-use growler_checker::history::{Event, History, Operation, has_only_completions, with_invocations};
-use growler_checker::initial::held_at_first;
+use growler_checker::history::{Event, History, Operation};
 use growler_checker::internal::{ModelKind, Plan, without_impossible_values};
 use growler_checker::linearizability::HistoryError;
 use growler_checker::model::InferError;
 use growler_checker::transactions::Isolation;
 use growler_checker::verdict::{Check, CheckResult, Validity};
 use growler_checker::{Evaluation, Options, dynamodb};
-use growler_results::formats::{self, Format};
+use growler_results::formats::Format;
 use growler_results::history::Order;
-use growler_results::internal::{AppFolder, ResultDirectory, VerdictInput, broadcast_as_set};
+use growler_results::internal::{
+    AppFolder, Imported, Interpretation, Limits, Reading, Recording, RecordingError, ResultDirectory,
+    VerdictInput,
+};
 use growler_results::objective::{Assessment, Objective};
 use growler_results::schema::Versioned;
-use growler_results::verdict::{Expectations, FailureReason, OpCounts, Results, Verdict};
+use growler_results::verdict::{Expectations, Results, Verdict};
 use growler_results::{RecordedRun, TestFile};
 use growler_workloads::dynamodb::outcome::is_refusal;
 use serde_json::Value;
@@ -35,7 +38,7 @@ use tracing::info;
 
 use crate::error::{Blame, CommandError};
 use crate::judge::model_command::{self, ModelCommand};
-use crate::judge::{Checks, baseline, recorded_terms};
+use crate::judge::{Checks, Loaded, baseline, reading_progress, recorded_terms};
 use crate::linked::{self, model::CustomModel};
 use crate::memory::{MemoryLimit, suit_pages_to};
 use crate::spec::{Bounds, What, check_anomalies};
@@ -59,12 +62,12 @@ pub(crate) struct CheckCommand {
     model: Option<String>,
 
     /// Check against the data model that this program defines: see docs/guides/custom-clients.md#custom-models
-    #[arg(long, value_name = "COMMAND", conflicts_with_all = ["model", "initial"], value_parser = command)]
+    #[arg(long, value_name = "COMMAND", conflicts_with_all = ["model", "initial"], value_parser = parsers::command)]
     model_command: Option<ModelCommand>,
 
     /// Initial value of every object, as JSON (`4`, `"a"`, `[1, 2]`), or a JSON object with a value per key
     /// [default: empty]
-    #[arg(long, value_name = "VALUE", value_parser = value)]
+    #[arg(long, value_name = "VALUE", value_parser = parsers::value)]
     initial: Option<Value>,
 
     /// Consistency model: see `growler list promises` [default: from the run's test.json, else linearizable,
@@ -88,7 +91,7 @@ pub(crate) struct CheckCommand {
 
     /// Order events by `lines` or by `time` [default: lines; a history whose times contradict them is
     /// rejected]
-    #[arg(long, value_name = "WHAT", value_parser = order)]
+    #[arg(long, value_name = "WHAT", value_parser = parsers::order)]
     order: Option<Order>,
 
     /// Include eventually consistent reads in the linearizability check
@@ -117,6 +120,7 @@ pub(crate) struct CheckCommand {
 
 /// A history that was read, and what to check it with.
 struct Prepared {
+    loaded: Loaded,
     checks: Checks,
     /// The history without impossible values. What is malformed in it is a mistake in the file.
     well_typed: &'static History<'static>,
@@ -176,11 +180,11 @@ impl CheckCommand {
     fn results(&'static self, run: Option<&'static RecordedRun>) -> Result<Results, CommandError> {
         let memory = MemoryLimit::watch(self.memory_limit);
         let mut assessment = Assessment::default();
-        let (history, mut input) = match memory.run(move || self.prepare(run)) {
+        let (history, mut input) = match memory.run(move || self.prepare(run, memory)) {
             Ok(prepared) => {
                 let mut prepared = prepared?;
                 assessment = std::mem::take(&mut prepared.assessment);
-                (Some(prepared.checks.history), self.check(prepared, run.is_some(), memory)?)
+                (Some(prepared.loaded), self.check(prepared, run.is_some(), memory)?)
             }
             Err(why) => (None, unread(run, &why)),
         };
@@ -193,8 +197,8 @@ impl CheckCommand {
         }
         input.expectations = self.expectations(run.map(|run| &run.test));
         // A check that ran out of memory may have missed what was expected.
-        let is_undecided = input.evaluation.reports.values().any(|report| report.valid == Validity::Unknown);
-        if is_undecided && (history.is_none() || memory.reason().is_some()) {
+        if history.is_none_or(|loaded| loaded.may_hide_findings(&input.evaluation, memory.reason().is_some()))
+        {
             input.expectations.relax();
         }
 
@@ -237,31 +241,44 @@ impl CheckCommand {
             .then(|| format!("model: {model}{inferred}; consistency model: {promise}{default}"))
     }
 
-    fn prepare(&self, run: Option<&RecordedRun>) -> Result<Prepared, CommandError> {
+    fn read(&self, test: Option<&TestFile>, memory: &MemoryLimit) -> Result<Imported, CommandError> {
         let began = Instant::now();
-        let (format, mut read) = formats::read(&self.history, self.format).usage()?;
-        let is_untimed = has_only_completions(&read.events);
-        let order = self.order.or(is_untimed.then_some(Order::Lines));
-        read = read.ordered(order).with_context(|| self.history.display().to_string()).usage()?;
-        info!("{} events read in {:.1?}", read.events.len(), began.elapsed());
-        let implied = (run.is_none() && self.may_be_set()).then(|| broadcast_as_set(&mut read)).flatten();
-        let mut events = if is_untimed { with_invocations(read.events) } else { read.events };
-        if self.all_reads {
-            events.iter_mut().for_each(|event| event.consistency = None);
-        }
-        for warning in &read.warnings {
-            crate::terminal::warning(warning);
-        }
+        let how = Interpretation {
+            format: self.format,
+            order: self.order,
+            all_reads: self.all_reads,
+            may_be_set: test.is_none() && self.may_be_set(),
+        };
+        let reading = Reading {
+            limits: Limits::within(memory.room()),
+            test,
+            is_refusal,
+            progress: &reading_progress(say),
+        };
+        let imported = match how.read(&self.history, reading) {
+            failed @ Err(RecordingError::Disk(_)) => failed.environment()?,
+            read => read.usage()?,
+        };
+
+        info!("{} operations read in {:.1?}", imported.recording.outcomes.counts().ops, began.elapsed());
+        imported.recording.warnings.iter().for_each(|warning| crate::terminal::warning(warning));
+        Ok(imported)
+    }
+
+    fn prepare(&self, run: Option<&RecordedRun>, memory: &MemoryLimit) -> Result<Prepared, CommandError> {
         let test = run.map(|run| &run.test);
+        let Imported { format, recording, is_untimed, implied_promise: implied } = self.read(test, memory)?;
         let mut input = VerdictInput {
-            stats: OpCounts::of(&events),
-            failures: FailureReason::table(&events, is_refusal),
+            stats: recording.outcomes.counts(),
+            failures: recording.outcomes.failures(),
             run: run.map(|run| run.end.clone()),
             ..VerdictInput::default()
         };
         // Without a successful read, a set cannot be told from a counter.
-        let model = if implied.is_some() { "set".to_owned() } else { self.model(&events, format, test)? };
-        let history = self.whole(events, &model)?;
+        let model =
+            if implied.is_some() { "set".to_owned() } else { self.model(&recording.events, format, test)? };
+        let loaded = Loaded::new(recording).with_context(|| self.no_history(&model)).usage()?;
+        let history = loaded.history;
         let recorded = test.map(|test| &test.promise).filter(|name| !name.is_empty());
         let promise = self.promise.as_ref().or(recorded).map(String::as_str).or(implied);
         let promise = promise.unwrap_or_else(|| growler_checker::default_promise(&model));
@@ -299,19 +316,26 @@ impl CheckCommand {
         }
         // What the system returned is a finding, not a mistake in the file.
         let well_typed = match without_impossible_values(&model, history) {
-            Some(events) => self.whole(events, &model)?,
+            Some(events) => {
+                Loaded::new(Recording { events, ..Recording::default() })
+                    .with_context(|| self.no_history(&model))
+                    .usage()?
+                    .history
+            }
             None => history,
         };
         if is_built_in && (test.is_none() || self.model.is_some()) {
             self.at_line(
+                loaded,
                 &model,
                 growler_checker::accounting::understand(&model, well_typed).map_err(Into::into),
             )?;
         }
-        let assessment = objectives::assess(&self.slo, history, run).usage()?;
+        let assessment = objectives::assess(&self.slo, loaded, run).usage()?;
+        loaded.recording.verify().map_err(anyhow::Error::msg).environment()?;
         let untimed_promise = is_untimed.then(|| promise.to_owned());
-        let checks = Checks { plan, history, file: self.history.clone(), memory: None };
-        Ok(Prepared { checks, well_typed, untimed_promise, input, assessment })
+        let checks = Checks { plan, history, long: loaded.long(), file: self.history.clone(), memory: None };
+        Ok(Prepared { loaded, checks, well_typed, untimed_promise, input, assessment })
     }
 
     /// Whether the options leave it open that the history is of a set.
@@ -371,21 +395,23 @@ impl CheckCommand {
         Ok(inferred.with_context(|| self.history.display().to_string()).usage()?.to_owned())
     }
 
-    /// Leaks the events as a history: a check that is out of time runs until the process ends.
-    fn whole(&self, events: Vec<Event>, model: &str) -> Result<&'static History<'static>, CommandError> {
-        let history = History::new(Vec::leak(events)).with_context(|| self.no_history(model)).usage()?;
-        Ok(Box::leak(Box::new(history)))
-    }
-
     fn no_history(&self, model: &str) -> String {
         format!("{} is not a valid {model} history", self.history.display())
     }
 
     /// Adds the file and the line to an error about an operation that the model lacks.
-    fn at_line(&self, model: &str, result: Result<(), HistoryError>) -> Result<(), CommandError> {
+    fn at_line(
+        &self,
+        loaded: Loaded,
+        model: &str,
+        result: Result<(), HistoryError>,
+    ) -> Result<(), CommandError> {
         let Err(error) = result else { return Ok(()) };
         let locate = |index| growler_results::locate::event(&self.history, self.format, self.order, index);
-        let place = growler_checker::accounting::event_of(&error).and_then(locate);
+        // Finding the line takes the whole history into memory.
+        let place = growler_checker::accounting::event_of(&error)
+            .filter(|_| loaded.long().is_none())
+            .and_then(locate);
         let context = place
             .map_or_else(|| self.no_history(model), |place| format!("{place}: not a valid {model} history"));
         Err(error).context(context).usage()
@@ -394,23 +420,23 @@ impl CheckCommand {
     /// Runs the checks, and adds what they found to the verdict's input.
     fn check(
         &self,
-        Prepared { checks, well_typed, untimed_promise, input, .. }: Prepared,
+        Prepared { loaded, checks, well_typed, untimed_promise, input, .. }: Prepared,
         is_run: bool,
         memory: &'static MemoryLimit,
     ) -> Result<VerdictInput, CommandError> {
-        let (history, model): (_, &'static str) = (checks.history, checks.plan.model.clone().leak());
+        let model: &'static str = checks.plan.model.clone().leak();
         let mut evaluation = self.run_checks(checks, memory)?;
         evaluation.remarks.splice(..0, input.evaluation.remarks);
         // A malformed history makes a check unknown. In a file, that is a usage error.
         if evaluation.reports.values().any(|report| report.valid == Validity::Unknown)
             && !ModelKind::of(model).is_custom()
+            && loaded.long().is_none()
             && let Ok(valid) = memory.run(move || growler_checker::validate(model, well_typed))
         {
-            self.at_line(model, valid)?;
+            self.at_line(loaded, model, valid)?;
         }
         if self.initial.is_none() && !is_run && evaluation.validity() == Validity::Invalid {
-            let held = memory.run(move || held_at_first(model, history.events()));
-            evaluation.remarks.extend(held.ok().flatten().as_ref().map(said_at_first).map(Note::remark));
+            evaluation.remarks.extend(memory.run(move || initial::advice(model, loaded)).ok().flatten());
         }
         if let Some((promise, isolation)) = untimed_promise.zip(evaluation.reports.get_mut("isolation")) {
             completions::restate(isolation, &promise);
@@ -429,30 +455,28 @@ impl CheckCommand {
                 reason = memory.reached() => reason,
             }
         };
-        let progress = |name: &str, waited: Duration| {
-            say(&format!("{name}: checking for {:.0} s", waited.as_secs_f64()));
-        };
+
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().environment()?;
-        Ok(runtime.block_on(Checks { memory: Some(memory), ..checks }.run(over, progress)))
+        Ok(runtime.block_on(Checks { memory: Some(memory), ..checks }.run(over, say)))
     }
 
-    /// Writes the page, if one is wanted. Without the memory for it, the verdict says so.
+    /// Writes the page, if one is wanted. Without the memory for its operations, the verdict says so.
     fn write_page(
         &'static self,
-        history: Option<&'static History<'static>>,
+        history: Option<Loaded>,
         results: &mut Results,
         memory: &MemoryLimit,
     ) -> Result<(), CommandError> {
         let Some(page) = &self.page else { return Ok(()) };
         let written = history.ok_or_else(|| "the history was not read".to_owned()).and_then(|history| {
             let results = results.clone();
-            memory.run(move || growler_results::report::page_of(&self.history, history, &results, page))
+            memory.run(move || history.recording.write_page(&self.history, &results, page))
         });
-        match written {
-            Ok(written) => written.environment()?,
-            Err(why) => results.add(Verdict::Unknown, format!("{} was not written: {why}", page.display())),
-        }
-        Ok(())
+        let without_operations = |why| {
+            results.add(Verdict::Unknown, format!("{} has no operations: {why}", page.display()));
+            Recording::default().write_page(&self.history, results, page)
+        };
+        written.unwrap_or_else(without_operations).environment()
     }
 }
 
@@ -466,35 +490,4 @@ fn unread(run: Option<&RecordedRun>, why: &str) -> VerdictInput {
     let mut input = VerdictInput { run, ..VerdictInput::default() };
     input.add_check("reading", CheckResult::undecided(why).into());
     input
-}
-
-fn command(text: &str) -> Result<ModelCommand, &'static str> {
-    if text.trim().is_empty() { Err("the command is empty") } else { Ok(ModelCommand::new(text)) }
-}
-
-fn order(text: &str) -> Result<Order, String> {
-    match text {
-        "lines" => Ok(Order::Lines),
-        "time" => Ok(Order::Time),
-        _ => Err("expected `lines` or `time`".to_owned()),
-    }
-}
-
-/// Advice for values that were read before any write.
-fn said_at_first(held: &Value) -> String {
-    let held = held.to_string();
-    let held = if held.len() <= SHOWN {
-        format!("'{held}'")
-    } else {
-        "and a JSON object with a value per key".to_owned()
-    };
-    format!("a value was read before any write; if it is the initial state, pass --initial {held}")
-}
-
-/// The longest value that is practical to copy from a terminal.
-const SHOWN: usize = 200;
-
-/// Parses a value as JSON, or else takes it as a string.
-fn value(text: &str) -> Result<Value, Infallible> {
-    Ok(serde_json::from_str(text).unwrap_or_else(|_| Value::from(text)))
 }

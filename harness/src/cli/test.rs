@@ -29,7 +29,7 @@ pub(crate) struct TestCommand {
 impl TestCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
         let spec = TestSpec { typed_command: Some(arguments()), ..TestSpec::of(&self.options)? };
-        if let Some(warning) = crate::run::memory_warning(&spec) {
+        for warning in crate::run::size_warnings(&spec) {
             crate::terminal::warn(&warning);
         }
         if self.options.case.is_none() {

@@ -5,24 +5,24 @@
 
 use std::path::{Path, PathBuf};
 use std::pin::pin;
-use std::time::Duration;
 
 use growler_checker::Evaluation;
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::History;
+use growler_checker::internal::batches::{Observer, Standing, Storage, evaluate_stored};
 use growler_checker::internal::{Finished, ModelKind, Plan, Progress, Report};
 use growler_checker::verdict::Budget;
+use growler_results::internal::LongHistory;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tracing::info;
 
+use super::loaded::SAID_EVERY;
 use crate::memory::MemoryLimit;
 
 /// The check of linearizability, which a monitor may anticipate.
 pub(crate) const LINEARIZABLE: &str = "linearizable";
-
-/// The time between two signs of life.
-const SAID_EVERY: Duration = Duration::from_secs(10);
 
 /// What threads and the allocator take beside the state of a search.
 const OVERHEAD: u64 = 32 << 20;
@@ -31,6 +31,8 @@ const OVERHEAD: u64 = 32 << 20;
 pub(crate) struct Checks {
     pub(crate) plan: Plan,
     pub(crate) history: &'static History<'static>,
+    /// If that is only a sample, the whole history.
+    pub(crate) long: Option<&'static LongHistory>,
     /// Where the history is kept.
     pub(crate) file: PathBuf,
     /// A limit that searches give up before, so that they still return what they found on other keys.
@@ -58,10 +60,32 @@ struct Reporter {
     began: Instant,
 }
 
+/// A table that grows is there twice while it moves.
+fn search_bytes(memory: Option<&MemoryLimit>) -> u64 {
+    memory.map_or(u64::MAX, |memory| memory.left().saturating_sub(OVERHEAD) / 2)
+}
+
+/// The same end for a long history.
+struct Publisher {
+    standing: watch::Sender<Standing>,
+    memory: Option<&'static MemoryLimit>,
+}
+
+impl Observer for Publisher {
+    fn allow(&mut self, usual: Budget) -> Option<Budget> {
+        // Batches are sized to leave room, which the allocator may still hold from the last one.
+        let bytes = search_bytes(self.memory).max(OVERHEAD);
+        (!self.standing.is_closed()).then_some(Budget { bytes: usual.bytes.min(bytes), ..usual })
+    }
+
+    fn advanced(&mut self, standing: Standing) {
+        self.standing.send_replace(standing);
+    }
+}
+
 impl Progress for Reporter {
     fn budget(&mut self, _check: &'static str, usual: Budget) -> Option<Budget> {
-        // A table that grows is there twice while it moves.
-        let bytes = self.memory.map_or(u64::MAX, |memory| memory.left().saturating_sub(OVERHEAD) / 2);
+        let bytes = search_bytes(self.memory);
         self.is_short_of_memory = bytes < usual.bytes;
         self.began = Instant::now();
         (!self.steps.is_closed()).then_some(Budget { bytes: usual.bytes.min(bytes), ..usual })
@@ -93,13 +117,62 @@ impl Progress for Reporter {
 
 impl Checks {
     /// Runs the checks. Those that are unfinished when `over` ends are unknown, for the reason that it gives. `say` hears
-    /// which check is being waited for, and for how long.
-    pub(crate) async fn run(
+    /// of their progress.
+    pub(crate) async fn run(self, over: impl Future<Output = String>, say: impl Fn(&str)) -> Evaluation {
+        let file = self.file.clone();
+        let mut evaluation = match self.long {
+            Some(long) => self.run_in_batches(long, over, say).await,
+            None => self.run_at_once(over, say).await,
+        };
+        evaluation
+            .defects
+            .iter_mut()
+            .for_each(|defect| *defect = with_advice(defect, &evaluation.model, &file));
+        evaluation
+    }
+
+    async fn run_in_batches(
         self,
+        long: &'static LongHistory,
         over: impl Future<Output = String>,
-        say: impl Fn(&str, Duration),
+        say: impl Fn(&str),
     ) -> Evaluation {
-        let Self { plan, history, file, memory } = self;
+        let Self { plan, history, memory, .. } = self;
+        let (standing, latest) = watch::channel(Standing::new(&plan, long.extent()));
+        let (done, mut ended) = tokio::sync::oneshot::channel();
+        let work = move || {
+            drop(done.send(evaluate_stored(plan, history, long, &mut Publisher { standing, memory })))
+        };
+        let conclude = |why: &str| latest.borrow().clone().conclude(why);
+        if let Err(error) = std::thread::Builder::new().name("checks".to_owned()).spawn(work) {
+            return conclude(&crate::memory::no_thread(&error));
+        }
+
+        let mut over = pin!(over);
+        let outcome = loop {
+            tokio::select! {
+                biased;
+                outcome = &mut ended => break outcome,
+                why = &mut over => return conclude(&why),
+                () = sleep(SAID_EVERY) => say(&latest.borrow().progress()),
+            }
+        };
+        match outcome {
+            // Whatever is unfinished now was too large.
+            Ok(Ok(())) => {
+                conclude(&format!("out of memory: {}", memory.map(MemoryLimit::advice).unwrap_or_default()))
+            }
+            Ok(Err(why)) => conclude(&why),
+            Err(_) => {
+                let mut evaluation = conclude("it did not finish");
+                evaluation.defects.push("the checks crashed".to_owned());
+                evaluation
+            }
+        }
+    }
+
+    async fn run_at_once(self, over: impl Future<Output = String>, say: impl Fn(&str)) -> Evaluation {
+        let Self { plan, history, memory, .. } = self;
         let names: Vec<_> = plan.checks.iter().map(|check| check.name()).collect();
         let mut evaluation = plan.begin();
         let (steps, mut received) = unbounded_channel();
@@ -126,12 +199,12 @@ impl Checks {
                         }
                     },
                     why = &mut over => stopped = Some(why),
-                    () = sleep(SAID_EVERY) => say(name, began.elapsed()),
+                    () = sleep(SAID_EVERY) => say(&format!("{name}: checking for {} s", began.elapsed().as_secs())),
                 }
             };
             evaluation.finished(name, outcome);
         }
-        evaluation.defects.iter_mut().for_each(|what| *what = with_advice(what, &evaluation.model, &file));
+
         evaluation
     }
 }

@@ -13,12 +13,15 @@ use std::time::Instant;
 use growler_checker::anomaly::{FRACTURED_READ, LOST_UPDATE, LOST_WRITE, STALE_READ};
 use growler_checker::finding::Finding;
 use growler_checker::history::History;
+use growler_checker::internal::Plan;
+use growler_checker::internal::batches::{Storage, is_per_key};
 use growler_checker::sensitivity::{AMID_WRITES, Sensitivity, SensitivityPlan};
 use growler_checker::transactions::{self, Isolation, Level, Phenomenon, Within};
 use growler_checker::verdict::{Anomaly, Check};
 use growler_results::internal::VerdictInput;
 use growler_results::verdict::{Results, Verdict};
 
+use super::loaded::Loaded;
 use super::time_budget::stopped_after;
 
 /// Whether the answer matters: the run passes so far without the help of a baseline, and no anomaly had to show.
@@ -36,9 +39,30 @@ fn is_skipped_for_tests(input: &VerdictInput) -> bool {
     !can_decide && std::env::var_os("GROWLER_TEST_SKIP_SENSITIVITY").is_some()
 }
 
+/// [`measure`] for a history of any length. If all checks treat keys independently, the largest batch stands for a long one.
+pub(crate) fn measure_loaded(
+    plan: &Plan,
+    loaded: Loaded,
+    mut found: BTreeMap<String, Vec<Anomaly>>,
+    seed: u64,
+    until: Instant,
+) -> Result<BTreeMap<String, Sensitivity>, String> {
+    let Some(long) = loaded.long() else {
+        return Ok(measure(&plan.checks, loaded.history, &found, seed, until));
+    };
+    let is_divisible = plan.checks.iter().all(|check| is_per_key(&**check, &plan.model));
+    let batches = if is_divisible { long.batches().unwrap_or_default() } else { &[] };
+    let events = long.load(batches.iter().max_by_key(|batch| batch.bytes), u64::MAX)?;
+    let history = History::new(&events).map_err(|error| error.to_string())?;
+
+    let is_loaded = |index: &u64| events.binary_search_by_key(index, |event| event.index).is_ok();
+    found.values_mut().for_each(|all| all.retain(|anomaly| anomaly.ops.iter().all(is_loaded)));
+    Ok(measure(&plan.checks, &history, &found, seed, until))
+}
+
 /// The sensitivity by check, of those that know of faults to try. `found` is what each check found in the history as it is.
 /// Ends at `until`.
-pub(crate) fn measure(
+fn measure(
     checks: &[Box<dyn Check>],
     history: &History<'_>,
     found: &BTreeMap<String, Vec<Anomaly>>,

@@ -88,6 +88,11 @@ pub(super) fn watch() {
     IS_WATCHED.store(true, Ordering::Relaxed);
 }
 
+/// For the threads of a runtime, which drive the watcher's timer.
+pub(crate) fn never_stop_this_thread() {
+    IS_WATCHER.set(true);
+}
+
 /// Whether a thread has stopped because it got no memory.
 pub(super) fn was_refused() -> bool {
     WAS_REFUSED.load(Ordering::Relaxed)

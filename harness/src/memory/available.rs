@@ -38,6 +38,15 @@ pub(super) fn rlimit() -> Option<u64> {
     rlimits.into_iter().flatten().map(|(soft, _)| soft).filter(|&soft| soft != RLIM_INFINITY).min()
 }
 
+/// What the rlimits still allow, if either is set.
+pub(super) fn under_rlimits() -> Option<u64> {
+    let left = |(resource, used)| {
+        let limit = getrlimit(resource).ok().map(|(soft, _)| soft).filter(|&soft| soft != RLIM_INFINITY)?;
+        Some(limit.saturating_sub(field(&read(Path::new("/proc/self/status")), used).unwrap_or(0)))
+    };
+    [(Resource::RLIMIT_AS, "VmSize:"), (Resource::RLIMIT_DATA, "VmData:")].into_iter().filter_map(left).min()
+}
+
 /// What the files under this root allow.
 fn under(root: &Path) -> Option<u64> {
     let mut least = field(&read(&root.join("proc/meminfo")), "MemAvailable:");

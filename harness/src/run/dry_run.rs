@@ -22,7 +22,7 @@ use crate::terminal::{counted, is_verbose};
 pub(crate) use advice::{Allowance, shortfall};
 pub(crate) use estimate::CAP_FLAGS;
 use estimate::{Limit, estimate, per_hour};
-pub(crate) use history_size::memory_warning;
+pub(crate) use history_size::size_warnings;
 pub(crate) use need::{Need, sampled_share};
 
 /// DynamoDB's price for a million write request units on demand, in dollars (us-east-1, as of November 2024).

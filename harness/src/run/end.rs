@@ -1,29 +1,27 @@
 //! The end of a run: the history is read back, checked and judged, and everything is written down.
 
+mod coverage;
+mod guard;
+
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use growler_checker::Evaluation;
 use growler_checker::finding::{Note, NoteKind};
-use growler_checker::history::{History, Operation};
-use growler_checker::internal::Plan;
+use growler_checker::history::{History, pair};
+use growler_checker::internal::{Plan, Report};
+use growler_checker::verdict::Validity;
 use growler_nemesis::stage::Capability;
-use growler_results::exchanges;
-use growler_results::internal::PhaseKind;
-use growler_results::internal::VerdictInput;
+use growler_results::exchanges::{self, ExchangesFile};
+use growler_results::internal::{Operations, Recording, VerdictInput};
 use growler_results::objective::Assessment;
-use growler_results::plan::PlanFile;
-use growler_results::verdict::{
-    Coverage, Cut, Ending, Exposure, FailureReason, OPEN_MIN, OpCounts, RecoveryMiss, Refused, Results,
-    RunEnd, Verdict,
-};
+use growler_results::verdict::{Coverage, RecoveryMiss, Results, RunEnd, Verdict};
 use growler_results::visible::without_secrets;
-use growler_workloads::dynamodb::outcome::is_refusal;
 
+use self::guard::{Gap, Guard};
 use super::driver::Criteria;
-use super::load::readers;
 use super::{Run, fail_fast};
-use crate::clock::nanoseconds;
-use crate::judge::{Checks, Pace, baseline, sensitivity};
+use crate::judge::{Checks, Loaded, Pace, baseline, sensitivity};
 use crate::spec::{TestSpec, needs};
 
 /// What a run came to.
@@ -39,43 +37,86 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
     run.progress.phase("check", "");
     end_recording(&mut run);
 
-    let history = read_back(&mut run);
+    let guard = Guard::of(&run);
+    let read = guard.read_back(&run).await;
+    let loaded = read.clone().unwrap_or_else(|_| Loaded::empty());
+    // Before the checks, which may use up the memory: `growler check` can repeat those, but not this.
+    let covered = match read {
+        Ok(_) => coverage::measure(&run, &guard, loaded).await,
+        Err(gap) => Err(gap),
+    };
+    let (mut coverage, unread) = covered.clone().unwrap_or_default();
+
     let pace = Pace::after(run.clock.elapsed()).limited_to(run.spec.options.check_time);
-    let evaluation = check(&run, history, &pace).await;
-    if let Some(alarm) = &run.notes.alarm {
-        let contradiction = fail_fast::contradiction(alarm, &evaluation.checks(), history.events().len());
-        run.notes.internal.extend(contradiction);
-    }
+    let evaluation = check(&run, &guard, loaded, &pace).await;
+    run.notes.internal.extend(false_alarm(&run, loaded, &evaluation));
+    let excluded = coverage::exclude_findings(&run, &guard, loaded, &evaluation, &mut coverage).await;
+    let is_partial =
+        covered.is_err() || loaded.may_hide_findings(&evaluation, guard.memory.reason().is_some());
+    let told = Vec::from_iter(covered.err().or(excluded.err()));
 
     let mut input = VerdictInput {
-        stats: OpCounts::of(history.events()),
-        failures: FailureReason::table(history.events(), is_refusal),
+        stats: loaded.recording.outcomes.counts(),
+        failures: loaded.recording.outcomes.failures(),
         expectations: run.test.expectations(),
-        run: Some(end(&mut run, history, &evaluation)),
+        run: Some(RunEnd { told, ..end(&mut run, coverage, unread) }),
         run_notes: take_notes(&mut run),
         inconclusive: baseline::unfinished_case(&run.test, &evaluation).into_iter().collect(),
         baseline: run.test.baseline.clone(),
         evaluation,
     };
-    if model_failure(&run).is_some() {
+    if is_partial || model_failure(&run).is_some() {
         input.expectations.relax();
     }
     check_placement(&mut run, &mut input);
-    measure_sensitivity(&run, history, &mut input, &pace).await;
+    measure_sensitivity(&run, &guard, loaded, &mut input, &pace).await;
 
+    note_interruption(&run, &mut input);
+    let assessment = assess(&mut run, &guard, loaded, &mut input).await;
+    note_interruption(&run, &mut input);
+    update_baseline(&mut run, &mut input, &assessment);
+
+    let results = write_down(&mut run, &guard, input, &assessment, loaded).await;
+    run.progress.finish();
+    Finished { results, folder: run.folder.path().to_owned() }
+}
+
+/// The defect, if the checks do not confirm the alarm of `--fail-fast`.
+fn false_alarm(run: &Run, loaded: Loaded, evaluation: &Evaluation) -> Option<String> {
+    let events = match loaded.long() {
+        // Its findings may be too many to list those of every key.
+        Some(_) if evaluation.validity() == Validity::Invalid => return None,
+        Some(_) => loaded.history.events().last()?.index as usize,
+        None => loaded.history.events().len(),
+    };
+    fail_fast::contradiction(run.notes.alarm.as_ref()?, &evaluation.checks(), events)
+}
+
+fn note_interruption(run: &Run, input: &mut VerdictInput) {
     if run.interrupt.requested()
         && let Some(end) = &mut input.run
     {
         end.interrupted.get_or_insert_with(|| interrupted_during("check", run.interrupt.why()));
     }
+}
 
-    let ended = input.run.as_ref().map(|end| (&run.test, end));
-    let assessment = Assessment::new(&run.spec.options.slo, history.operations(), ended, Some(&plan(&run)));
-    update_baseline(&mut run, &mut input, &assessment);
+/// The run's figures and objectives.
+async fn assess(run: &mut Run, guard: &Guard, loaded: Loaded, input: &mut VerdictInput) -> Assessment {
+    let objectives = run.spec.options.slo.clone();
+    let test = run.test.clone();
+    let end = input.run.clone().unwrap_or_default();
+    let plan = coverage::plan(run);
+    let step = move || {
+        let assessment = loaded.operations().assess(&objectives, Some((&test, &end)), Some(&plan));
+        loaded.recording.verify().map(|()| assessment)
+    };
 
-    let results = write_down(&mut run, input, &assessment, history);
-    run.progress.finish();
-    Finished { results, folder: run.folder.path().to_owned() }
+    guard.run("the figures were not measured", step).await.unwrap_or_else(|gap| {
+        run.notes.unfinished.push(gap);
+        input.expectations.relax();
+        // A busy machine or a failed heal still excuses a late recovery.
+        Operations::unmeasured(&run.test)
+    })
 }
 
 /// Writes the rest of the history and the plan, and notes what failed in the background.
@@ -106,7 +147,11 @@ fn check_placement(run: &mut Run, input: &mut VerdictInput) {
 
 /// Carries out `--baseline-update`. If that fails, so does the run.
 fn update_baseline(run: &mut Run, input: &mut VerdictInput, assessment: &Assessment) {
-    let gate = run.test.baseline.clone().filter(|gate| gate.update && model_failure(run).is_none());
+    let gate = run
+        .test
+        .baseline
+        .clone()
+        .filter(|gate| gate.update && run.notes.unfinished.is_empty() && model_failure(run).is_none());
     let Some((mut gate, path)) = gate.zip(run.spec.options.known.baseline.as_ref()) else { return };
 
     let results = assessment.decide(input.clone(), &growler_checker::anomaly::admits);
@@ -117,20 +162,17 @@ fn update_baseline(run: &mut Run, input: &mut VerdictInput, assessment: &Assessm
     input.baseline = Some(gate);
 }
 
-/// The history as it was recorded. It stays until the process ends, which a check that is out of time may outlive.
-fn read_back(run: &mut Run) -> &'static History<'static> {
-    let read = growler_results::history::read_history(&run.folder.history()).map_err(|e| e.to_string());
-    let history = read.and_then(|read| History::new(Vec::leak(read.events)).map_err(|e| e.to_string()));
-    Box::leak(Box::new(history.unwrap_or_else(|why| {
-        run.notes.internal.push(format!("the recorded history cannot be read back: {why}"));
-        History::default()
-    })))
-}
-
-/// The workload's checks, and those that its recorded calls allow.
-fn plan_checks(run: &Run, driver: &dyn Criteria, history: &History<'_>) -> Plan {
-    let (model, promise) = (run.spec.workload.model, &run.spec.promise);
-    Plan::of_checks(model, promise, driver.checks(promise), history, run.spec.options.bounds.strict_indexes)
+/// The step that chooses the workload's checks, and those that its recorded calls allow. It may copy the history.
+fn planning(
+    run: &Run,
+    driver: &dyn Criteria,
+    history: &'static History<'static>,
+) -> impl FnOnce() -> Plan + Send + use<> {
+    let model = run.spec.workload.model;
+    let promise = run.spec.promise.clone();
+    let checks = driver.checks(&promise);
+    let strict_indexes = run.spec.options.bounds.strict_indexes;
+    move || Plan::of_checks(model, &promise, checks, history, strict_indexes)
 }
 
 /// Why the model command gave no result. It is not stored with the run's end: a corrected model can check the run again.
@@ -146,22 +188,33 @@ fn push_once(sentences: &mut Vec<String>, sentence: String) {
 
 /// Runs the checks. When the time for the end of the run is over, or the user insists, those that have not answered are
 /// *unknown*.
-async fn check(run: &Run, history: &'static History<'static>, pace: &Pace) -> Evaluation {
-    let Some(driver) = &run.driver else {
+async fn check(run: &Run, guard: &Guard, loaded: Loaded, pace: &Pace) -> Evaluation {
+    let mut plan = None;
+    if let Some(driver) = &run.driver {
+        plan = Some(guard.memory.guard(planning(run, &**driver, loaded.history)).await);
+    }
+    let Some(Ok(Ok(plan))) = plan else {
         let mut unchecked = Evaluation::default();
         run.spec.workload.model.clone_into(&mut unchecked.model);
         unchecked.promise.clone_from(&run.spec.promise);
+        match plan {
+            Some(Err(why)) => _ = unchecked.reports.insert("reading".to_owned(), Report::undecided(why)),
+            Some(Ok(_)) => unchecked.defects.push("choosing the checks panicked".to_owned()),
+            None => {}
+        }
         return unchecked;
     };
     let checks = Checks {
-        plan: plan_checks(run, &**driver, history),
-        memory: None,
-        history,
+        plan,
+        memory: Some(guard.memory),
+        history: loaded.history,
+        long: loaded.long(),
         file: run.folder.history(),
     };
     let over = async {
         tokio::select! {
             () = run.interrupt.wait_insisted() => "interrupted twice: not checked".to_owned(),
+            why = guard.memory.reached() => why,
             () = pace.over() => {
                 let remedy = match run.spec.custom_model() {
                     Some(_) => "raise --check-time, or lower --ops-per-key".to_owned(),
@@ -172,11 +225,11 @@ async fn check(run: &Run, history: &'static History<'static>, pace: &Pace) -> Ev
             }
         }
     };
-    checks.run(over, |_, _| ()).await
+    checks.run(over, |line| run.progress.phase("check", line)).await
 }
 
 /// All that happened in the run, and that bears on its verdict.
-fn end(run: &mut Run, history: &History<'_>, evaluation: &Evaluation) -> RunEnd {
+fn end(run: &mut Run, coverage: Coverage, unread_nodes: Vec<String>) -> RunEnd {
     let mut not_recovered = misses(run);
     let mut crashed = run.notes.crashes.clone();
     if let Some(shortage) = run.notes.shortage.clone() {
@@ -187,17 +240,14 @@ fn end(run: &mut Run, history: &History<'_>, evaluation: &Evaluation) -> RunEnd 
     }
 
     run.notes.warnings.extend(untested(&run.spec));
-    if let Some(faults) = run.notes.plan.as_ref().filter(|_| readers::clients(&run.spec) > 0) {
-        let unread = readers::unread_nodes(faults, &plan(run), history.operations());
-        run.notes.warnings.extend(unread);
-    }
+    run.notes.warnings.extend(unread_nodes);
     if run.spec.client.is_some() {
         // Only then may an endpoint's URL hold a password, and messages about the target quote it.
         run.notes.environment.iter_mut().for_each(|why| *why = without_secrets(why));
     }
 
     RunEnd {
-        coverage: coverage(run, history, evaluation),
+        coverage,
         not_recovered,
         crashed,
         notes: Vec::new(),
@@ -250,7 +300,8 @@ fn interrupted_during(phase: &str, why: Option<&str>) -> String {
 /// dropped.
 async fn measure_sensitivity(
     run: &Run,
-    history: &'static History<'static>,
+    guard: &Guard,
+    loaded: Loaded,
     input: &mut VerdictInput,
     pace: &Pace,
 ) {
@@ -259,11 +310,12 @@ async fn measure_sensitivity(
         return;
     };
     run.progress.phase("sensitivity", "");
-    let checks = plan_checks(run, &**driver, history).checks;
+    let plan = planning(run, &**driver, loaded.history);
     let found = input.evaluation.checks().into_iter().map(|(name, check)| (name, check.anomalies)).collect();
     let (seed, until) = (run.spec.seeds.stream("sensitivity"), pace.measured_by());
-    let work =
-        tokio::task::spawn_blocking(move || sensitivity::measure(&checks, history, &found, seed, until));
+    let work = guard.run("measuring sensitivity failed", move || {
+        sensitivity::measure_loaded(&plan(), loaded, found, seed, until)
+    });
     let measured = tokio::select! {
         measured = work => measured,
         () = run.interrupt.wait() => return,
@@ -274,81 +326,8 @@ async fn measure_sensitivity(
             sensitivity::drop_allowed(&mut measured, run.spec.workload.model, &run.spec.promise);
             end.coverage.sensitivity = measured;
         }
-        Err(e) => end.internal.push(format!("measuring sensitivity failed: {e}")),
+        Err(gap) => end.told.push(gap),
     }
-}
-
-/// What the run covered, against what it had to. What came before the load counts for nothing.
-fn coverage(run: &Run, history: &History<'_>, evaluation: &Evaluation) -> Coverage {
-    // A single case only has to finish.
-    if run.spec.options.case.is_some() {
-        return Coverage::default();
-    }
-
-    let events = history.events();
-    let operations = history.operations();
-    let set_up = PhaseKind::SetUp.find(&run.test.timings);
-    let before = set_up.map_or(events.len(), |phase| events.partition_point(|e| e.time < phase.end_ns));
-    let of_load = &operations[operations.partition_point(|operation| operation.call < before)..];
-    let events = &events[before..];
-
-    let functions = run.driver.as_ref().map_or_else(Vec::new, |driver| driver.functions());
-    let functions: Vec<String> = functions.iter().map(|f| (*f).to_owned()).collect();
-    let options = &run.spec.options;
-    let mut covered = Coverage::of(events, &plan(run), &functions, &run.spec.faults.kinds, options.min_ok);
-    let anomalies = evaluation.findings().map(|finding| &finding.anomaly);
-    // Contention is recognised by the built-in models' functions.
-    let is_builtin = run.spec.custom_model().is_none();
-    // The operations of `api` have no key, and never share a table.
-    let shared = if run.spec.workload.name == crate::spec::API { &[] } else { of_load };
-    covered.exposure =
-        is_builtin.then(|| Exposure::of(shared, anomalies.flat_map(|anomaly| &anomaly.dropped)));
-
-    let min_exposure = can_race(run, &covered).then_some(options.min_exposure);
-    Coverage {
-        min_exposure,
-        refused: Refused::by_function(events, is_refusal),
-        cut: cut(run),
-        ending: ending(run, of_load),
-        min_sensitivity: options.min_sensitivity,
-        ..covered
-    }
-}
-
-/// The plan as it was written down: what is judged is what was kept.
-fn plan(run: &Run) -> PlanFile {
-    run.folder.read_json(&run.folder.plan_json()).ok().flatten().unwrap_or_default()
-}
-
-/// Whether this load is meant to race, and can.
-fn can_race(run: &Run, covered: &Coverage) -> bool {
-    let load = &run.spec.load;
-    let met = || covered.exposure.as_ref().is_some_and(|exposure| exposure.open >= OPEN_MIN);
-    let by_design = run.driver.as_ref().is_some_and(|driver| driver.races());
-    by_design && load.concurrency > 1 && (load.rate.is_none() || met())
-}
-
-/// How early a cap ended the load.
-fn cut(run: &Run) -> Option<Cut> {
-    let cap = run.notes.cap?;
-    let timings = &run.test.timings;
-    let began = PhaseKind::WarmUp.find(timings)?.start_ns;
-    Some(Cut {
-        by: format!("the cap of {} {}", cap.limit, cap.what),
-        after_ns: timings.stopped_early.as_ref()?.at_ns.saturating_sub(began),
-        planned_ns: nanoseconds(run.spec.load.time),
-    })
-}
-
-/// What is known of the end of the keys. A system of ours had the time to answer unless something ended the run.
-fn ending(run: &Run, operations: &[Operation<'_>]) -> Option<Ending> {
-    let from_ns = PhaseKind::FinalReads.find(&run.test.timings)?.start_ns;
-    let unhindered = run.test.timings.stopped_early.is_none() && run.notes.shortage.is_none();
-    let ours = run.spec.target.store().is_some() && run.spec.client.is_none() && unhindered;
-    Some(match run.spec.custom_model() {
-        Some(model) => Ending::with_reads(operations, from_ns, ours, model.reads),
-        None => Ending::of(operations, from_ns, ours),
-    })
 }
 
 /// What the user may believe that the run tested, although it did not.
@@ -398,23 +377,20 @@ fn misses(run: &Run) -> Vec<RecoveryMiss> {
 
 /// Judges, and writes every file of the run's folder. A finding stands, whatever the disk says; a pass that
 /// cannot be kept is no pass.
-fn write_down(
+async fn write_down(
     run: &mut Run,
+    guard: &Guard,
     mut input: VerdictInput,
     assessment: &Assessment,
-    history: &History<'_>,
+    loaded: Loaded,
 ) -> Results {
     run.progress.phase("report", "");
     // The log is discarded before the verdict is written, and the exchanges are written after it: on a full disk the
     // verdict gets the space.
-    let exchanges = run.connector.as_ref().and_then(|connector| {
-        exchanges::collect(
-            &run.exchanges.log,
-            &assessment.decide(input.clone(), &growler_checker::anomaly::admits),
-            history.operations(),
-            &run.test.nodes,
-            &connector.credentials.secrets(),
-        )
+    let decided = assessment.decide(input.clone(), &growler_checker::anomaly::admits);
+    let exchanges = collect_exchanges(run, guard, loaded, decided).await.unwrap_or_else(|(_, why)| {
+        input.run_notes.push(Note::remark(why));
+        None
     });
     let mut results = keep(run, &input, assessment);
     if let Some(exchanges) = exchanges
@@ -423,15 +399,40 @@ fn write_down(
         input.run_notes.push(Note::remark(format!("the exchanges are lost: {e}")));
         results = keep(run, &input, assessment);
     }
-    let folder = &run.folder;
-    let step_summary = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
-    let failures = growler_results::show(folder, history, step_summary.as_deref());
+
+    let step_summary = || std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
+    let folder = run.folder.clone();
+    let shown = results.clone();
+    let show = move || Ok(loaded.recording.show(&folder, &shown, step_summary().as_deref()));
+    let failures = guard.run("the report has no operations", show).await.unwrap_or_else(|gap| {
+        run.notes.unfinished.push(gap);
+        results = keep(run, &input, assessment);
+        Recording::default().show(&run.folder, &results, step_summary().as_deref())
+    });
     let troubles: Vec<_> = failures.iter().map(ToString::to_string).collect();
     if !troubles.is_empty() {
         input.run.iter_mut().for_each(|end| end.environment.extend(troubles.iter().cloned()));
         results = keep(run, &input, assessment);
     }
     results
+}
+
+async fn collect_exchanges(
+    run: &Run,
+    guard: &Guard,
+    loaded: Loaded,
+    results: Results,
+) -> Result<Option<ExchangesFile>, Gap> {
+    let Some(connector) = &run.connector else { return Ok(None) };
+    let secrets = connector.credentials.secrets();
+    let log = Arc::clone(&run.exchanges.log);
+    let nodes = run.test.nodes.clone();
+    let step = move || {
+        let events = loaded.recording.around(&results)?;
+        let operations = pair(&events).map_err(|error| error.to_string())?;
+        Ok(exchanges::collect(&log, &results, &operations, &nodes, &secrets))
+    };
+    guard.run("the exchanges are lost", step).await
 }
 
 /// Judges, and keeps the verdict and what it was judged by: `growler check` of the folder comes to the same.
@@ -446,6 +447,7 @@ fn keep(run: &mut Run, input: &VerdictInput, assessment: &Assessment) -> Results
     results.rerun = baseline::rerun_command(&run.test, &results, &input.evaluation);
     results.limitation = run.notes.limitation;
     model_failure(run).into_iter().for_each(|why| results.add(Verdict::Environment, why));
+    run.notes.unfinished.iter().for_each(|(verdict, why)| results.add(*verdict, why.clone()));
     let kept = [
         folder.write_json(&folder.test_json(), &run.test),
         folder.write_json(&folder.results_json(), &results),

@@ -13,9 +13,10 @@
 //!
 //! It never produces a finding: silence proves nothing, and an alarm is only a reason to check now.
 
+mod live_keys;
 mod periodic_check;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
@@ -33,9 +34,10 @@ use growler_checker::verdict::{Check, CheckResult, Validity};
 use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
+use self::live_keys::LiveKeys;
 use crate::judge::LINEARIZABLE;
 use crate::spec::TestSpec;
-pub(crate) use periodic_check::{Again, Judge};
+pub(crate) use periodic_check::{Again, Judge, Recent};
 
 /// The models whose histories the monitor can read.
 const MODELS: [&str; 2] = ["register", "cas-register"];
@@ -45,6 +47,9 @@ const WATCHED_FOR: &str = "nonlinearizable";
 const AVAILABILITY: &str = "availability";
 /// Events that may wait for the monitor: some tens of megabytes.
 const BACKLOG: usize = 1 << 16;
+/// The keys that the monitor of registers follows at a time.
+const KEYS_MAX: usize = 10_000;
+
 /// How long the monitor may take to catch up once the load has ended.
 const CATCH_UP: Duration = Duration::from_secs(2);
 
@@ -72,7 +77,7 @@ impl Watching {
                 let mut checks = checks();
                 // Availability is known only at the end.
                 checks.retain(|check| check.name() != AVAILABILITY);
-                Judge::Whole(checks, Vec::new())
+                Judge::Whole(Recent::new(checks, spec.workload.model))
             }
         };
         Some(Self::Again(Again { judge, allow: spec.options.allow.clone() }))
@@ -178,6 +183,8 @@ impl EventFeed {
 struct Shared {
     seen: AtomicU64,
     stop: AtomicBool,
+    /// Whether the monitor ended because its events took too much memory.
+    is_full: AtomicBool,
 }
 
 /// The monitor of one run, on a thread of its own.
@@ -242,6 +249,8 @@ impl Watcher {
             self.feed.sent.load(Ordering::Relaxed).saturating_sub(self.shared.seen.load(Ordering::Relaxed));
         let warning = if alarm.is_some() || defect.is_some() {
             None
+        } else if self.shared.is_full.load(Ordering::Relaxed) {
+            Some("--fail-fast: the history grew too large for the monitor, and the rest of the run was not monitored".to_owned())
         } else if self.feed.overflowed.load(Ordering::Relaxed) {
             Some(format!(
                 "--fail-fast: the monitor fell behind by {BACKLOG} events, and the rest of the run was \
@@ -261,12 +270,20 @@ impl Watcher {
 
 /// Looks at the events until one raises the alarm, or there are no more.
 fn look(events: &Receiver<Event>, shared: &Shared, raise: &watch::Sender<Option<Alarm>>) {
-    let mut monitor = RegisterMonitor::new();
+    let mut keys = LiveKeys::default();
+    let mut monitors: HashMap<Option<Key>, RegisterMonitor> = HashMap::new();
     for event in events {
         if shared.stop.load(Ordering::Relaxed) {
             return;
         }
-        let alarm = monitor.observe(&event);
+        if monitors.len() > KEYS_MAX {
+            keys.forget_half();
+            monitors.retain(|key, _| keys.follows(key));
+        }
+        let alarm = keys
+            .admit(&event)
+            .then(|| monitors.entry(event.key.clone()).or_default().observe(&event))
+            .flatten();
         shared.seen.fetch_add(1, Ordering::Relaxed);
         if let Some(alarm) = alarm {
             raise.send_replace(Some(Alarm {
@@ -370,7 +387,7 @@ mod tests {
         let alarm = |allow: &[&str]| {
             let checks: Vec<Box<dyn Check>> = vec![Box::new(Linearizable::cas_register())];
             let allow = allow.iter().map(|&name| name.to_owned()).collect();
-            let mut again = Again { judge: Judge::Whole(checks, Vec::new()), allow };
+            let mut again = Again { judge: Judge::Whole(Recent::new(checks, "cas-register")), allow };
             stale().into_iter().find_map(|event| again.see(event, true))
         };
         let (events, alarm, allowed) = (stale(), alarm(&[]).unwrap(), alarm(&["stale-read"]));

@@ -39,9 +39,9 @@ fn event(
     writeln!(to, r#"{{"process":{process},"type":"{kind}","f":"{f}","key":{key},"value":{value}}}"#)
 }
 
-/// Four million reads, which take over a gigabyte.
+/// Reads of one key, which take hundreds of megabytes.
 fn too_long(to: &mut dyn Write) -> std::io::Result<()> {
-    ["invoke", "ok"].iter().cycle().take(8_000_000).try_for_each(|kind| event(to, 0, kind, "read", 0, "null"))
+    ["invoke", "ok"].iter().cycle().take(700_000).try_for_each(|kind| event(to, 0, kind, "read", 0, "null"))
 }
 
 fn is_unknown((code, results): &(i32, Value), reason: &str) {
@@ -121,4 +121,16 @@ fn a_search_gives_up_in_time_to_keep_the_violations_of_other_keys() {
     assert_eq!((code, &linearizable["anomalies"][0]["key"]), (1, &0.into()), "{results}");
     assert!(linearizable["unknown"].to_string().contains("memory"), "{results}");
     assert!(results["notes"].to_string().contains("--memory-limit"), "{results}");
+}
+
+#[test]
+fn a_key_that_does_not_fit_hides_no_violation_on_another() {
+    let (code, results) = check("", "--memory-limit 100MB", |to| {
+        too_long(to)?;
+        [("write", "1"), ("write", "2"), ("read", "1")].iter().try_for_each(|(f, value)| {
+            ["invoke", "ok"].iter().try_for_each(|kind| event(to, 0, kind, f, 1, value))
+        })
+    });
+    assert_eq!((code, &results["findings"][0]["key"]), (1, &1.into()), "{results}");
+    assert!(results["reasons"].to_string().contains("of 350003 operations were checked"), "{results}");
 }

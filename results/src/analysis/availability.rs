@@ -13,13 +13,14 @@
 //! If a response names no partition, as most errors do not, the operation counts for the partition of its key's other
 //! operations.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::history::{Event, EventType, Key};
+use growler_checker::history::Key;
 use growler_checker::internal::IndexSort;
-use serde_json::Value;
+use rustc_hash::FxHashMap;
 
 use crate::files::test_file::Timings;
+use crate::history::requests::is_available;
 use crate::plan::PlanFile;
 use crate::text::words::counted_up;
 use growler_checker::history::Operation;
@@ -125,84 +126,109 @@ pub fn disturbances(plan: &PlanFile, timings: &Timings, run_ns: u64) -> Vec<(u64
 /// Counts the availability in a run of length `run_ns`, given its [`disturbances`].
 #[must_use]
 pub fn availability(operations: &[Operation<'_>], disturbed: &[(u64, u64)], run_ns: u64) -> Availability {
-    let known = partitions_of_keys(operations);
-    let inferred = |op: &Operation<'_>| op.invocation.key.as_ref().and_then(|key| known.get(key).copied());
-    // An expiry is no request.
-    let requests = || operations.iter().filter(|op| op.via() != Some("expiry"));
-    let nodes = requests().filter_map(|op| Some((op.node()?, op)));
-    let partitions = requests().filter_map(|op| Some((op.partition().or_else(|| inferred(op))?, op)));
-    Availability {
-        nodes: parts(&nodes.collect::<Vec<_>>(), disturbed, run_ns),
-        partitions: parts(&partitions.collect::<Vec<_>>(), disturbed, run_ns),
+    let mut sum = AvailabilitySum::new(operations, disturbed, run_ns);
+    sum.add(operations);
+    sum.finish()
+}
+
+/// The partitions of so many keys are remembered from earlier chunks.
+const KEYS_MAX: usize = 50_000;
+
+/// Counts the availability, from one chunk of operations at a time.
+pub(super) struct AvailabilitySum<'d> {
+    nodes: Parts<'d>,
+    partitions: Parts<'d>,
+    partitions_of_keys: FxHashMap<Key, String>,
+}
+
+/// An expiry is no request.
+fn requests<'o, 'h>(operations: &'o [Operation<'h>]) -> impl Iterator<Item = &'o Operation<'h>> {
+    operations.iter().filter(|op| op.via() != Some("expiry"))
+}
+
+impl<'d> AvailabilitySum<'d> {
+    /// `sample` tells about how many parts there are.
+    pub(super) fn new(sample: &[Operation<'_>], disturbed: &'d [(u64, u64)], run_ns: u64) -> Self {
+        Self {
+            nodes: Parts::new(requests(sample).filter_map(Operation::node), disturbed, run_ns),
+            partitions: Parts::new(requests(sample).filter_map(Operation::partition), disturbed, run_ns),
+            partitions_of_keys: FxHashMap::default(),
+        }
+    }
+
+    pub(super) fn add(&mut self, operations: &[Operation<'_>]) {
+        if self.partitions_of_keys.len() > KEYS_MAX {
+            self.partitions_of_keys.clear();
+        }
+        for (key, partition) in operations.iter().filter_map(|op| op.key().zip(op.partition())) {
+            partition.clone_into(self.partitions_of_keys.entry(key.clone()).or_default());
+        }
+
+        for op in requests(operations) {
+            let inferred = || self.partitions_of_keys.get(op.key()?).map(String::as_str);
+            self.nodes.add(op.node(), op);
+            self.partitions.add(op.partition().or_else(inferred), op);
+        }
+    }
+
+    pub(super) fn finish(self) -> Availability {
+        Availability { nodes: self.nodes.finish(), partitions: self.partitions.finish() }
     }
 }
 
-/// Whether the system handled the request. Conflicts and rejected tokens are normal outcomes.
-pub(crate) fn is_available(op: &Operation<'_>) -> bool {
-    const NORMAL: [&str; 11] = [
-        "TransactionCanceledException",
-        "None",
-        "ConditionalCheckFailed",
-        "TransactionConflict",
-        "TransactionConflictException",
-        "TransactionInProgressException",
-        "ReplicatedWriteConflictException",
-        "used-token",
-        "unsent",
-        "not-shown",
-        "not-a-replica",
-    ];
-    let is_normal = |word: &Value| NORMAL.iter().any(|normal| word == normal);
-    let ended_normally = op.error().is_some_and(|error| match error.as_array() {
-        // A cancellation lists a reason per item, which may be throttling.
-        Some(words) if error[0] == NORMAL[0] => words.iter().all(is_normal),
-        _ => is_normal(error.get(0).unwrap_or(error)),
-    });
-    // An external client's word counts only if the operation certainly had no effect.
-    let is_abort = |end: &Event| {
-        end.kind == EventType::Fail
-            && matches!(end.error_name(), Some("client:conflict" | "client:condition-failed"))
-    };
-    op.is_served() || ended_normally || op.completion.is_some_and(is_abort)
-}
-
-fn partitions_of_keys<'a>(operations: &[Operation<'a>]) -> HashMap<&'a Key, &'a str> {
-    operations.iter().filter_map(|op| Some((op.invocation.key.as_ref()?, op.partition()?))).collect()
-}
-
-/// Computes the availability of all nodes or all partitions. Each operation comes with the name of its part.
-fn parts(
-    operations: &[(&str, &Operation<'_>)],
-    disturbed: &[(u64, u64)],
+/// All nodes or all partitions.
+struct Parts<'d> {
+    /// By name: all operations, and those outside disturbances.
+    tallies: FxHashMap<String, [InFlight; 2]>,
+    disturbed: &'d [(u64, u64)],
     run_ns: u64,
-) -> BTreeMap<String, Part> {
-    let names: BTreeSet<&str> = operations.iter().map(|(part, _)| *part).collect();
-    let seconds = run_ns.div_ceil(SECOND).max(1);
-    let second_ns = SECOND * seconds.saturating_mul(names.len() as u64).div_ceil(SLICES_MAX).max(1);
-    let slots = usize::try_from(run_ns.div_ceil(second_ns).max(1)).unwrap_or(usize::MAX);
-    let mut tallies: BTreeMap<&str, [InFlight; 2]> =
-        names.into_iter().map(|name| (name, [InFlight::new(slots), InFlight::new(slots)])).collect();
-    for (part, op) in operations {
-        let Some([all, calm]) = tallies.get_mut(part) else { continue };
-        let (from, to) = (op.start_ns(), op.end_ns().unwrap_or(run_ns).max(op.start_ns()));
-        let slot = |ns: u64| usize::try_from(ns / second_ns).unwrap_or(usize::MAX).min(slots - 1);
-        all.add(slot(from), slot(to), is_available(op));
-        if !overlaps(disturbed, from, to) {
-            calm.add(slot(from), slot(to), is_available(op));
+    second_ns: u64,
+}
+
+impl<'d> Parts<'d> {
+    fn new<'n>(names: impl Iterator<Item = &'n str>, disturbed: &'d [(u64, u64)], run_ns: u64) -> Self {
+        let count = names.collect::<BTreeSet<_>>().len().max(1);
+        let seconds = run_ns.div_ceil(SECOND).max(1);
+        let second_ns = SECOND * seconds.saturating_mul(count as u64).div_ceil(SLICES_MAX).max(1);
+        Self { tallies: FxHashMap::default(), disturbed, run_ns, second_ns }
+    }
+
+    fn add(&mut self, part: Option<&str>, op: &Operation<'_>) {
+        let Some(part) = part else { return };
+        let slots = usize::try_from(self.run_ns.div_ceil(self.second_ns).max(1)).unwrap_or(usize::MAX);
+        let [all, calm] = match self.tallies.get_mut(part) {
+            Some(both) => both,
+            None => {
+                self.tallies.entry(part.to_owned()).or_insert([InFlight::new(slots), InFlight::new(slots)])
+            }
+        };
+
+        let from = op.start_ns();
+        let to = op.end_ns().unwrap_or(self.run_ns).max(from);
+        let [first, last] =
+            [from, to].map(|ns| usize::try_from(ns / self.second_ns).unwrap_or(usize::MAX).min(slots - 1));
+        let is_served = is_available(op);
+        all.add(first, last, is_served);
+        if !overlaps(self.disturbed, from, to) {
+            calm.add(first, last, is_served);
         }
     }
-    let finished = tallies.into_iter().map(|(name, [all, calm])| {
-        let (seconds, mut calm) = (all.seconds(), calm.seconds());
-        for (second, state) in calm.iter_mut().enumerate() {
-            let from = second as u64 * second_ns;
-            if overlaps(disturbed, from, from + second_ns - 1) {
-                *state = Second::Unasked;
+
+    fn finish(self) -> BTreeMap<String, Part> {
+        let Self { tallies, disturbed, second_ns, .. } = self;
+        let finished = tallies.into_iter().map(|(name, [all, calm])| {
+            let (seconds, mut calm) = (all.seconds(), calm.seconds());
+            for (second, state) in calm.iter_mut().enumerate() {
+                let from = second as u64 * second_ns;
+                if overlaps(disturbed, from, from + second_ns - 1) {
+                    *state = Second::Unasked;
+                }
             }
-        }
-        let (overall, calm) = (Share::of(&seconds), Share::of(&calm));
-        (name.to_owned(), Part { seconds, second_ns, overall, calm })
-    });
-    finished.collect()
+            let (overall, calm) = (Share::of(&seconds), Share::of(&calm));
+            (name, Part { seconds, second_ns, overall, calm })
+        });
+        finished.collect()
+    }
 }
 
 /// The number of operations in flight in each second, stored as differences, so that adding a long operation costs no more
@@ -248,6 +274,7 @@ pub(crate) fn overlaps(windows: &[(u64, u64)], from: u64, to: u64) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use growler_checker::history::{Event, EventType};
     use growler_checker::history::{Name, Process};
     use serde_json::{Value, json};
 

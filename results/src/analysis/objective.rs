@@ -16,8 +16,11 @@ use growler_checker::history::Operation;
 use growler_checker::internal::facts::run::RunFacts;
 
 use self::observations::Observations;
-use crate::analysis::performance::{Interference, SurgeOutcome, failed_requests, measure, surge_outcomes};
+use crate::analysis::performance::{
+    Interference, SurgeOutcome, failed_requests, measure_all, surge_outcomes,
+};
 use crate::files::test_file::TestFile;
+use crate::history::long::Operations;
 use crate::plan::PlanFile;
 use crate::text::words::{count, counted, duration};
 pub use crate::verdict::figures::{CHECK, Evaluation, Status, WindowCounts};
@@ -53,8 +56,17 @@ impl Assessment {
         run: Option<(&TestFile, &RunEnd)>,
         plan: Option<&PlanFile>,
     ) -> Self {
+        Self::of(objectives, Operations::Short(operations), run, plan)
+    }
+
+    fn of(
+        objectives: &[Objective],
+        operations: Operations<'_>,
+        run: Option<(&TestFile, &RunEnd)>,
+        plan: Option<&PlanFile>,
+    ) -> Self {
         let test = run.map(|(test, _)| test);
-        let performance = measure(operations, test, plan);
+        let performance = measure_all(operations, test, plan);
         // An unreachable endpoint or a full disk must not count as a slow system.
         let is_broken = run.is_some_and(|(_, end)| {
             end.interrupted.is_some() || !end.environment.is_empty() || !end.usage.is_empty()
@@ -204,6 +216,26 @@ impl Assessment {
         }
         input.add_check(CHECK, check);
         input.evaluation.remarks.extend(self.notes.iter().map(Note::remark));
+    }
+}
+
+impl Operations<'_> {
+    /// [`Assessment::new`] for a history of any length.
+    #[must_use]
+    pub fn assess(
+        self,
+        objectives: &[Objective],
+        run: Option<(&TestFile, &RunEnd)>,
+        plan: Option<&PlanFile>,
+    ) -> Assessment {
+        Assessment::of(objectives, self, run, plan)
+    }
+
+    /// The assessment of a run whose figures could not be measured.
+    #[must_use]
+    pub fn unmeasured(test: &TestFile) -> Assessment {
+        let interference = Interference::of(Operations::Short(&[]), Some(test), None);
+        Assessment { interference, heal_failed: test.heal_failed, ..Assessment::default() }
     }
 }
 

@@ -24,6 +24,7 @@ pub(crate) use self::surge::SurgeOutcome;
 use crate::files::contents::{Contents, ReportError, open};
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
+use crate::history::long::Operations;
 use crate::plan::PlanFile;
 pub use crate::verdict::figures::{Figure, Measurement, Metric, NEIGHBOUR_GROUPS, Performance, Scope, Unit};
 use crate::verdict::figures::{NOISY, QUIET, SURVIVOR};
@@ -33,6 +34,14 @@ use crate::verdict::figures::{NOISY, QUIET, SURVIVOR};
 #[must_use]
 pub fn measure(
     operations: &[Operation<'_>],
+    test: Option<&TestFile>,
+    plan: Option<&PlanFile>,
+) -> Option<Performance> {
+    measure_all(Operations::Short(operations), test, plan)
+}
+
+pub(crate) fn measure_all(
+    operations: Operations<'_>,
     test: Option<&TestFile>,
     plan: Option<&PlanFile>,
 ) -> Option<Performance> {
@@ -46,7 +55,7 @@ pub fn measure(
 
 /// Whether goodput returned after each surge of a run.
 pub(crate) fn surge_outcomes(
-    operations: &[Operation<'_>],
+    operations: Operations<'_>,
     test: &TestFile,
     plan: &PlanFile,
 ) -> Vec<SurgeOutcome> {
@@ -62,7 +71,8 @@ pub(crate) fn surge_outcomes(
 /// [`ReportError`] when the history cannot be read.
 pub fn slices(run: &RunFolder, count: usize) -> Result<Vec<Performance>, ReportError> {
     open(run, |contents| {
-        let Some(load) = Load::of(contents.operations, contents.test.as_ref(), contents.plan.as_ref()) else {
+        let Some(load) = Load::of(contents.all_operations(), contents.test.as_ref(), contents.plan.as_ref())
+        else {
             return Ok(Vec::new());
         };
         Ok(periods(&load, count).map(|period| measure::period(&load, period)).collect())
@@ -72,8 +82,14 @@ pub fn slices(run: &RunFolder, count: usize) -> Result<Vec<Performance>, ReportE
 /// Like [`slices`], with each period and the figures of a noisy neighbour in it.
 pub(crate) fn over_time(contents: &Contents<'_>, count: usize) -> Vec<(Range<u64>, Performance)> {
     let test = contents.test.as_ref();
-    let Some(load) = Load::of(contents.operations, test, contents.plan.as_ref()) else { return Vec::new() };
-    periods(&load, count).map(|period| (period.clone(), with_noise(&load, test, &period))).collect()
+    // Only the events in memory were moved to the origin.
+    let shift = |ns: u64| contents.long().map_or(ns, |_| ns.saturating_sub(contents.origin_ns));
+    let Some(load) = Load::of(contents.all_operations(), test, contents.plan.as_ref()) else {
+        return Vec::new();
+    };
+    periods(&load, count)
+        .map(|period| (shift(period.start)..shift(period.end), with_noise(&load, test, &period)))
+        .collect()
 }
 
 /// The figures of a period, with those of a noisy neighbour if the run had one.
@@ -94,7 +110,7 @@ fn periods(load: &Load<'_>, count: usize) -> impl Iterator<Item = Range<u64>> {
 /// The figures that a report shows: the stored ones, or else computed from the history.
 pub(crate) fn shown<'c>(contents: &'c Contents<'_>) -> Option<Cow<'c, Performance>> {
     let stored = contents.results.as_ref().and_then(|results| results.performance.as_ref());
-    let measured = || measure(contents.operations, contents.test.as_ref(), contents.plan.as_ref());
+    let measured = || measure_all(contents.all_operations(), contents.test.as_ref(), contents.plan.as_ref());
     stored.map(Cow::Borrowed).or_else(|| measured().map(Cow::Owned))
 }
 

@@ -15,13 +15,15 @@ use crate::compat::old_runs;
 use crate::files::exchanges::ExchangesFile;
 use crate::files::leaders::{self, Tenure};
 use crate::files::node_log::Logs;
+use crate::files::recording::{Reading, Recording, RecordingError};
 use crate::files::run::{RunError, RunFolder, real};
 use crate::files::test_file::{Phase, Recovery, TestFile};
-use crate::history::{ReadError, ReadHistory, read_history};
+use crate::history::ReadError;
+use crate::history::long::{Excerpt, LongHistory, Operations};
 use crate::plan::{FaultEntry, PlanFile};
 use crate::proof::shown_proof;
 use crate::text::secrets::REDACTED;
-use crate::verdict::{Crash, Results, RunEnd};
+use crate::verdict::{Crash, OpCounts, Results, RunEnd};
 
 /// Why a report cannot be written.
 #[derive(Debug, thiserror::Error)]
@@ -67,6 +69,10 @@ pub(crate) struct Contents<'h> {
     pub(crate) logs: Logs,
     pub(crate) events: &'h [Event],
     pub(crate) operations: &'h [Operation<'h>],
+    /// If those are only an excerpt: the whole history, and that excerpt.
+    pub(crate) abridged: Option<Abridged<'h>>,
+    /// What was subtracted from the times of those events.
+    pub(crate) origin_ns: u64,
     /// What is missing, as sentences.
     pub(crate) notes: Vec<String>,
     /// The findings from checking the history again. Computed when a finding without facts needs them.
@@ -75,7 +81,31 @@ pub(crate) struct Contents<'h> {
     pub(crate) last_event_ns: OnceLock<Option<u64>>,
 }
 
+pub(crate) type Abridged<'h> = (&'h Recording, &'h Excerpt);
+
 impl<'h> Contents<'h> {
+    pub(crate) fn long(&self) -> Option<&'h LongHistory> {
+        self.abridged?.0.long.as_ref()
+    }
+
+    pub(crate) fn all_operations(&self) -> Operations<'h> {
+        self.long().map_or(Operations::Short(self.operations), Operations::Long)
+    }
+
+    /// The counts of all operations.
+    pub(crate) fn counts(&self) -> OpCounts {
+        match (self.abridged, &self.results) {
+            (Some(_), Some(results)) if self.long().is_none() => results.stats,
+            (Some((recording, _)), _) => recording.outcomes.counts(),
+            (None, _) => OpCounts::of(self.events),
+        }
+    }
+
+    /// Whether it has all operations on an anomaly's key. Anything derived from only some would mislead.
+    pub(crate) fn has_all_of(&self, anomaly: &Anomaly) -> bool {
+        self.abridged.is_none_or(|(_, excerpt)| excerpt.has_all_of(anomaly.key.as_ref()))
+    }
+
     /// Reads everything but the history, which the caller has read.
     pub(crate) fn read(
         run: &RunFolder,
@@ -107,7 +137,7 @@ impl<'h> Contents<'h> {
     pub(crate) fn with_facts(&self, check: &str, anomaly: &Anomaly) -> Option<&Finding> {
         let stored = self.finding(check, anomaly);
         let again = || {
-            let results = self.results.as_ref()?;
+            let results = self.results.as_ref().filter(|_| self.has_all_of(anomaly))?;
             let all =
                 self.rechecked.get_or_init(|| old_runs::recheck(self.events, self.test.as_ref(), results));
             old_runs::matching(all, check, anomaly)
@@ -205,17 +235,59 @@ pub(crate) fn open<T>(
     run: &RunFolder,
     show: impl FnOnce(&Contents<'_>) -> Result<T, ReportError>,
 ) -> Result<T, ReportError> {
-    let ReadHistory { events, mut warnings } = read_history(run.path())?;
-    let history = History::new(&events).unwrap_or_else(|why| {
-        warnings.push(format!("no operations are shown because the history is invalid: {why}"));
+    open_with(run, Reading::default(), show)
+}
+
+pub(crate) fn open_with<T>(
+    run: &RunFolder,
+    reading: Reading<'_>,
+    show: impl FnOnce(&Contents<'_>) -> Result<T, ReportError>,
+) -> Result<T, ReportError> {
+    // What is wrong with these files becomes a note later.
+    let test: Option<TestFile> = run.read_json(&run.test_json()).unwrap_or_default();
+    let recording = Recording::read(run.path(), Reading { test: test.as_ref(), ..reading }).map_err(
+        |error| match error {
+            RecordingError::Read(error) => error.into(),
+            RecordingError::Disk(why) => unreadable(run.path(), why),
+        },
+    )?;
+    let results = recording.long.as_ref().and_then(|_| results_of(run).ok());
+
+    with_shown(&recording, run.path(), results.as_ref(), |history, abridged, notes| {
+        let mut contents = Contents { abridged, ..Contents::read(run, history, notes)? };
+        if contents.test.as_ref().is_none_or(|test| test.logs_may_hold_secrets || had_secret_variable(test)) {
+            contents.logs.nodes.iter_mut().for_each(|log| log.is_withheld = true);
+        }
+        show(&contents)
+    })
+}
+
+/// Passes what reports show of a history to `show`, with the notes about it.
+pub(crate) fn with_shown<T>(
+    recording: &Recording,
+    file: &Path,
+    results: Option<&Results>,
+    show: impl FnOnce(&History<'_>, Option<Abridged<'_>>, Vec<String>) -> Result<T, ReportError>,
+) -> Result<T, ReportError> {
+    let is_left_out = recording.events.is_empty() && results.is_some_and(|results| results.stats.ops > 0);
+    let excerpt = recording
+        .excerpt(results)
+        .map_err(|why| unreadable(file, why))?
+        .or(is_left_out.then(Excerpt::default));
+    let events = excerpt.as_ref().map_or(&recording.events, |excerpt| &excerpt.events);
+
+    let mut notes = recording.warnings.clone();
+    let history = History::new(events).unwrap_or_else(|why| {
+        notes.push(format!("no operations are shown because the history is invalid: {why}"));
         History::default()
     });
+    let shown = show(&history, excerpt.as_ref().map(|excerpt| (recording, excerpt)), notes)?;
+    recording.verify().map_err(|why| unreadable(file, why))?;
+    Ok(shown)
+}
 
-    let mut contents = Contents::read(run, &history, warnings)?;
-    if contents.test.as_ref().is_none_or(|test| test.logs_may_hold_secrets || had_secret_variable(test)) {
-        contents.logs.nodes.iter_mut().for_each(|log| log.is_withheld = true);
-    }
-    show(&contents)
+fn unreadable(file: &Path, reason: String) -> ReportError {
+    ReadError { file: file.to_owned(), line: None, reason }.into()
 }
 
 /// Whether a cluster file's variable was a secret. Runs of earlier releases tell only this.

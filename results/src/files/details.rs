@@ -20,7 +20,13 @@ impl Contents<'_> {
             promise: promise(self),
             initial: initial.as_ref(),
         };
-        details_of(check, anomaly, self.with_facts(check, anomaly), setting, is_in_full)
+        details_of(
+            check,
+            anomaly,
+            self.with_facts(check, anomaly),
+            setting,
+            is_in_full && self.has_all_of(anomaly),
+        )
     }
 }
 

@@ -7,13 +7,14 @@
 use std::collections::BTreeMap;
 
 use growler_checker::finding::Note;
-use growler_checker::history::{Key, Operation};
+use growler_checker::history::Operation;
 use growler_checker::internal::ModelKind;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 pub use super::outside_cpu::{BusyPeriod, OutsideCpu};
 use crate::baseline::Gate;
+use crate::history::requests::has_key_prefix;
 use crate::history::timestamp;
 use crate::series::percentile;
 use crate::text::redaction::known::masked;
@@ -145,7 +146,7 @@ pub struct Neighbours {
 
 impl Neighbours {
     pub(crate) fn is_noisy(&self, op: &Operation<'_>) -> bool {
-        matches!(&op.invocation.key, Some(Key::Text(name)) if name.starts_with(&self.noisy_prefix))
+        has_key_prefix(op, &self.noisy_prefix)
     }
 }
 

@@ -12,6 +12,7 @@ use growler_checker::history::{
 
 use super::edn::{ParseError, Position};
 use super::{independent, kafka};
+use crate::history::limits::Allowance;
 use crate::history::{ReadHistory, timestamp};
 
 /// Collects events in the order of the file.
@@ -62,6 +63,21 @@ impl Collector {
     /// For a format that has only the process, type, function, value and error of an event.
     pub(super) fn without_fields() -> Self {
         Self { omits_fields: true, ..Self::default() }
+    }
+
+    /// Adds the next event of the file, if it fits.
+    pub(super) fn push_within(
+        &mut self,
+        allowance: &mut Allowance,
+        event: Event,
+        optional: OptionalFields,
+        at: Position,
+    ) -> Result<(), ParseError> {
+        if allowance.admits(&mut self.history.events) {
+            return self.push(event, optional, at);
+        }
+        allowance.skip(optional.time);
+        Ok(())
     }
 
     /// Adds the next event of the file.
@@ -142,9 +158,8 @@ impl Collector {
         self.named_events.push((self.history.events.len(), place));
     }
 
-    /// Reserves space for about this many events, because a growing vector needs twice its memory while it moves.
-    pub(super) fn reserve(&mut self, events: usize) {
-        let _ = self.history.events.try_reserve_exact(events);
+    pub(super) fn events(&mut self) -> &mut Vec<Event> {
+        &mut self.history.events
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -31,6 +31,7 @@ use super::collect::{Collector, OptionalFields, ProcessId};
 use super::edn::{Form, Node, ParseError, Position, Reader};
 use super::values::Converter;
 use crate::history::ReadHistory;
+use crate::history::limits::Allowance;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {
@@ -61,7 +62,12 @@ impl Dialect {
 const SAMPLE: usize = 4_096;
 
 /// Reads a history to its end. `size` is the number of bytes expected, or 0.
-pub(super) fn read(input: impl Read, size: u64, dialect: Dialect) -> Result<ReadHistory, ParseError> {
+pub(super) fn read(
+    input: impl Read,
+    size: u64,
+    dialect: Dialect,
+    allowance: &mut Allowance,
+) -> Result<ReadHistory, ParseError> {
     let mut forms = Reader::new(input);
     let mut collector = Collector::default();
     let (mut words, mut packer) = (Converter::default(), StepPacker::default());
@@ -75,14 +81,17 @@ pub(super) fn read(input: impl Read, size: u64, dialect: Dialect) -> Result<Read
     for events in 0.. {
         let taken = count(&mut forms, &mut words);
         if events == SAMPLE {
-            collector.reserve(usize::try_from(size).unwrap_or(0) / (taken / SAMPLE).max(1));
+            allowance.reserve(
+                collector.events(),
+                SAMPLE + usize::try_from(size).unwrap_or(0) / (taken / SAMPLE).max(1),
+            );
         }
         let room = words.names.room;
         if let Some((event, optional, length)) = scanner::event(forms.ahead(), &mut words, &mut packer) {
             let at = forms.position();
             forms.pass(length);
             dialect.admit(&event, &optional, at)?;
-            collector.push(event, optional, at)?;
+            collector.push_within(allowance, event, optional, at)?;
             continue;
         }
         words.names.room = room;
@@ -104,7 +113,7 @@ pub(super) fn read(input: impl Read, size: u64, dialect: Dialect) -> Result<Read
         count(&mut forms, &mut words);
         let (event, optional) = event_of(form, &mut words)?;
         dialect.admit(&event, &optional, at)?;
-        collector.push(event, optional, at)?;
+        collector.push_within(allowance, event, optional, at)?;
     }
     collector.finish()
 }

@@ -12,19 +12,26 @@ use growler_checker::history::{Event, Names};
 use serde::de::{DeserializeSeed, Error, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
+use crate::history::limits::Allowance;
 use crate::history::{EVENT_BYTES_MAX, ReadError, ReadHistory, TOO_LONG, place, reason};
 
-pub(super) fn read(mut input: impl BufRead, file: &Path) -> Result<ReadHistory, ReadError> {
+pub(super) fn read(
+    mut input: impl BufRead,
+    file: &Path,
+    allowance: &mut Allowance,
+) -> Result<ReadHistory, ReadError> {
     let refuse = |line: u64, reason| ReadError { file: file.to_owned(), line: Some(line), reason };
     let (mut history, mut names) = (ReadHistory::default(), Names::default());
     let mut splitter = Splitter::default();
     let size = file.metadata().map_or(0, |file| file.len());
     splitter
-        .read(&mut input, size, &mut names, &mut history.events)
+        .read(&mut input, size, &mut names, &mut history.events, allowance)
         .map_err(|e| refuse(splitter.line + 1, format!("read error: {e}")))?;
+
     let place = Progress { line: splitter.line.into(), ..Progress::default() };
     let mut error = None;
-    let elements = Elements { place: &place, names, events: &mut history.events, error: &mut error };
+    let elements =
+        Elements { place: &place, allowance, names, events: &mut history.events, error: &mut error };
     let input = splitter.text.as_slice().chain(input);
     let mut json = serde_json::Deserializer::from_reader(ProgressReader { input, place: &place });
     let read = elements.deserialize(&mut json).and_then(|()| json.end());
@@ -68,6 +75,7 @@ impl Splitter {
         size: u64,
         names: &mut Names,
         events: &mut Vec<Event>,
+        allowance: &mut Allowance,
     ) -> io::Result<()> {
         loop {
             input.take(CHUNK_BYTES).read_to_end(&mut self.text)?;
@@ -79,7 +87,7 @@ impl Splitter {
                     names.room = room;
                     break;
                 };
-                events.push(event);
+                allowance.push(events, event);
                 taken += comma;
                 self.text[taken] = b'[';
             }
@@ -87,8 +95,8 @@ impl Splitter {
                 return Ok(());
             }
             if is_first {
-                // A growing vector needs twice its memory while it moves.
-                let _ = events.try_reserve_exact(usize::try_from(size).unwrap_or(0) / (taken / events.len()));
+                let expected = usize::try_from(size).unwrap_or(0) / (taken / events.len().max(1));
+                allowance.reserve(events, events.len() + expected);
             }
             let text = &self.text[..taken];
             self.line += memchr::memchr_iter(b'\n', text).count() as u64;
@@ -152,6 +160,7 @@ impl<R: BufRead> Read for ProgressReader<'_, R> {
 /// The elements of the array, to be read into `events`.
 struct Elements<'e> {
     place: &'e Progress,
+    allowance: &'e mut Allowance,
     names: Names,
     events: &'e mut Vec<Event>,
     /// The line of the first invalid element, and the reason.
@@ -180,7 +189,7 @@ impl<'de> Visitor<'de> for Elements<'_> {
             let event = self.names.event(text.as_bytes()).map_err(|e| reason(&e));
             let event = event.and_then(|event| placed(event, self.events));
             match event {
-                Ok(event) => self.events.push(event),
+                Ok(event) => self.allowance.push(self.events, event),
                 Err(why) => {
                     let nth = self.events.len() + 1;
                     *self.error = Some((line, format!("element {nth} of the array: {why}")));
@@ -196,6 +205,7 @@ impl<'de> Visitor<'de> for Elements<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::history::limits::Limits;
     use crate::history::read_lines;
 
     /// More events than one chunk holds, with this in the middle.
@@ -212,7 +222,7 @@ mod tests {
             let elements = elements(&middle);
             let array = format!(" [{}]", elements.join(" ,\n"));
             let lines = read_lines(file, elements.join("\n").as_bytes()).unwrap();
-            assert!(read(array.as_bytes(), file).unwrap() == lines, "{middle}");
+            assert!(read(array.as_bytes(), file, &mut Limits::NONE.whole()).unwrap() == lines, "{middle}");
         }
     }
 
@@ -221,7 +231,7 @@ mod tests {
         for comma in [", ", ",\n  "] {
             let array = format!("[{}]", elements(r#"{"process" 1}"#).join(comma));
             let expected = serde_json::from_str::<serde_json::Value>(&array).unwrap_err();
-            let error = read(array.as_bytes(), Path::new("history")).unwrap_err();
+            let error = read(array.as_bytes(), Path::new("history"), &mut Limits::NONE.whole()).unwrap_err();
             assert_eq!((error.line, error.reason), (Some(expected.line() as u64), reason(&expected)));
         }
     }

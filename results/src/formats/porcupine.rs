@@ -23,6 +23,7 @@ use super::collect::{Collector, OptionalFields, ProcessId};
 use super::edn::{Form, Node, ParseError, Position, Reader};
 use super::jepsen_edn::{error_of, function_of, kind_of, process_of};
 use super::values::Converter;
+use crate::history::limits::Allowance;
 use crate::history::{EVENT_BYTES_MAX, ReadHistory, TOO_LONG};
 
 /// The names of Jepsen's logger for operations: the old one and the current one.
@@ -37,7 +38,11 @@ pub(super) enum LineFormat {
     Log,
 }
 
-pub(super) fn read(mut input: impl BufRead, format: LineFormat) -> Result<ReadHistory, ParseError> {
+pub(super) fn read(
+    mut input: impl BufRead,
+    format: LineFormat,
+    allowance: &mut Allowance,
+) -> Result<ReadHistory, ParseError> {
     let mut collector = Collector::without_fields();
     let mut words = Converter::default();
     let mut line = Vec::new();
@@ -45,6 +50,9 @@ pub(super) fn read(mut input: impl BufRead, format: LineFormat) -> Result<ReadHi
     // Whether the last operation's error may continue on the next line.
     let mut in_error = false;
     for number in 1.. {
+        if !allowance.admits(collector.events()) {
+            break;
+        }
         let at = Position { line: number, column: 1 };
         line.clear();
         match input.by_ref().take(EVENT_BYTES_MAX as u64).read_until(b'\n', &mut line) {

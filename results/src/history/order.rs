@@ -39,6 +39,24 @@ pub struct Contradiction {
 }
 
 impl ReadHistory {
+    /// Makes the beginning of a file a prefix of its history, given the earliest time in the rest of the file.
+    pub(crate) fn end_before(&mut self, skipped_ns: u64, by: Option<Order>) {
+        let before = self.events.len();
+        match by {
+            Some(Order::Lines) => {}
+            Some(Order::Time) => self.events.retain(|event| event.time <= skipped_ns),
+            None => self.events.truncate(
+                self.events.iter().take_while(|event| event.time.saturating_sub(SLACK) <= skipped_ns).count(),
+            ),
+        }
+        if self.events.len() < before {
+            self.warnings.push(
+                "the file is too long for memory, and its lines are not in time order: sort it to check more"
+                    .to_owned(),
+            );
+        }
+    }
+
     /// Puts the history in this order. Without one, it keeps the order of the lines if the times agree with it.
     ///
     /// # Errors
@@ -57,27 +75,43 @@ impl ReadHistory {
 }
 
 fn contradiction(events: &[Event]) -> Option<Contradiction> {
-    let mut latest = 0_u64;
-    // An early invocation is tolerated if it fails: Jepsen writes such a pair after a failed reconnect.
-    let mut early = BTreeMap::new();
-    for event in events.iter().filter(|event| matches!(event.process, Process::Client(_))) {
-        if let Some(invocation) = early.remove(&event.process)
-            && (event.kind != EventType::Fail
-                || event.observed.is_some()
-                || event.error_name() == Some(CONDITION_FAILED))
-        {
-            return Some(invocation);
-        }
-        let back_ns = latest.saturating_sub(event.time);
-        if back_ns > SLACK {
-            early.insert(event.process, Contradiction { index: event.index, back_ns });
-            if event.kind != EventType::Invoke {
-                break;
+    let mut times = Times::default();
+    times.add(events).and_then(|()| times.finish()).err()
+}
+
+/// Compares the times of events with the order in which they are added.
+#[derive(Default)]
+pub(crate) struct Times {
+    latest: u64,
+    /// An early invocation is tolerated if it fails: Jepsen writes such a pair after a failed reconnect.
+    early: BTreeMap<Process, Contradiction>,
+}
+
+impl Times {
+    pub(crate) fn add(&mut self, events: &[Event]) -> Result<(), Contradiction> {
+        for event in events.iter().filter(|event| matches!(event.process, Process::Client(_))) {
+            if let Some(invocation) = self.early.remove(&event.process)
+                && (event.kind != EventType::Fail
+                    || event.observed.is_some()
+                    || event.error_name() == Some(CONDITION_FAILED))
+            {
+                return Err(invocation);
             }
+            let back_ns = self.latest.saturating_sub(event.time);
+            if back_ns > SLACK {
+                self.early.insert(event.process, Contradiction { index: event.index, back_ns });
+                if event.kind != EventType::Invoke {
+                    return self.finish();
+                }
+            }
+            self.latest = self.latest.max(event.time);
         }
-        latest = latest.max(event.time);
+        Ok(())
     }
-    early.into_values().min_by_key(|contradiction| contradiction.index)
+
+    pub(crate) fn finish(&self) -> Result<(), Contradiction> {
+        self.early.values().min_by_key(|contradiction| contradiction.index).cloned().map_or(Ok(()), Err)
+    }
 }
 
 #[cfg(test)]

@@ -45,37 +45,55 @@ pub fn read_history(path: &Path) -> Result<ReadHistory, ReadError> {
 
 /// Reads lines up to the end of the input, or up to a truncated last line.
 pub(crate) fn read_lines(file: &Path, input: impl Read) -> Result<ReadHistory, ReadError> {
+    let mut events = Vec::new();
+    let warnings = read_blocks::<ReadError>(file, input, &mut |block, expected| {
+        if events.is_empty() {
+            // A growing vector needs twice its memory while it moves. A wrong estimate costs no more than that.
+            let _ = events.try_reserve_exact(expected);
+        }
+        events.append(block);
+        Ok(())
+    })?;
+    Ok(ReadHistory { events, warnings })
+}
+
+/// Takes the next events, and an estimate of the number of all.
+type Sink<'s, E> = &'s mut dyn FnMut(&mut Vec<Event>, usize) -> Result<(), E>;
+
+/// Like [`read_lines`], but passes the events on, and returns only the warnings.
+pub(crate) fn read_blocks<E: From<ReadError>>(
+    file: &Path,
+    input: impl Read,
+    sink: Sink<'_, E>,
+) -> Result<Vec<String>, E> {
+    let bytes = file.metadata().map_or(0, |file| file.len());
+    let refuse =
+        |line: u64, reason| E::from(ReadError { file: file.to_owned(), line: Some(line + 1), reason });
     thread::scope(|scope| {
         let mut blocks = Pipeline::new(scope, input);
-        let mut history = ReadHistory::default();
+        let mut last = None;
         let mut lines = 0;
-        let refuse = |line: u64, reason| ReadError { file: file.to_owned(), line: Some(line + 1), reason };
         while let Some(mut block) = blocks.next() {
-            if history.events.is_empty() {
-                // A growing vector needs twice its memory while it moves. A wrong estimate costs no more than that.
-                let bytes = file.metadata().map_or(0, |file| file.len());
-                let _ = history.events.try_reserve_exact(block.events_in(bytes));
-            }
-            place(&mut block.events, history.events.last())
+            place(&mut block.events, last.as_ref())
                 .map_err(|(at, reason)| refuse(lines + block.line_of(at), reason))?;
-            history.events.append(&mut block.events);
+            last = block.events.last().cloned().or(last);
+            let expected = block.events_in(bytes);
+            sink(&mut block.events, expected)?;
             if let Some(bad) = &block.bad {
                 let line = lines + bad.line;
                 if !bad.cut || !blocks.nothing_follows(bad) {
                     return Err(refuse(line, reason(&bad.error)));
                 }
-                history.warnings.push(dropped(line, "it is truncated: the writer was killed"));
-                return Ok(history);
+                return Ok(vec![dropped(line, "it is truncated: the writer was killed")]);
             }
             lines += block.lines;
             blocks.reuse(block);
         }
         match blocks.end() {
-            End::Complete => {}
-            End::Truncated => history.warnings.push(dropped(lines, "the compressed file is truncated")),
-            End::Failed(e) => return Err(refuse(lines, format!("read error: {e}"))),
+            End::Complete => Ok(Vec::new()),
+            End::Truncated => Ok(vec![dropped(lines, "the compressed file is truncated")]),
+            End::Failed(e) => Err(refuse(lines, format!("read error: {e}"))),
         }
-        Ok(history)
     })
 }
 

@@ -3,6 +3,7 @@
 //! Files are untrusted input, and reports draw axes up to their times. So every time passes [`check`], and fields of a run's
 //! files use [`read`]. The sum of two valid times cannot overflow.
 
+use growler_checker::history::{Event, Number};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
@@ -48,4 +49,10 @@ impl<A: Times, B: Times> Times for (A, B) {
     fn latest(&self) -> u64 {
         self.0.latest().max(self.1.latest())
     }
+}
+
+/// Makes an event's times count from `origin_ns`.
+pub(crate) fn shift(event: &mut Event, origin_ns: u64) {
+    event.time = event.time.saturating_sub(origin_ns);
+    event.intended = event.intended.and_then(|due| Number::new(due.get().saturating_sub(origin_ns)));
 }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::history::{Event, Number, Process};
+use growler_checker::history::{Event, Process};
 use growler_checker::internal::{self, Fault};
 use serde_json::Value;
 
+use crate::history::timestamp::shift;
 use crate::plan::{FaultEntry, PlanFile};
 use crate::text::words::{clipped, join_and, seconds, unquoted};
 
@@ -33,12 +34,9 @@ impl Shifted {
         if origin_ns < HOUR_NS.max(end_ns - origin_ns) {
             return None;
         }
-        let shift = |event: &Event| Event {
-            time: event.time.saturating_sub(origin_ns),
-            intended: event.intended.and_then(|due| Number::new(due.get().saturating_sub(origin_ns))),
-            ..event.clone()
-        };
-        Some(Self { events: events.iter().map(shift).collect(), origin_ns })
+        let mut events = events.to_vec();
+        events.iter_mut().for_each(|event| shift(event, origin_ns));
+        Some(Self { events, origin_ns })
     }
 
     pub(super) fn note(&self) -> String {

@@ -66,11 +66,16 @@ impl Diagram {
 /// The diagram of a finding. None if the picture of its operations says it all, or if the history does not bear it out.
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
     // In any data model, the pages of a read show best how it skipped or repeated an item.
-    if let Some(pages) = pagination::of_diagnosis(subject) {
+    if subject.contents.abridged.is_none()
+        && let Some(pages) = pagination::of_diagnosis(subject)
+    {
         return Some(pages);
     }
 
     match Shape::of(subject.facts, subject.anomaly, subject.details) {
+        // These are drawn from more operations than an excerpt has.
+        Shape::Call(_) | Shape::Index(_) | Shape::Stream(_) if subject.contents.abridged.is_some() => None,
+        Shape::Value(_) if !subject.contents.has_all_of(subject.anomaly) => None,
         Shape::Requests => api::draw(subject),
         Shape::Call(facts) => pagination::of_call(subject, facts),
         Shape::Index(facts) => index::draw(subject, facts),

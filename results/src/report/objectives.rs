@@ -23,7 +23,7 @@ pub(super) fn charts(contents: &Contents<'_>, axis: Axis) -> Vec<Chart> {
     if missed.is_empty() {
         return Vec::new();
     }
-    let count = (contents.operations.len() / OPERATIONS_PER_PERIOD).clamp(1, PERIODS_MAX);
+    let count = (contents.counts().ops as usize / OPERATIONS_PER_PERIOD).clamp(1, PERIODS_MAX);
     let periods = over_time(contents, count);
     missed.into_iter().filter_map(|evaluation| chart(evaluation, &periods, axis)).collect()
 }

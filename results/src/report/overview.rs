@@ -13,7 +13,7 @@ use crate::files::test_file::check_line;
 use crate::plan::PlanFile;
 use crate::text::words::{count, duration, join_and, moment};
 use crate::verdict::figures::{Metric, Performance, Scope};
-use crate::verdict::{OpCounts, Results, Verdict};
+use crate::verdict::{Results, Verdict};
 
 /// The top of the report, without the counterexample.
 #[derive(Debug, Serialize)]
@@ -151,7 +151,7 @@ fn facts(contents: &Contents<'_>) -> Vec<(&'static str, String)> {
 }
 
 fn figures(contents: &Contents<'_>, performance: Option<&Performance>) -> Vec<Figure> {
-    let stats = OpCounts::of(contents.events);
+    let stats = contents.counts();
     let mut figures = vec![Figure {
         name: "operations",
         value: count(stats.ops),

@@ -1,6 +1,6 @@
 //! The report's tables: the data behind the charts, and the checks, faults and settings.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::internal::{IndexSort, ModelKind};
 use growler_checker::verdict::CheckResult;
@@ -14,16 +14,20 @@ use crate::analysis::availability::{Availability, Part};
 use crate::files::contents::Contents;
 use crate::files::test_file::{PartRecovery, Recovery, TestFile};
 use crate::plan::FaultEntry;
-use crate::series::{FunctionCounts, by_function};
+use crate::series::FunctionCounts;
 use crate::text::words::{count, counted_up, duration, join_and, seconds, share, unquoted};
 use crate::verdict::counts_by_name;
 
 /// The data of `tables.html`.
-pub(super) fn tables(contents: &Contents<'_>, availability: &Availability) -> Value {
+pub(super) fn tables(
+    contents: &Contents<'_>,
+    functions: BTreeMap<String, FunctionCounts>,
+    availability: &Availability,
+) -> Value {
     let checks = contents.results.iter().flat_map(|results| &results.checks);
     context! {
         checks => checks.map(check).collect::<Value>(),
-        functions => by_function(contents.operations).into_iter().map(function).collect::<Value>(),
+        functions => functions.into_iter().map(function).collect::<Value>(),
         rejections_are_ok => contents.model().is_some_and(|model| ModelKind::of(model).is_api()),
         faults => contents.faults().map(fault).collect::<Value>(),
         recoveries => contents.recoveries().iter().map(recovery).collect::<Value>(),

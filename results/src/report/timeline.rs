@@ -14,6 +14,7 @@ use growler_checker::history::Operation;
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
+use crate::files::contents::Contents;
 use crate::series::Series;
 use crate::text::visible::visible;
 use crate::text::words::count;
@@ -41,12 +42,15 @@ pub(super) struct Data {
 
 /// The data, and a sentence that says which operations it holds. `anomalies` are in the order of their numbers.
 pub(super) fn data(
-    operations: &[Operation<'_>],
+    contents: &Contents<'_>,
     anomalies: &[&Anomaly],
     series: &Series,
     run_ns: u64,
 ) -> (Data, String) {
-    let (history, sentence) = encode_within(operations, anomalies, BYTES_MAX);
+    let (history, sentence) = match contents.abridged {
+        Some(_) => encode_excerpt(contents, anomalies),
+        None => encode_within(contents.operations, anomalies, BYTES_MAX),
+    };
     let buckets = &series.buckets;
     let data = Data {
         run_us: run_ns / 1000,
@@ -60,6 +64,33 @@ pub(super) fn data(
         history,
     };
     (data, sentence)
+}
+
+/// An excerpt is small enough as it is.
+fn encode_excerpt(contents: &Contents<'_>, anomalies: &[&Anomaly]) -> (String, String) {
+    let all = contents.counts().ops;
+    let which = match contents.long() {
+        Some(_) => {
+            ", since the history is long: its beginning, examples of each kind, and those near findings. \
+             Diagrams that need more are omitted"
+        }
+        None => ", and its charts are empty",
+    };
+    let is_cut = contents.abridged.is_some_and(|(recording, _)| recording.is_cut());
+    let more = if is_cut { "more than " } else { "" };
+    let held = count(contents.operations.len() as u64);
+    let sentence = format!(
+        "This report holds {held} of {more}{} operations{which}. The history file has them all.",
+        count(all)
+    );
+    let encoded = columns::encode(
+        contents.operations.iter(),
+        all as usize,
+        &citations(anomalies),
+        &sentence,
+        usize::MAX,
+    );
+    (encoded.unwrap_or_default(), sentence)
 }
 
 /// As many operations as fit into `limit` bytes, and the sentence about them.

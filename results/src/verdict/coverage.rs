@@ -10,7 +10,7 @@ use growler_checker::sensitivity::Sensitivity;
 use serde::{Deserialize, Serialize};
 
 use super::{Ending, Exposure, Refused};
-use crate::plan::{FaultOutcome, PlanFile};
+use crate::plan::{FaultEntry, FaultOutcome, PlanFile};
 use crate::text::words::{join_and, seconds, share};
 
 /// What a run covered, and its requirements. The number of `ok` operations comes from the history.
@@ -128,16 +128,29 @@ impl Coverage {
 }
 
 fn fault_coverage(events: &[Event], plan: &PlanFile, kind: &str) -> FaultCoverage {
-    let installed =
-        plan.faults.iter().filter(|f| f.fault == kind && f.outcome == Some(FaultOutcome::Installed));
-    let windows: Vec<_> = installed.filter_map(|f| f.tested_window(events)).collect();
-    let invocations = events.iter().filter(|e| e.kind == EventType::Invoke && e.process != Process::Nemesis);
-    let during = |e: &&Event| windows.iter().any(|&(from, to)| (from..=to).contains(&e.time));
     FaultCoverage {
-        installed: windows.len() as u64,
-        invoked: invocations.filter(during).count() as u64,
+        installed: installed(plan, kind).filter_map(|f| f.window(u64::MAX)).count() as u64,
+        invoked: invoked_during(events, plan, kind, None),
         unreached: plan.faults.iter().filter(|f| f.fault == kind && f.is_unreached()).count() as u64,
     }
+}
+
+fn installed<'p>(plan: &'p PlanFile, kind: &str) -> impl Iterator<Item = &'p FaultEntry> {
+    plan.faults.iter().filter(move |f| f.fault == kind && f.outcome == Some(FaultOutcome::Installed))
+}
+
+/// The invocations that tested a kind of fault. `earlier_ns` is the time of the last one before these events.
+pub(super) fn invoked_during(events: &[Event], plan: &PlanFile, kind: &str, earlier_ns: Option<u64>) -> u64 {
+    let invocations = events.iter().filter(|e| e.kind == EventType::Invoke && e.process != Process::Nemesis);
+    let times = invocations.map(|e| e.time);
+    let Some((first, last)) = times.clone().min().zip(times.clone().max()) else { return 0 };
+
+    let window = |fault: &FaultEntry| {
+        let active = fault.window(u64::MAX).filter(|&(from, _)| from <= last)?;
+        if earlier_ns >= Some(active.0) { Some(active) } else { fault.tested_window(events) }
+    };
+    let windows: Vec<_> = installed(plan, kind).filter_map(window).filter(|&(_, to)| to >= first).collect();
+    times.filter(|time| windows.iter().any(|&(from, to)| (from..=to).contains(time))).count() as u64
 }
 
 #[cfg(test)]

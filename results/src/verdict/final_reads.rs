@@ -37,7 +37,7 @@ impl Ending {
         Self::stored(FinalCoverage::of_run(operations, from_ns, Some(reads)), ours)
     }
 
-    fn stored(coverage: FinalCoverage, ours: bool) -> Self {
+    pub(super) fn stored(coverage: FinalCoverage, ours: bool) -> Self {
         let FinalCoverage { keys, failed, not_attempted, example, .. } = coverage;
         Self { keys, unanswered: failed, unasked: not_attempted, first: example, ours }
     }

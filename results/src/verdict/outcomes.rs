@@ -9,11 +9,13 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::history::{Event, EventType, Process};
+use growler_checker::history::{Event, EventType, Name, Process};
 use growler_checker::internal::IndexSort;
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::series::{ERRORS_MAX, OTHER_ERRORS};
 use crate::text::words::{count, share, unquoted};
 
 /// The most distinct messages of one error that are counted separately.
@@ -50,36 +52,9 @@ impl FailureReason {
     /// `is_refusal` gets an error's name and its message.
     #[must_use]
     pub fn table(events: &[Event], is_refusal: impl Fn(&str, &str) -> bool) -> Vec<Self> {
-        type Wordings = BTreeMap<String, u64>;
-        let mut found: BTreeMap<(&str, EventType, &str, bool), Wordings> = BTreeMap::new();
-        for event in events.iter().filter(|event| event.process != Process::Nemesis) {
-            let Some(name) = event.error_name() else { continue };
-            if matches!(event.kind, EventType::Fail | EventType::Info) {
-                let message = message(event);
-                let refused = is_refusal(name, &message);
-                let wordings = found.entry((&event.f, event.kind, name, refused)).or_default();
-                *wordings
-                    .entry(if refused || is_code(event) { message } else { String::new() })
-                    .or_default() += 1;
-            }
-        }
-        let mut table = Vec::new();
-        for ((f, kind, error, refused), mut wordings) in found {
-            if wordings.len() > MESSAGES_MAX {
-                wordings = [(String::new(), wordings.values().sum())].into();
-            }
-            let row = |(message, count)| Self {
-                f: f.to_owned(),
-                kind,
-                error: error.to_owned(),
-                refused,
-                message,
-                count,
-            };
-            table.extend(wordings.into_iter().map(row));
-        }
-        table.index_sort_by(|a, b| (&a.f, a.kind, b.count).cmp(&(&b.f, b.kind, a.count)));
-        table
+        let mut outcomes = Outcomes::default();
+        outcomes.add(events, is_refusal);
+        outcomes.failures()
     }
 
     /// `ValidationException (unsupported ConditionExpression)`.
@@ -149,21 +124,9 @@ impl Refused {
     /// The rejections by function. `is_refusal` is as for [`FailureReason::table`].
     #[must_use]
     pub fn by_function(events: &[Event], is_refusal: impl Fn(&str, &str) -> bool) -> BTreeMap<String, Self> {
-        let mut refusals: BTreeMap<String, Self> = BTreeMap::new();
-        for row in FailureReason::table(events, is_refusal).into_iter().filter(|row| row.refused) {
-            let found = refusals.entry(row.f.clone()).or_default();
-            if found.count == 0 {
-                found.reason = row.why();
-            }
-            found.count += row.count;
-        }
-        let invoked = |f: &str| {
-            let is_one =
-                |e: &&Event| e.kind == EventType::Invoke && e.process != Process::Nemesis && e.f == *f;
-            events.iter().filter(is_one).count() as u64
-        };
-        refusals.iter_mut().for_each(|(f, refused)| refused.of = invoked(f));
-        refusals
+        let mut outcomes = Outcomes::default();
+        outcomes.add(events, is_refusal);
+        outcomes.refused()
     }
 
     /// The reason, if so many operations of `f` were rejected that the run is vacuous.
@@ -209,6 +172,83 @@ impl OpCounts {
         }
         counts.info = counts.ops.saturating_sub(counts.ok + counts.fail);
         counts
+    }
+}
+
+/// Counts the outcomes of a history, from some events at a time.
+#[derive(Debug, Default)]
+pub struct Outcomes {
+    invoked: FxHashMap<Name, u64>,
+    counts: OpCounts,
+    /// By function, outcome, error and whether that is a rejection: the count of each message.
+    errors: BTreeMap<(Name, EventType, String, bool), BTreeMap<String, u64>>,
+}
+
+impl Outcomes {
+    pub(crate) fn add(&mut self, events: &[Event], is_refusal: impl Fn(&str, &str) -> bool) {
+        let more = OpCounts::of(events);
+        self.counts.ops += more.ops;
+        self.counts.ok += more.ok;
+        self.counts.fail += more.fail;
+        self.counts.info = self.counts.ops.saturating_sub(self.counts.ok + self.counts.fail);
+
+        for event in events.iter().filter(|event| event.process != Process::Nemesis) {
+            match (event.kind, event.error_name()) {
+                (EventType::Invoke, _) => *self.invoked.entry(event.f.clone()).or_default() += 1,
+                (EventType::Fail | EventType::Info, Some(name)) => {
+                    let message = message(event);
+                    let refused = is_refusal(name, &message);
+                    let mut error = (event.f.clone(), event.kind, name.to_owned(), refused);
+                    if self.errors.len() >= ERRORS_MAX && !self.errors.contains_key(&error) {
+                        OTHER_ERRORS.clone_into(&mut error.2);
+                    }
+                    let messages = self.errors.entry(error).or_default();
+                    let is_kept = (refused || is_code(event)) && messages.len() <= MESSAGES_MAX;
+                    *messages.entry(if is_kept { message } else { String::new() }).or_default() += 1;
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// The operations by outcome.
+    #[must_use]
+    pub fn counts(&self) -> OpCounts {
+        self.counts
+    }
+
+    /// See [`FailureReason::table`].
+    #[must_use]
+    pub fn failures(&self) -> Vec<FailureReason> {
+        let mut table = Vec::new();
+        for ((f, kind, error, refused), mut messages) in self.errors.clone() {
+            if messages.len() > MESSAGES_MAX {
+                messages = [(String::new(), messages.values().sum())].into();
+            }
+            let row = |(message, count)| FailureReason {
+                f: f.to_string(),
+                kind,
+                error: error.clone(),
+                refused,
+                message,
+                count,
+            };
+            table.extend(messages.into_iter().map(row));
+        }
+        table.index_sort_by(|a, b| (&a.f, a.kind, b.count).cmp(&(&b.f, b.kind, a.count)));
+        table
+    }
+
+    pub(super) fn refused(&self) -> BTreeMap<String, Refused> {
+        let mut refusals = BTreeMap::new();
+        for row in self.failures().into_iter().filter(|row| row.refused) {
+            let of = self.invoked.get(row.f.as_str()).copied().unwrap_or(0);
+            refusals
+                .entry(row.f.clone())
+                .or_insert_with(|| Refused { count: 0, of, reason: row.why() })
+                .count += row.count;
+        }
+        refusals
     }
 }
 

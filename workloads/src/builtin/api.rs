@@ -90,6 +90,7 @@ pub(crate) static API: Descriptor = Descriptor {
         Cost::new(spending(1.3, 1.5, 0.1, 0.7), tables::schemas().len() as f64, spending(6.0, 0.0, 0.0, 3.0))
     },
     contribution: Contribution { ok: 0.9, contended: 0.0 },
+    footprint: Footprint { disk_bytes: 4_950, memory_bytes: 8_000, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 21,
         statement: "with one client, each request has the documented effect and response",
@@ -120,6 +121,7 @@ pub(crate) static API_CONCURRENT: Descriptor = Descriptor {
         Cost::new(spending(1.0, 0.6, 0.12, 0.25), items, spending(1.0, 0.0, 0.0, 1.0))
     },
     contribution: Contribution { ok: 0.8, contended: 0.0 },
+    footprint: Footprint { disk_bytes: 540, memory_bytes: 3_100, has_checks_across_keys: false },
     audit: None,
     external: None,
 };

@@ -45,6 +45,7 @@ pub(crate) static LIST_APPEND: Descriptor = Descriptor {
     actions: &["ConditionCheckItem"],
     cost,
     contribution: Contribution { ok: 0.6, contended: 0.04 },
+    footprint: Footprint { disk_bytes: 490, memory_bytes: 1_400, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 11,
         statement: "transactions are serializable, and retries with the same ClientRequestToken are idempotent",
@@ -77,6 +78,7 @@ pub(crate) static RING: Descriptor = Descriptor {
     actions: &["ConditionCheckItem"],
     cost,
     contribution: Contribution { ok: 0.6, contended: 0.04 },
+    footprint: Footprint { disk_bytes: 510, memory_bytes: 2_400, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 12,
         statement: "transactions are serializable under heavy contention",

@@ -41,6 +41,7 @@ pub(crate) static BANK: Descriptor = Descriptor {
     actions: &["UpdateItem"],
     cost,
     contribution: Contribution { ok: 0.4, contended: 0.04 },
+    footprint: Footprint { disk_bytes: 1_290, memory_bytes: 4_700, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 10,
         statement: "a transaction is applied and read atomically",

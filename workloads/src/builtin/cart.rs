@@ -39,6 +39,7 @@ pub(crate) static CART: Descriptor = Descriptor {
     actions: &[],
     cost: |load| Cost::new(spending(1.65, 0.65, 0.0, 0.5), load.pool(80.0), load.final_read(1.0, 0.5)),
     contribution: Contribution { ok: 1.0, contended: 0.1 },
+    footprint: Footprint { disk_bytes: 410, memory_bytes: 1_500, has_checks_across_keys: false },
     audit: None,
     external: None,
 };

@@ -32,6 +32,7 @@ pub(crate) static COUNTER: Descriptor = Descriptor {
         Cost::new(spending(1.0, 0.6, 0.0, 0.4), counters, load.final_read(1.0, 1.0))
     },
     contribution: Contribution { ok: 1.0, contended: 0.14 },
+    footprint: Footprint { disk_bytes: 280, memory_bytes: 700, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 4,
         statement: "concurrent increments are atomic: none is lost, and each returns the value it found",

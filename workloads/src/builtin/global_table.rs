@@ -51,6 +51,7 @@ pub(crate) static GLOBAL_TABLE: Descriptor = Descriptor {
         Cost::new(spending(1.0, 0.6 * load.regions, 0.0, 0.4), load.pool(8.0), final_reads)
     },
     contribution: Contribution { ok: 1.0, contended: 0.0 },
+    footprint: Footprint { disk_bytes: 330, memory_bytes: 500, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 18,
         statement: "the regions of a global table converge, and lose a write only to a conflicting one",

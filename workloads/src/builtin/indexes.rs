@@ -56,6 +56,7 @@ pub(crate) static INDEX: Descriptor = Descriptor {
         Cost::new(each, items, load.final_read(0.6, 0.7))
     },
     contribution: Contribution { ok: 1.5, contended: 0.03 },
+    footprint: Footprint { disk_bytes: 380, memory_bytes: 2_100, has_checks_across_keys: true },
     audit: Some(Audited {
         position: 9,
         statement: "local secondary indexes are strongly consistent, and global ones eventually consistent",

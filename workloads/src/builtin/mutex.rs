@@ -37,6 +37,7 @@ pub(crate) static MUTEX: Descriptor = Descriptor {
         Cost::new(spending(1.0, served, 1.0 - served, 0.0), locks, spending(0.0, 0.0, 0.0, 0.0))
     },
     contribution: Contribution { ok: 0.2, contended: 0.13 },
+    footprint: Footprint { disk_bytes: 300, memory_bytes: 800, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 3,
         statement: "a lock built on conditional writes has one holder at a time",

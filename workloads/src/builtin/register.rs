@@ -48,6 +48,7 @@ pub(crate) static REGISTER: Descriptor = Descriptor {
     actions: &[],
     cost: register_cost,
     contribution: Contribution { ok: 1.0, contended: 0.3 },
+    footprint: Footprint { disk_bytes: 280, memory_bytes: 700, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 0,
         statement: "a strongly consistent read reflects every acknowledged write, and a write returns the item it replaced",
@@ -80,6 +81,7 @@ pub(crate) static CAS_REGISTER: Descriptor = Descriptor {
     actions: &[],
     cost: conditional_cost,
     contribution: Contribution { ok: 0.33, contended: 0.14 },
+    footprint: Footprint { disk_bytes: 310, memory_bytes: 800, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 1,
         statement: "a conditional write is applied if and only if its condition is true",
@@ -114,6 +116,7 @@ pub(crate) static SESSION: Descriptor = Descriptor {
     actions: &[],
     cost: |load| Cost::new(spending(1.0, 0.5, 0.0, 0.28), load.pool(f64::MAX), load.final_read(1.0, 0.5)),
     contribution: Contribution { ok: 1.0, contended: 0.1 },
+    footprint: Footprint { disk_bytes: 400, memory_bytes: 1_500, has_checks_across_keys: false },
     audit: None,
     external: None,
 };
@@ -135,6 +138,7 @@ pub(crate) static LWW: Descriptor = Descriptor {
     actions: &[],
     cost: |load| Cost::new(spending(1.0, 0.5, 0.0, 0.25), load.pool(40.0), load.final_read(1.0, 0.5)),
     contribution: Contribution { ok: 1.0, contended: 0.1 },
+    footprint: Footprint { disk_bytes: 390, memory_bytes: 1_700, has_checks_across_keys: false },
     audit: None,
     external: None,
 };

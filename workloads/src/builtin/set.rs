@@ -34,6 +34,7 @@ pub(crate) static SET: Descriptor = Descriptor {
     actions: &[],
     cost,
     contribution: Contribution { ok: 1.0, contended: 0.0 },
+    footprint: Footprint { disk_bytes: 660, memory_bytes: 1_700, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 7,
         statement: "an eventually consistent Query eventually returns every item written",

@@ -53,6 +53,7 @@ pub(crate) static STREAM: Descriptor = Descriptor {
         Cost::new(spending(0.98, 0.95, 0.03, 0.0), items, spending(1.0, 1.0, 0.0, 0.0))
     },
     contribution: Contribution { ok: 0.95, contended: 0.04 },
+    footprint: Footprint { disk_bytes: 460, memory_bytes: 3_700, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 16,
         statement: "a stream delivers each change to an item exactly once, in order",

@@ -37,6 +37,7 @@ pub(crate) static TTL: Descriptor = Descriptor {
     actions: &[],
     cost,
     contribution: Contribution { ok: 1.0, contended: 0.0 },
+    footprint: Footprint { disk_bytes: 470, memory_bytes: 1_200, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 17,
         statement: "an item does not expire before its time to live, including an extended one",

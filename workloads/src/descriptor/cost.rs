@@ -67,6 +67,17 @@ pub struct Contribution {
     pub contended: f64,
 }
 
+/// The size of one operation in a history, as measured on runs of the bundled store.
+#[derive(Debug, Clone, Copy)]
+pub struct Footprint {
+    /// In `history.jsonl`.
+    pub disk_bytes: u32,
+    /// The growth of the peak memory of `growler check`, if the whole history is in memory.
+    pub memory_bytes: u32,
+    /// Whether its API calls add checks that need the whole history, whatever its model's checks need.
+    pub has_checks_across_keys: bool,
+}
+
 /// The size of a run.
 #[derive(Debug)]
 pub struct Load {

@@ -18,6 +18,7 @@ use crate::finding::wording::{named, shown};
 use crate::history::Operation;
 use crate::history::version_index::{Moment, OpId, Rules, VersionIndex};
 use crate::verdict::collector::Findings;
+use crate::verdict::summands::Counted;
 
 fn elements<'h>(read: &Operation<'h>) -> &'h [Value] {
     read.result().and_then(Value::as_array).map_or(&[], Vec::as_slice)
@@ -190,9 +191,11 @@ impl<'b, 'h> Sets<'b, 'h> {
             findings.stat("elements_back", self.explained.values().map(|(count, _)| count).sum::<u64>());
         }
         for (why, (count, example)) in self.explained {
-            findings.warning(format!(
-                "removed elements that are back in their sets: {count}, such as {example}; {why}"
-            ));
+            let after = format!(", such as {example}; {why}");
+            findings.counted_warning(
+                why,
+                Counted::new("removed elements that are back in their sets: ", count, &after),
+            );
         }
     }
 }

@@ -16,7 +16,8 @@ use crate::finding::{Finding, Op};
 use crate::history::version_index::{Moment, OpId, Rules};
 use crate::history::{History, Key, Operation, Outcome};
 use crate::verdict::Report;
-use crate::verdict::collector::{Findings, distribution};
+use crate::verdict::collector::Findings;
+use crate::verdict::summands::Counted;
 
 /// An element that a read should not have had, or not twice.
 #[derive(Clone, Copy)]
@@ -238,19 +239,19 @@ impl Audit {
         if totals.unexpected > 0 {
             self.findings.stat(UNEXPECTED_ELEMENT, totals.unexpected);
         }
-        self.findings.stat("stable_latency_ms", distribution(totals.stable_ms));
-        self.findings.stat("lost_latency_ms", distribution(totals.lost_ms));
+        self.findings.distribution("stable_latency_ms", &totals.stable_ms);
+        self.findings.distribution("lost_latency_ms", &totals.lost_ms);
         if totals.destroyed > 0 {
-            self.findings.warning(format!(
-                "unacknowledged elements that were read, and were gone after a node lost data: {}; eventual consistency allows that",
-                totals.destroyed
-            ));
-        }
-        if stable + lost + totals.lost_in_replicas == 0 {
-            self.findings.undecided(
-                "no element has a successful final read, so lost elements cannot be detected".to_owned(),
+            let before = "unacknowledged elements that were read, and were gone after a node lost data: ";
+            self.findings.counted_warning(
+                before,
+                Counted::new(before, totals.destroyed, "; eventual consistency allows that"),
             );
         }
+        self.findings.undecided_unless(
+            stable + lost + totals.lost_in_replicas > 0,
+            "no element has a successful final read, so lost elements cannot be detected",
+        );
         self.findings.report()
     }
 }

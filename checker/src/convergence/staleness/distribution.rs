@@ -2,6 +2,8 @@
 
 use serde_json::{Value, json};
 
+use crate::verdict::summands::{Points, Summands};
+
 /// Ages above 2 to this power of microseconds (more than nine hours) are one bucket.
 const BUCKETS: usize = 36;
 
@@ -39,18 +41,19 @@ impl Distribution {
         self.reads
     }
 
-    pub(super) fn json(mut self) -> Value {
+    pub(super) fn json(self, kind: &str, summands: &mut Summands) -> Value {
         let stale = self.versions.len() as u64;
-        self.versions.sort_unstable();
-        self.times_ns.sort_unstable();
+        let mut percentiles = |name, behind| {
+            summands.distribution(&["by", kind, name], Points::NearestRank, behind, self.reads - stale)
+        };
         let bounds: Vec<u64> = (0..self.ages.len()).map(|bucket| 1 << bucket).collect();
         let (reads, lacking): (Vec<u64>, Vec<u64>) = self.ages.iter().copied().unzip();
         json!({
             "reads": self.reads,
             "stale": stale,
             "share": stale as f64 / self.reads.max(1) as f64,
-            "versions_behind": percentiles(&self.versions, self.reads),
-            "time_behind_ns": percentiles(&self.times_ns, self.reads),
+            "versions_behind": percentiles("versions_behind", &self.versions),
+            "time_behind_ns": percentiles("time_behind_ns", &self.times_ns),
             "by_age": { "below_us": bounds, "reads": reads, "stale": lacking },
         })
     }
@@ -61,22 +64,6 @@ fn bucket(age_ns: u64) -> usize {
     let age_us = age_ns / 1_000;
     let bits = u64::BITS - age_us.leading_zeros();
     (bits as usize).min(BUCKETS - 1)
-}
-
-/// Nearest-rank percentiles over `reads` values. `behind` holds the nonzero values, sorted.
-fn percentiles(behind: &[u64], reads: u64) -> Value {
-    let fresh = reads - behind.len() as u64;
-    let rank = |per_mille: u64| {
-        let at = (reads * per_mille).div_ceil(1_000).max(1);
-        at.checked_sub(fresh + 1).and_then(|at| behind.get(usize::try_from(at).ok()?)).copied().unwrap_or(0)
-    };
-    json!({
-        "p50": rank(500),
-        "p90": rank(900),
-        "p99": rank(990),
-        "p999": rank(999),
-        "max": behind.last().copied().unwrap_or(0),
-    })
 }
 
 #[cfg(test)]
@@ -92,11 +79,14 @@ mod tests {
         for k in 1..=10 {
             distribution.push(k, 1_000 * k, None);
         }
-        let json = distribution.json();
+        let json = distribution.json("eventual", &mut Summands::default());
         assert_eq!(json["versions_behind"], json!({"p50": 0, "p90": 0, "p99": 9, "p999": 10, "max": 10}));
         assert_eq!(json["time_behind_ns"]["p99"], json!(9_000));
         assert_eq!((json["stale"].as_u64(), json["share"].as_f64()), (Some(10), Some(0.1)));
-        assert_eq!(Distribution::default().json()["versions_behind"]["max"], json!(0));
+        assert_eq!(
+            Distribution::default().json("eventual", &mut Summands::default())["versions_behind"]["max"],
+            json!(0)
+        );
     }
 
     #[test]
@@ -108,7 +98,7 @@ mod tests {
         let mut distribution = Distribution::default();
         distribution.push(1, 5, Some((2_500, true)));
         distribution.push(0, 0, Some((2_500, false)));
-        let ages = &distribution.json()["by_age"];
+        let ages = &distribution.json("eventual", &mut Summands::default())["by_age"];
         assert_eq!(*ages, json!({"below_us": [1, 2, 4], "reads": [0, 0, 2], "stale": [0, 0, 1]}));
     }
 }

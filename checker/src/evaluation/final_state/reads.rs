@@ -29,10 +29,10 @@ struct Accesses<'o, 'h> {
 }
 
 impl<'h> FinalReads<'h> {
-    pub(super) fn of(history: &History<'h>, model: &Descriptor) -> Self {
+    pub(super) fn of(history: &History<'h>, model: &Descriptor, known_end_ns: Option<u64>) -> Self {
         let state = model.final_state;
         let quiet = QuietPeriods::new(history.events(), SETTLE);
-        let load_end_ns = load_end_ns(state, history.operations());
+        let load_end_ns = known_end_ns.unwrap_or_else(|| load_end_ns(state, history.operations()));
 
         let mut objects: FxHashMap<Object<'h>, Accesses<'_, 'h>> = FxHashMap::default();
         for operation in history.operations().iter().filter(|operation| operation.outcome() != Outcome::Fail)

@@ -131,6 +131,29 @@ impl LazyValue {
         }
     }
 
+    /// Whether it is neither packed nor derived from recorded calls.
+    pub(crate) fn is_plain(&self) -> bool {
+        match &self.0 {
+            State::Parsed(_) => true,
+            State::Short(..) | State::Long(..) | State::Text(..) => false,
+            State::Observed(observed) => observed.1.calls.is_none() && observed.0.is_plain(),
+        }
+    }
+
+    /// The approximate size of what it owns, while it stays packed.
+    pub(crate) fn heap_bytes(&self) -> usize {
+        match &self.0 {
+            State::Parsed(value) => heap_bytes(value),
+            State::Short(..) => 0,
+            State::Long(bytes, _) => bytes.len(),
+            State::Text(text, _) => text.get().len(),
+            State::Observed(observed) => {
+                let calls = observed.1.calls.as_ref().map_or(0, |calls| calls.get().len());
+                size_of_val(&**observed) + observed.0.heap_bytes() + calls
+            }
+        }
+    }
+
     /// The slow path of `deref`, separate so that the fast path is inlined.
     #[inline(never)]
     fn unpacked(&self) -> &Value {
@@ -140,6 +163,22 @@ impl LazyValue {
                 value.get_or_init(|| self.to_value().into())
             }
             State::Observed(observed) => &observed.0,
+        }
+    }
+}
+
+/// The approximate size of what a value owns.
+pub(crate) fn heap_bytes(value: &Value) -> usize {
+    // A map has nodes of this size, which are about half full.
+    const NODE_BYTES: usize = 640;
+    const NODE_ENTRIES: usize = 6;
+    match value {
+        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+        Value::String(text) => text.len(),
+        Value::Array(list) => size_of_val(list.as_slice()) + list.iter().map(heap_bytes).sum::<usize>(),
+        Value::Object(fields) => {
+            let own: usize = fields.iter().map(|(name, value)| name.len() + heap_bytes(value)).sum();
+            own + fields.len().div_ceil(NODE_ENTRIES) * NODE_BYTES
         }
     }
 }

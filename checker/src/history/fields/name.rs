@@ -4,7 +4,7 @@
 //! to clone and compared by content. [`Names`] interns the strings, and also errors ([`Reason`]). Names with equal text are
 //! equal wherever they come from, so interning never changes a result.
 //!
-//! Do not intern what differs in every event, such as idempotency tokens: [`Names`] never evicts.
+//! Do not intern what differs in every event, such as idempotency tokens.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
@@ -191,6 +191,9 @@ impl<'de> Deserialize<'de> for Reason {
     }
 }
 
+/// The limit on interned strings. The keys of a long run retire, and must not fill the memory.
+const NAMES_MAX: usize = 50_000;
+
 /// The limit on interned reasons. Most systems have a dozen, but errors that contain a time or an address never repeat and
 /// must not fill the memory.
 const REASONS_MAX: usize = 1 << 12;
@@ -236,6 +239,10 @@ impl Names {
 
     #[inline(never)]
     fn new_or_long(&mut self, text: &str) -> Name {
+        if self.short.len() + self.long.len() >= NAMES_MAX {
+            self.short.clear();
+            self.long.clear();
+        }
         if let Some(letters) = letters(text) {
             return self.short.entry(letters).or_insert_with(|| text.into()).clone();
         }

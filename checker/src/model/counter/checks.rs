@@ -70,9 +70,7 @@ impl Check for Bounded {
         };
         let mut findings = Findings::new();
         let reads: usize = objects.iter().map(|object| check_bounds(object, &mut findings)).sum();
-        if reads == 0 {
-            findings.undecided("no strongly consistent read returned the counter".to_owned());
-        }
+        findings.undecided_unless(reads > 0, "no strongly consistent read returned the counter");
         findings.stat("reads", reads);
         findings.report()
     }

@@ -9,8 +9,8 @@ use growler_checker::finding::{self, BaselineStatus};
 use growler_checker::history::History;
 use growler_checker::internal::api::Feature;
 use growler_results::audit::Answer;
-use growler_results::history::read_history;
 use growler_results::internal::Changes;
+use growler_results::internal::{Reading, Recording};
 use growler_results::suite::Run;
 use growler_results::verdict::{Limitation, Verdict};
 use growler_results::{Results, RunFolder};
@@ -67,7 +67,8 @@ impl Outcome {
             is_violation || finding.passes_baseline() || finding.name() == ATTRIBUTE_NOT_REMOVED
         });
         if is_violation || !found.is_empty() {
-            let events = read_history(run)?.events;
+            let recording = Recording::read(run, Reading::default())?;
+            let events = recording.around(results).map_err(anyhow::Error::msg)?;
             let history = History::new(&events)?;
             let describe = |finding| {
                 let evidence = Evidence::of(self.guarantee, &finding, history.operations());

@@ -11,10 +11,11 @@ use growler_checker::anomaly::admits;
 use growler_checker::verdict::Anomaly;
 use growler_nemesis::{Plan, PlannedFault, TOLD};
 use growler_results::internal::{PhaseKind, ResultDirectory};
+use growler_results::internal::{Reading, Recording};
 use growler_results::run::read_json;
 use growler_results::suite::SuiteFile;
 use growler_results::verdict::Verdict;
-use growler_results::{Results, RunFolder, TestFile, read_history};
+use growler_results::{Results, RunFolder, TestFile};
 use serde_json::Value;
 
 use super::candidate::{Candidate, select};
@@ -182,8 +183,12 @@ impl Original {
 
     /// When the recorded run showed the anomaly, in nanoseconds since its main phase began. Only a hint for the search.
     pub(crate) fn finding_times(&self, anomaly: &str) -> Vec<u64> {
-        let history = self.folder.find_history().and_then(|path| read_history(&path).ok());
-        let events = history.map(|history| history.events).unwrap_or_default();
+        let history =
+            self.folder.find_history().and_then(|path| Recording::read(&path, Reading::default()).ok());
+        let events = history
+            .as_ref()
+            .and_then(|history| history.around(self.results.as_ref()?).ok())
+            .unwrap_or_default();
         let time = |found: &Anomaly| {
             let place = events.binary_search_by_key(found.ops.iter().max()?, |event| event.index).ok()?;
             Some(events[place].time.saturating_sub(self.main_start_ns))

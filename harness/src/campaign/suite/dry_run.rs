@@ -7,7 +7,7 @@ use growler_results::suite::Row;
 
 use super::Ready;
 use crate::error::{Blame, CommandError};
-use crate::run::{memory_warning, on_aws, shortfall};
+use crate::run::{on_aws, shortfall, size_warnings};
 use crate::spec::{Seeds, Target, TestSpec, redacted};
 use crate::terminal::{counted, warn};
 
@@ -19,7 +19,7 @@ pub(crate) fn outlook(ready: &Ready) -> Result<Vec<String>, CommandError> {
     let mut billed: BTreeMap<_, Vec<TestSpec>> = BTreeMap::new();
     for (row, spec) in suite.rows.iter().zip(&specs).filter(|(row, _)| !row.runs.is_empty()) {
         lines.push(describe(row, spec));
-        for warning in memory_warning(spec).into_iter().chain(shortfall(spec)) {
+        for warning in size_warnings(spec).into_iter().chain(shortfall(spec)) {
             warn(&format!("row `{}`: {warning}", row.name));
         }
         for run in &row.runs {

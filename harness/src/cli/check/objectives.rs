@@ -3,27 +3,34 @@
 use std::collections::BTreeSet;
 
 use anyhow::{anyhow, bail};
-use growler_checker::history::{History, Operation};
+use growler_checker::history::Operation;
+use growler_results::internal::Operations;
 use growler_results::objective::{Assessment, Objective};
 use growler_results::performance::{Metric, NEIGHBOUR_GROUPS, Scope};
 use growler_results::plan::PlanFile;
 use growler_results::{RecordedRun, TestFile};
 
+use crate::judge::Loaded;
 use crate::spec::check_operations;
 
 /// Measures a run, or a bare history for which objectives are `given`.
 pub(super) fn assess(
     given: &[Objective],
-    history: &History<'_>,
+    loaded: Loaded,
     run: Option<&RecordedRun>,
 ) -> anyhow::Result<Assessment> {
-    let operations = history.operations();
+    // Its figures would be wrong, and it cannot pass anyway.
+    if loaded.recording.is_cut() {
+        return Ok(run.map(|run| Operations::unmeasured(&run.test)).unwrap_or_default());
+    }
+
+    let operations = loaded.operations();
     let recorded = run.map(|run| run.test.values_of("slo")).unwrap_or_default();
     // What the run itself accepted is no mistake, even if no such operation came about.
     let new: Vec<_> =
         given.iter().filter(|objective| !recorded.contains(&objective.to_string())).cloned().collect();
     if !new.is_empty() {
-        let mut functions: BTreeSet<&str> = operations.iter().map(Operation::f).collect();
+        let mut functions: BTreeSet<&str> = loaded.history.operations().iter().map(Operation::f).collect();
         if run.is_some_and(|run| run.test.neighbours.is_some()) {
             functions.extend(NEIGHBOUR_GROUPS);
         }
@@ -47,10 +54,10 @@ pub(super) fn assess(
     };
     // A window may leave its watch's objectives undecided, but not those that it is asked about.
     let test = TestFile { window: run.test.window.filter(|_| given.is_empty()), ..run.test.clone() };
-    Ok(Assessment::new(&objectives, operations, Some((&test, &run.end)), plan.as_ref()))
+    Ok(operations.assess(&objectives, Some((&test, &run.end)), plan.as_ref()))
 }
 
-fn assess_bare(objectives: &[Objective], operations: &[Operation<'_>]) -> anyhow::Result<Assessment> {
+fn assess_bare(objectives: &[Objective], operations: Operations<'_>) -> anyhow::Result<Assessment> {
     if objectives.is_empty() {
         return Ok(Assessment::default());
     }
@@ -61,7 +68,7 @@ fn assess_bare(objectives: &[Objective], operations: &[Operation<'_>]) -> anyhow
             );
         }
     }
-    let assessment = Assessment::new(objectives, operations, None, None);
+    let assessment = operations.assess(objectives, None, None);
     if assessment.performance().is_none() {
         bail!("--slo needs a history whose events have times");
     }

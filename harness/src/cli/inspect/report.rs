@@ -3,12 +3,15 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use growler_results::internal::{AppFolder, ResultDirectory};
+use growler_results::internal::{AppFolder, Limits, Reading, ResultDirectory};
 use growler_results::run::RunFolder;
 use growler_results::suite::{SuiteFolder, page};
 use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};
+use crate::judge::reading_progress;
+use crate::memory::MemoryLimit;
+use crate::terminal::say;
 
 /// Options of `growler report`.
 #[derive(Debug, Args)]
@@ -32,7 +35,12 @@ impl ReportCommand {
             return Ok(Verdict::Pass);
         }
         let folder = RunFolder::open(&self.run).usage()?;
-        let page = growler_results::report::build(&folder).usage()?;
+        let memory = MemoryLimit::watch(None);
+        let limits = Limits::within(memory.room());
+        let build = move || {
+            Reading { limits, progress: &reading_progress(say), ..Reading::default() }.build_report(&folder)
+        };
+        let page = memory.run(build).map_err(anyhow::Error::msg).environment()?.usage()?;
         crate::cli::print(&page.display().to_string());
         Ok(Verdict::Pass)
     }

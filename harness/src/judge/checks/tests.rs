@@ -47,9 +47,9 @@ fn history() -> Vec<Event> {
 fn run_checks(checks: Vec<Box<dyn Check>>, model: &str) -> Evaluation {
     let history = Box::leak(Box::new(History::new(history().leak()).unwrap()));
     let plan = Plan::of_checks(model, "linearizable", checks, history, false);
-    let checks = Checks { plan, history, file: "kept.jsonl".into(), memory: None };
+    let checks = Checks { plan, history, file: "kept.jsonl".into(), long: None, memory: None };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-    runtime.block_on(checks.run(std::future::pending(), |_, _| ()))
+    runtime.block_on(checks.run(std::future::pending(), |_| ()))
 }
 
 fn judged(checks: Vec<Box<dyn Check>>, expectations: Expectations) -> Results {

@@ -1,28 +1,57 @@
-//! Warns of a run whose history will not fit in memory when it is checked.
+//! Warns of a run whose history will not fit on the disk, or in memory when it is checked.
+
+use growler_checker::internal::batches::is_per_key;
+use growler_checker::promise::checks_on_terms;
+use growler_workloads::internal::{Footprint, descriptor};
+use nix::sys::statvfs::statvfs;
 
 use super::estimate::{LATENCY, operations};
+use crate::judge::terms;
 use crate::spec::TestSpec;
 
-/// The peak memory of checking, per operation (`docs/reference/benchmarks.md#file-to-verdict`).
-const BYTES_PER_OPERATION: f64 = 700.0;
+/// For a workload without a descriptor, whose values only its client knows: about that of `cas-register`.
+const ASSUMED: Footprint = Footprint { disk_bytes: 300, memory_bytes: 800, has_checks_across_keys: false };
 
-/// The warning, if this run needs one on this machine.
-pub(crate) fn memory_warning(spec: &TestSpec) -> Option<String> {
-    let (load, available) = (&spec.load, crate::memory::available()? as f64);
-    let requests = load.caps[0].map_or(f64::INFINITY, |cap| cap as f64);
-    let operations = operations(spec).min(requests);
-    let needed = operations * BYTES_PER_OPERATION;
-    if needed <= available {
-        return None;
-    }
-    let basis = match load.rate {
+/// The history, and at most two temporary copies while it is checked.
+const COPIES: f64 = 3.0;
+
+/// The warnings that this run needs on this machine.
+pub(crate) fn size_warnings(spec: &TestSpec) -> Vec<String> {
+    let workload = descriptor(spec.workload.name);
+    let footprint = workload.map_or(ASSUMED, |workload| workload.footprint);
+    let requests = operations(spec).min(spec.load.caps[0].map_or(f64::INFINITY, |cap| cap as f64));
+    // A request about several items is an operation for each.
+    let operations = requests * workload.map_or(1.0, |workload| workload.contribution.ok.max(1.0));
+    let is_divisible = !footprint.has_checks_across_keys && has_only_checks_per_key(spec);
+    let in_memory = if is_divisible { operations.min(spec.load.ops_per_key as f64) } else { operations };
+
+    let basis = match spec.load.rate {
         Some(rate) => format!("at --rate {rate}"),
         None => format!("assuming a latency of {LATENCY:?}"),
     };
-    let [needed, available] = [needed, available].map(|bytes| bytes / 1e9);
-    Some(format!(
-        "warning: the history may not fit in memory: checking about {operations:.0} operations ({basis}) takes about \
-         {needed:.1} GB, and {available:.1} GB are available; lower --time or --rate, or use `growler watch`, which \
-         checks in windows"
-    ))
+    let needs = [
+        ("in memory", in_memory * f64::from(footprint.memory_bytes), crate::memory::available()),
+        ("on the disk", operations * f64::from(footprint.disk_bytes) * COPIES, free_disk(spec)),
+    ];
+    let warning = |(place, needed, available): (&str, f64, Option<u64>)| {
+        let [needed, available] = [needed, available? as f64].map(|bytes| bytes / 1e9);
+        (needed > available).then(|| format!(
+            "warning: the history may not fit {place}: checking about {operations:.0} operations ({basis}) takes about \
+             {needed:.1} GB, and {available:.1} GB are available; lower --time or --rate, or use `growler watch`, which \
+             checks in windows"
+        ))
+    };
+    needs.into_iter().filter_map(warning).collect()
+}
+
+/// A custom model has no built-in checks, and its objects are independent.
+fn has_only_checks_per_key(spec: &TestSpec) -> bool {
+    let model = spec.workload.model;
+    let checks = checks_on_terms(model, &spec.promise, &terms(&spec.target, spec.options.bounds));
+    checks.iter().flatten().all(|check| is_per_key(&**check, model))
+}
+
+fn free_disk(spec: &TestSpec) -> Option<u64> {
+    let disk = std::path::absolute(&spec.out).ok()?.ancestors().find_map(|path| statvfs(path).ok())?;
+    u64::try_from(u128::from(disk.blocks_available()) * u128::from(disk.fragment_size())).ok()
 }

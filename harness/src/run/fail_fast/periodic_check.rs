@@ -1,7 +1,7 @@
 //! Periodic checks for workloads without an online monitor. A violation in a history is one in every extension of it, since
 //! open operations count as indeterminate.
 //!
-//! Transactions have a monitor that forgets what can no longer matter. For other workloads all events are kept and fully
+//! Transactions have a monitor that forgets what can no longer matter. For other workloads events are kept, up to a limit, and fully
 //! checked, so each check takes longer. The system under test may share the CPUs, so each check is followed by a pause of
 //! three times its duration. If too many events queue up meanwhile, the rest of the run is not monitored.
 
@@ -13,10 +13,12 @@ use growler_checker::anomaly::{DOUBLE_APPLY, LOST_WRITE, RESURRECTED, admits};
 use growler_checker::finding::{Finding, Severity};
 use growler_checker::history::{Event, History};
 use growler_checker::internal::Report;
+use growler_checker::internal::batches::{footprint, is_per_key};
 use growler_checker::transactions::online::Monitor;
 use growler_checker::verdict::{Budget, Check};
 use tokio::sync::watch;
 
+use super::live_keys::LiveKeys;
 use super::{Alarm, Shared};
 
 /// The least time between two checks.
@@ -26,10 +28,41 @@ const PAUSE: u32 = 3;
 /// What is not decided soon is left to the end of the run.
 const BUDGET: Budget = Budget { steps: 10_000_000, bytes: 256 << 20 };
 
+/// The footprint of the events that are kept.
+const BYTES_MAX: u64 = 128 << 20;
+
+/// Checks, and the events of the keys that they still follow.
+pub(crate) struct Recent {
+    checks: Vec<Box<dyn Check>>,
+    events: Vec<Event>,
+    bytes: u64,
+    /// None if some check needs all keys.
+    keys: Option<LiveKeys>,
+}
+
+impl Recent {
+    pub(super) fn new(checks: Vec<Box<dyn Check>>, model: &str) -> Self {
+        let keys = checks.iter().all(|check| is_per_key(&**check, model)).then(LiveKeys::default);
+        Self { checks, events: Vec::new(), bytes: 0, keys }
+    }
+
+    fn push(&mut self, event: Event) {
+        if self.keys.as_mut().is_none_or(|keys| keys.admit(&event)) {
+            self.bytes += footprint(&event);
+            self.events.push(event);
+        }
+        if let Some(keys) = self.keys.as_mut().filter(|_| self.bytes > BYTES_MAX) {
+            keys.forget_half();
+            self.events.retain(|event| keys.follows(&event.key));
+            self.bytes = self.events.iter().map(footprint).sum();
+        }
+    }
+}
+
 /// What checks a run while it is in progress.
 pub(crate) enum Judge {
     /// The checks of its promise, and what was recorded so far.
-    Whole(Vec<Box<dyn Check>>, Vec<Event>),
+    Whole(Recent),
     /// The monitor of its isolation level.
     Isolation(Monitor),
 }
@@ -38,8 +71,8 @@ impl Judge {
     /// Takes the next event, and returns the findings that it causes at once.
     fn take(&mut self, event: Event) -> Vec<Finding> {
         match self {
-            Self::Whole(_, events) => {
-                events.push(event.compacted());
+            Self::Whole(recent) => {
+                recent.push(event.compacted());
                 Vec::new()
             }
             Self::Isolation(monitor) => {
@@ -51,7 +84,7 @@ impl Judge {
     /// The findings in the events so far.
     fn look(&mut self) -> Vec<Finding> {
         match self {
-            Self::Whole(checks, events) => match History::new(events) {
+            Self::Whole(Recent { checks, events, .. }) => match History::new(events) {
                 Ok(history) => {
                     checks.iter().flat_map(|check| check.examine(&history, &BUDGET).findings).collect()
                 }
@@ -87,6 +120,10 @@ impl Again {
             shared.seen.fetch_add(1, Ordering::Relaxed);
             if alarm.is_some() {
                 raise.send_replace(alarm);
+                return;
+            }
+            if matches!(&self.judge, Judge::Whole(recent) if recent.bytes > BYTES_MAX) {
+                shared.is_full.store(true, Ordering::Relaxed);
                 return;
             }
             if began >= due {

@@ -3,7 +3,7 @@
 //! The few workers of an isolated node soon all wait for writes, so nobody would see its stale reads. Readers also read
 //! between faults, because an isolated node may accept no new session. They take no arrivals of `--rate`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use growler_nemesis::Plan;
 use growler_nemesis::internal::Property;
 use growler_nemesis::run::Outage;
 use growler_nemesis::stage::Capability;
+use growler_results::internal::Operations;
 use growler_results::plan::PlanFile;
 use growler_workloads::dynamodb::exchange;
 use growler_workloads::workload::{BACK_OFF, Context, Invocation};
@@ -146,19 +147,36 @@ fn is_reached(reads: &[(u64, u64)], from: u64, to: u64) -> bool {
 }
 
 /// A note for each node that clients could reach during a fault, and that no read did. `written` is `plan` as stored.
-pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: &[Operation<'_>]) -> Vec<String> {
-    let Some(reads) = sent_reads(operations) else { return Vec::new() };
+pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: Operations<'_>) -> Vec<String> {
+    let mut has_reads = false;
     // A fault that was never healed lasts as long as the load.
-    let end_ns = operations.last().map_or(0, Operation::start_ns);
+    let mut end_ns = 0;
+    let mut reached = BTreeSet::new();
+    operations.each_chunk(&mut |chunk| {
+        end_ns = chunk.last().map_or(0, Operation::start_ns).max(end_ns);
+        let Some(reads) = sent_reads(chunk) else { return };
+        has_reads = true;
+        for (number, fault) in written.faults.iter().enumerate() {
+            let Some((from, to)) = fault.window(end_ns) else { continue };
+            let is_read = |node: &&String| {
+                reads.get(node.as_str()).is_some_and(|reads| is_reached(reads, from, to.max(from)))
+            };
+            reached.extend(fault.targets.iter().filter(is_read).map(|node| (number, node)));
+        }
+    });
+    if !has_reads {
+        return Vec::new();
+    }
+
     let mut unread: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for (planned, fault) in plan.faults.iter().zip(&written.faults) {
+    for (number, (planned, fault)) in plan.faults.iter().zip(&written.faults).enumerate() {
         let is_absent = Outage::of(planned) == Some(Outage::Unreachable)
             || Property::ChangesMembers.holds_for(&fault.fault);
         let window =
             fault.window(end_ns).filter(|(from, to)| to.min(&end_ns).saturating_sub(*from) >= SHORTEST_NS);
-        let Some((from, to)) = window.filter(|_| hits_nodes(&fault.fault) && !is_absent) else { continue };
+        let Some((from, _)) = window.filter(|_| hits_nodes(&fault.fault) && !is_absent) else { continue };
         for node in &fault.targets {
-            if !reads.get(node.as_str()).is_some_and(|reads| is_reached(reads, from, to)) {
+            if !reached.contains(&(number, node)) {
                 unread.entry(node).or_default().push(format!(
                     "{} at {:.1} s",
                     fault.name(),

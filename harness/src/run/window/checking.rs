@@ -205,7 +205,11 @@ pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict,
     let recorder = Recorder::create(&unused, || 0).environment()?;
     std::fs::remove_file(unused).environment()?;
     let clock = RunClock::started(elapsed);
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().environment()?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .on_thread_start(crate::memory::never_stop_this_thread)
+        .build()
+        .environment()?;
     let verdict = runtime.block_on(async {
         let run = Run {
             spec,

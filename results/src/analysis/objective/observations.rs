@@ -1,15 +1,14 @@
 //! What objectives are decided from, and how many requests are beyond a limit.
 
-use growler_checker::history::Operation;
-
 use super::Objective;
 use crate::analysis::performance::samples;
 use crate::files::test_file::TestFile;
+use crate::history::long::Operations;
 use crate::plan::PlanFile;
 use crate::verdict::figures::{Measurement, Metric, Performance};
 
 pub(super) struct Observations<'r, 'h> {
-    pub(super) operations: &'r [Operation<'h>],
+    pub(super) operations: Operations<'h>,
     pub(super) test: Option<&'r TestFile>,
     pub(super) plan: Option<&'r PlanFile>,
     pub(super) performance: Option<&'r Performance>,

@@ -5,7 +5,6 @@
 use std::ops::Range;
 
 use growler_checker::anomaly::NOT_RECOVERED;
-use growler_checker::history::Operation;
 use growler_checker::internal::Report;
 
 use super::requests::{Load, Origin, Request};
@@ -14,6 +13,7 @@ use crate::analysis::availability::overlaps;
 use crate::files::outside_cpu::BusyPeriod;
 use crate::files::phase_kind::PhaseKind;
 use crate::files::test_file::{Neighbours, Recovery, TestFile};
+use crate::history::long::Operations;
 use crate::plan::PlanFile;
 use crate::text::words::duration;
 use crate::verdict::figures::{
@@ -100,23 +100,29 @@ impl BusyTime {
     }
 
     /// The figures if each affected request had been served at once.
-    fn figures_at_best(&self, mut load: Load<'_>) -> Performance {
-        for request in load.requests.iter_mut().filter(|request| self.affects(request)) {
-            (request.end_ns, request.is_served) = (request.due_ns, request.origin != Origin::Backlog);
-        }
+    fn figures_at_best(&self, load: Load<'_>) -> Performance {
+        let adjust = |request: Request| {
+            if !self.affects(&request) {
+                return request;
+            }
+            Request { end_ns: request.due_ns, is_served: request.origin != Origin::Backlog, ..request }
+        };
         let recoveries: Vec<_> = load.recoveries.iter().map(|heal| self.recovery_at_best(heal)).collect();
-        let load = Load { recoveries: &recoveries, ..load };
+        let load = Load { recoveries: &recoveries, adjust: Some(&adjust), ..load };
         measure::period(&load, load.period.clone())
     }
 
     /// The same for the tables of `noisy-neighbour`. The baseline stays, since a better one would make the ratios worse.
-    fn noise_at_best(&self, mut load: Load<'_>, tables: &Neighbours) -> Performance {
-        for request in load.requests.iter_mut().filter(|r| r.due_ns >= tables.noise_ns[0] && self.affects(r))
-        {
+    fn noise_at_best(&self, load: Load<'_>, tables: &Neighbours) -> Performance {
+        let adjust = |request: Request| {
+            if request.due_ns < tables.noise_ns[0] || !self.affects(&request) {
+                return request;
+            }
             let (at, origin) = (request.due_ns, request.origin);
             let origin = if origin == Origin::Backlog { Origin::Client } else { origin };
-            *request = Request { sent_ns: at, end_ns: at, is_served: true, origin, ..*request };
-        }
+            Request { sent_ns: at, end_ns: at, is_served: true, origin, ..request }
+        };
+        let load = Load { adjust: Some(&adjust), ..load };
         let mut performance = Performance::default();
         neighbours::add_noise(&mut performance, &load, tables, &load.period);
         performance
@@ -146,7 +152,7 @@ struct AffectedLoad {
 pub(crate) struct ExcusedRecovery(bool);
 
 impl Interference {
-    pub(crate) fn of(operations: &[Operation<'_>], test: Option<&TestFile>, plan: Option<&PlanFile>) -> Self {
+    pub(crate) fn of(operations: Operations<'_>, test: Option<&TestFile>, plan: Option<&PlanFile>) -> Self {
         let Some(test) = test else { return Self::default() };
         let busy = BusyTime::of(test);
         let load = (!busy.windows.is_empty()).then(|| Load::of(operations, Some(test), plan)).flatten();

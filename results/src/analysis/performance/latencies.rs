@@ -1,10 +1,9 @@
 //! The latencies behind a percentile, for objectives that count the requests beyond their limit.
 
-use growler_checker::history::Operation;
-
 use super::interference::BusyTime;
 use super::requests::{Load, Origin, Request};
 use crate::files::test_file::TestFile;
+use crate::history::long::Operations;
 use crate::plan::PlanFile;
 use crate::verdict::figures::{BASELINE, Figure, NOISY, QUIET, Scope};
 
@@ -17,19 +16,19 @@ pub(crate) struct Sample {
 }
 
 pub(crate) fn samples(
-    operations: &[Operation<'_>],
+    operations: Operations<'_>,
     test: Option<&TestFile>,
     plan: Option<&PlanFile>,
     figure: &Figure,
 ) -> Vec<Sample> {
     let Some(load) = Load::of(operations, test, plan) else { return Vec::new() };
-    let is_named = |kind: &&str| {
+    let is_named = |kind: &String| {
         figure.operation.is_none() || Figure::new(Some(kind), figure.scope, figure.metric) == *figure
     };
-    let named: Vec<bool> = load.kinds.iter().map(is_named).collect();
+    let named: Vec<bool> = load.sent.kinds.iter().map(is_named).collect();
     let (start, end) = (load.period.start, load.period.end);
     let noise = test.and_then(|test| Some(test.neighbours.as_ref()?.noise_ns.map(|at| at.clamp(start, end))));
-    let is_member = |request: &&Request| {
+    let is_member = |request: &Request| {
         let (is_ordinary, in_fault) = (request.origin != Origin::Extra, load.overlaps_fault(request));
         let is_due = |from, to| (from..to).contains(&request.due_ns) && !in_fault;
         match (noise, figure.operation.as_deref()) {
@@ -44,10 +43,10 @@ pub(crate) fn samples(
         }
     };
     let busy = test.map(BusyTime::of).unwrap_or_default();
-    let sample = |request: &Request| {
+    let sample = |request: Request| {
         let has_latency = request.is_served || request.origin == Origin::Backlog;
         let latency_ns = if has_latency { (request.end_ns - request.due_ns) as f64 } else { f64::INFINITY };
-        Sample { latency_ns, was_busy: busy.affects(request) }
+        Sample { latency_ns, was_busy: busy.affects(&request) }
     };
-    load.requests.iter().filter(is_member).map(sample).collect()
+    load.requests().filter(is_member).map(sample).collect()
 }

@@ -2,10 +2,12 @@
 
 use std::ops::Range;
 
+use growler_checker::internal::{Histogram, Ranks};
+
 use super::requests::{Load, Origin, Request};
 use crate::analysis::availability::overlaps;
 use crate::files::test_file::{Pacing, Recovery};
-use crate::series::percentile;
+
 use crate::text::words::{count, duration, share};
 use crate::verdict::figures::{Figure, Measurement, Metric, Performance, Scope};
 
@@ -20,7 +22,9 @@ const STALL_NS: u64 = 1_000_000_000;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Tally {
-    latencies: Vec<u64>,
+    latencies: Histogram,
+    /// The same, once the tally is finished.
+    ranks: Ranks,
     sent: u64,
     served: u64,
     /// Served requests that ended in the scope, whenever they were sent.
@@ -28,6 +32,10 @@ pub(super) struct Tally {
 }
 
 impl Tally {
+    pub(super) fn new(load: &Load<'_>) -> Self {
+        Self { latencies: load.sent.histogram(), ..Self::default() }
+    }
+
     pub(super) fn add(&mut self, request: &Request) {
         let is_sent = request.origin == Origin::Client;
         let is_unserved = is_sent && !request.is_served;
@@ -38,27 +46,26 @@ impl Tally {
 
     /// Finishes the tally. `completed` is the number of served requests that ended in the scope.
     pub(super) fn close(&mut self, completed: u64) {
-        self.latencies.sort_unstable();
+        self.ranks = self.latencies.ranks();
         self.completed = completed;
     }
 
     fn sum<'t>(parts: impl Iterator<Item = &'t Self>) -> Self {
         let mut sum = Self::default();
         for part in parts {
-            sum.latencies.extend(&part.latencies);
+            sum.latencies.merge(&part.latencies);
             sum.sent += part.sent;
             sum.served += part.served;
             sum.completed += part.completed;
         }
-        // The parts are sorted, and the stable sort merges such runs.
-        sum.latencies.sort();
+        sum.ranks = sum.latencies.ranks();
         sum
     }
 
     pub(super) fn measure(&self, metric: Metric, length_ns: u64) -> Option<Measurement> {
         if let Some(permille) = metric.permille() {
-            let latency = percentile(&self.latencies, permille)?;
-            return Some(Measurement::new(nanoseconds(latency), self.latencies.len() as u64));
+            let latency = self.ranks.percentile(permille)?;
+            return Some(Measurement::new(nanoseconds(latency), self.ranks.count()));
         }
         match metric {
             Metric::Throughput if length_ns > 0 => {
@@ -94,8 +101,8 @@ pub(super) fn period(load: &Load<'_>, period: Range<u64>) -> Performance {
         (Scope::Faults, 1..2, faults_ns),
     ];
     let is_used = |tallies: &[Tally; 2]| tallies.iter().any(|t| !t.latencies.is_empty() || t.completed > 0);
-    let kinds = load.kinds.iter().zip(&tallies).filter(|(_, tallies)| is_used(tallies));
-    let kinds = kinds.map(|(kind, tallies)| (Some(*kind), std::slice::from_ref(tallies)));
+    let kinds = load.sent.kinds.iter().zip(&tallies).filter(|(_, tallies)| is_used(tallies));
+    let kinds = kinds.map(|(kind, tallies)| (Some(kind.as_str()), std::slice::from_ref(tallies)));
     for (operation, tallies) in kinds.chain([(None, &tallies[..])]) {
         for (scope, halves, length_ns) in &scopes[..if faults_ns > 0 { 3 } else { 1 }] {
             let tally = Tally::sum(tallies.iter().flat_map(|both| &both[halves.clone()]));
@@ -119,17 +126,17 @@ pub(super) fn period(load: &Load<'_>, period: Range<u64>) -> Performance {
 
 /// For each kind of operation: the requests outside fault windows, and those inside.
 fn tallies(load: &Load<'_>, period: &Range<u64>) -> Vec<[Tally; 2]> {
-    let mut tallies: Vec<[Tally; 2]> = vec![Default::default(); load.kinds.len()];
-    for request in load.requests.iter().filter(|request| !request.is_noisy) {
+    let mut tallies: Vec<[Tally; 2]> = vec![[Tally::new(load), Tally::new(load)]; load.sent.kinds.len()];
+    for request in load.requests().filter(|request| !request.is_noisy) {
         let both = &mut tallies[request.kind];
         if request.origin != Origin::Extra && period.contains(&request.sent_ns) {
-            both[usize::from(load.overlaps_fault(request))].add(request);
+            both[usize::from(load.overlaps_fault(&request))].add(&request);
         }
         if request.is_served && period.contains(&request.end_ns) {
             both[usize::from(overlaps(&load.fault_windows, request.end_ns, request.end_ns))].completed += 1;
         }
     }
-    tallies.iter_mut().flatten().for_each(|tally| tally.latencies.sort_unstable());
+
     tallies
 }
 
@@ -165,9 +172,12 @@ pub(super) fn starvation(pacing: &Pacing) -> Option<String> {
 
 /// How the load differed from the requested one, if that affects more than 1 % of the requests.
 fn notes(load: &Load<'_>, period: &Range<u64>) -> Vec<String> {
-    let sent = load.requests.iter().filter(|r| r.origin == Origin::Client && period.contains(&r.sent_ns));
-    let all = sent.clone().count() as u64;
-    let queued = sent.filter(|r| r.sent_ns - r.due_ns > LATE_NS && !load.overlaps_fault(r)).count() as u64;
+    let mut all = 0;
+    let mut queued = 0;
+    for request in load.requests().filter(|r| r.origin == Origin::Client && period.contains(&r.sent_ns)) {
+        all += 1;
+        queued += u64::from(request.sent_ns - request.due_ns > LATE_NS && !load.overlaps_fault(&request));
+    }
     let (backlog, skipped, shed) =
         load.pacing.filter(|_| *period == load.period).map_or((0, 0, 0), |p| (p.backlog, p.skipped, p.shed));
     let notes = [

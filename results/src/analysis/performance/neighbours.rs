@@ -2,12 +2,12 @@
 
 use std::ops::Range;
 
-use growler_checker::history::Operation;
-
 use super::measure::Tally;
-use super::requests::{Load, Origin, Request, is_request, is_throttled};
-use crate::analysis::availability::{is_available, overlaps};
+use super::requests::{Load, Origin, Request};
+use crate::analysis::availability::overlaps;
 use crate::files::test_file::Neighbours;
+use crate::history::long::Operations;
+use crate::history::requests::{is_available, is_request, is_throttled};
 use crate::plan::{FaultOutcome, PlanFile};
 use crate::text::words::count;
 use crate::verdict::figures::{
@@ -74,11 +74,11 @@ impl Sample {
     fn of(load: &Load<'_>, period: &Range<u64>, is_member: impl Fn(&Request) -> bool) -> Self {
         let within = |&(from, to): &(u64, u64)| to.min(period.end).saturating_sub(from.max(period.start));
         let length_ns = period.end - period.start - load.fault_windows.iter().map(within).sum::<u64>();
-        let mut sample = Self { tally: Tally::default(), requests: 0, served: 0, kept_up: 0, length_ns };
-        let due = load.requests.iter().filter(|r| period.contains(&r.due_ns) && !load.overlaps_fault(r));
+        let mut sample = Self { tally: Tally::new(load), requests: 0, served: 0, kept_up: 0, length_ns };
+        let due = load.requests().filter(|r| period.contains(&r.due_ns) && !load.overlaps_fault(r));
         for request in due.filter(|request| is_member(request)) {
             let origin = if request.origin == Origin::Backlog { request.origin } else { Origin::Client };
-            sample.tally.add(&Request { origin, ..*request });
+            sample.tally.add(&Request { origin, ..request });
             sample.requests += 1;
             sample.served += u64::from(request.is_served && request.end_ns < period.end);
             sample.kept_up += u64::from(request.is_served && request.sent_ns < period.end);
@@ -103,29 +103,38 @@ impl Sample {
 /// was down.
 pub(super) fn add_survivor(
     performance: &mut Performance,
-    operations: &[Operation<'_>],
+    operations: Operations<'_>,
     load: &Load<'_>,
     neighbours: &Neighbours,
     plan: &PlanFile,
 ) {
     let (mut sent, mut served) = (0, 0);
     let others = load.disturbances_except(plan, |fault| fault.fault == CELL);
-    for fault in plan.faults.iter().filter(|f| f.fault == CELL && f.outcome == Some(FaultOutcome::Installed))
-    {
-        let Some((from, to)) = fault.window(load.period.end) else { continue };
-        let from = fault.planned.map_or(from, |(due, _)| due.min(from));
-        let is_killed = |node: &str| fault.targets.iter().any(|target| target == node);
-        let survives = |nodes: &[String]| !nodes.is_empty() && !nodes.iter().any(|node| is_killed(node));
-        let (quiet, noisy) = (survives(&neighbours.quiet_nodes), survives(&neighbours.noisy_nodes));
-        for op in operations.iter().filter(|op| (from..to).contains(&op.start_ns()) && is_request(op)) {
-            let counts = if neighbours.is_noisy(op) { noisy && !is_throttled(op) } else { quiet };
-            let is_disturbed = overlaps(&others, op.start_ns(), op.end_ns().unwrap_or(load.period.end));
-            if counts && !is_disturbed && !op.node().is_some_and(is_killed) {
-                sent += 1;
-                served += u64::from(is_available(op));
+    let cells: Vec<_> = plan
+        .faults
+        .iter()
+        .filter(|f| f.fault == CELL && f.outcome == Some(FaultOutcome::Installed))
+        .collect();
+    if cells.is_empty() {
+        return;
+    }
+    operations.each_chunk(&mut |operations| {
+        for fault in &cells {
+            let Some((from, to)) = fault.window(load.period.end) else { continue };
+            let from = fault.planned.map_or(from, |(due, _)| due.min(from));
+            let is_killed = |node: &str| fault.targets.iter().any(|target| target == node);
+            let survives = |nodes: &[String]| !nodes.is_empty() && !nodes.iter().any(|node| is_killed(node));
+            let (quiet, noisy) = (survives(&neighbours.quiet_nodes), survives(&neighbours.noisy_nodes));
+            for op in operations.iter().filter(|op| (from..to).contains(&op.start_ns()) && is_request(op)) {
+                let counts = if neighbours.is_noisy(op) { noisy && !is_throttled(op) } else { quiet };
+                let is_disturbed = overlaps(&others, op.start_ns(), op.end_ns().unwrap_or(load.period.end));
+                if counts && !is_disturbed && !op.node().is_some_and(is_killed) {
+                    sent += 1;
+                    served += u64::from(is_available(op));
+                }
             }
         }
-    }
+    });
     if sent > 0 {
         let figure = Figure::new(Some(SURVIVOR), Scope::Overall, Metric::Availability);
         performance.insert(&figure, Measurement::new(served as f64 / sent as f64, sent));

@@ -84,8 +84,7 @@ struct Completions {
 
 impl Completions {
     fn of(load: &Load<'_>) -> Self {
-        let mut requests: Vec<_> =
-            load.requests.iter().filter(|r| r.origin == Origin::Client).copied().collect();
+        let mut requests: Vec<_> = load.sent.iter().filter(|r| r.origin == Origin::Client).collect();
         requests.sort_unstable_by_key(|request| request.end_ns);
         let served_ns = requests.iter().filter(|r| r.is_served).map(|r| r.end_ns).collect();
         Self { requests, served_ns }

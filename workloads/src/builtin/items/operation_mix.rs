@@ -52,6 +52,7 @@ pub(crate) static ITEM: Descriptor = Descriptor {
     actions: &["BatchGetItem", "Query", "Scan"],
     cost: |_| Cost::new(spending(1.45, 0.58, 0.0, 1.5), 16.0, spending(4.0, 1.5, 0.0, 3.0)),
     contribution: Contribution { ok: 2.5, contended: 0.007 },
+    footprint: Footprint { disk_bytes: 380, memory_bytes: 700, has_checks_across_keys: true },
     audit: Some(Audited {
         position: 5,
         statement: "an update of several attributes is atomic",
@@ -90,6 +91,7 @@ pub(crate) static BATCHES: Descriptor = Descriptor {
         Cost::new(spending(1.0, 2.1, 0.0, 4.2), items, load.final_read(0.1, 1.0))
     },
     contribution: Contribution { ok: 5.0, contended: 0.004 },
+    footprint: Footprint { disk_bytes: 340, memory_bytes: 900, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 8,
         statement: "a batch processes exactly the items that it does not list as unprocessed",
@@ -124,6 +126,7 @@ pub(crate) static CANCEL: Descriptor = Descriptor {
     actions: &["Query"],
     cost: |load| Cost::new(spending(1.33, 0.4, 0.68, 0.9), 32.0, load.final_read(1.4, 1.4)),
     contribution: Contribution { ok: 1.7, contended: 0.005 },
+    footprint: Footprint { disk_bytes: 370, memory_bytes: 700, has_checks_across_keys: true },
     audit: Some(Audited {
         position: 15,
         statement: "a cancelled transaction has no effect, and undoes no other write",
@@ -158,6 +161,7 @@ pub(crate) static UPSERT: Descriptor = Descriptor {
     actions: &["BatchWriteItem"],
     cost: |load| Cost::new(spending(1.0, 0.45, 0.95, 0.13), load.pool(f64::MAX), load.final_read(1.0, 1.0)),
     contribution: Contribution { ok: 0.33, contended: 0.11 },
+    footprint: Footprint { disk_bytes: 340, memory_bytes: 700, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 2,
         statement: "when clients race to create an item with attribute_not_exists, exactly one succeeds",

@@ -33,6 +33,7 @@ pub(crate) static RW_REGISTER: Descriptor = Descriptor {
     actions: &["BatchGetItem", "ConditionCheckItem", "Query"],
     cost: |load| Cost::new(spending(1.17, 2.0, 0.5, 1.8), 48.0, load.final_read(0.17, 2.0)),
     contribution: Contribution { ok: 1.1, contended: 0.01 },
+    footprint: Footprint { disk_bytes: 410, memory_bytes: 1_400, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 14,
         statement: "a transaction's conditions are true when it commits",
@@ -75,6 +76,7 @@ pub(crate) static LONG_FORK: Descriptor = Descriptor {
     actions: &[],
     cost: |load| Cost::new(spending(1.0, 0.63, 0.0, 9.0), load.operations / 2.0, load.final_read(0.04, 2.0)),
     contribution: Contribution { ok: 0.8, contended: 0.0 },
+    footprint: Footprint { disk_bytes: 460, memory_bytes: 1_400, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 13,
         statement: "all transactional reads see writes in the same order",

@@ -1,0 +1,93 @@
+//! Percentiles of any number of values, in bounded memory.
+
+use rustc_hash::FxHashMap;
+
+/// Counts values. The default keeps each of them, and so is exact.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Histogram {
+    /// Values that agree in so many leading bits share a bucket.
+    bits: Option<u32>,
+    values: Vec<u64>,
+    /// By its lower bound: the greatest value in a bucket, and the number of values.
+    buckets: FxHashMap<u64, (u64, u64)>,
+}
+
+/// The values of a [`Histogram`] in order, each with the number of values up to it.
+#[derive(Debug, Clone, Default)]
+pub struct Ranks(Vec<(u64, u64)>);
+
+impl Histogram {
+    /// One whose percentiles are at most 0.05 % too high.
+    #[must_use]
+    pub fn fine() -> Self {
+        Self { bits: Some(12), ..Self::default() }
+    }
+
+    /// One whose percentiles are at most 2 % too high.
+    #[must_use]
+    pub fn coarse() -> Self {
+        Self { bits: Some(7), ..Self::default() }
+    }
+
+    /// Adds a value.
+    pub fn push(&mut self, value: u64) {
+        match self.bits {
+            None => self.values.push(value),
+            Some(_) => self.repeat(value, 1),
+        }
+    }
+
+    pub(crate) fn repeat(&mut self, value: u64, times: u64) {
+        let ignored = self.bits.map_or(0, |bits| (u64::BITS - value.leading_zeros()).saturating_sub(bits));
+        let (greatest, count) = self.buckets.entry(value >> ignored << ignored).or_default();
+        *greatest = value.max(*greatest);
+        *count += times;
+    }
+
+    /// Adds the values of another, and takes its precision if this one is exact.
+    pub fn merge(&mut self, other: &Self) {
+        self.bits = self.bits.or(other.bits);
+        self.values.extend(&other.values);
+        other.buckets.values().for_each(|&(value, count)| self.repeat(value, count));
+    }
+
+    /// Whether nothing was added.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.values.is_empty() && self.buckets.is_empty()
+    }
+
+    /// Sorts the values.
+    #[must_use]
+    pub fn ranks(&self) -> Ranks {
+        let single = self.values.iter().map(|&value| (value, 1));
+        let mut ranks: Vec<_> = single.chain(self.buckets.values().copied()).collect();
+        ranks.sort_unstable_by_key(|&(value, _)| value);
+
+        let mut sum = 0;
+        for (_, count) in &mut ranks {
+            sum += *count;
+            *count = sum;
+        }
+        Ranks(ranks)
+    }
+}
+
+impl Ranks {
+    /// The number of values.
+    #[must_use]
+    pub fn count(&self) -> u64 {
+        self.0.last().map_or(0, |&(_, count)| count)
+    }
+
+    /// The value of this rank, from 1.
+    pub(crate) fn at(&self, rank: u64) -> Option<u64> {
+        self.0.get(self.0.partition_point(|&(_, count)| count < rank)).map(|&(value, _)| value)
+    }
+
+    /// The nearest-rank percentile, with the rank in thousandths.
+    #[must_use]
+    pub fn percentile(&self, permille: u64) -> Option<u64> {
+        self.at((self.count() * permille).div_ceil(1000).max(1))
+    }
+}

@@ -1,0 +1,322 @@
+//! Evaluates a history that is not in memory (`docs/reference/history-files.md#long-histories`).
+//!
+//! Checks that treat keys independently get batches of whole keys, and their reports are merged. The others get the whole
+//! history. If that or a single key does not fit, a prefix of it is checked, which can refute it and never prove it.
+
+mod across_keys;
+mod merge;
+mod prefix;
+mod sample;
+mod stats;
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use merge::Sum;
+pub use sample::Sample;
+
+use super::responses::Responses;
+use super::{Evaluation, Finished, Plan, Progress};
+use crate::accounting::accesses::load_end_ns;
+use crate::accounting::checks::is_per_key;
+use crate::accounting::impossible_values;
+use crate::finding::{Note, NoteKind};
+use crate::history::{Event, History, Key};
+use crate::model::descriptor_of;
+use crate::verdict::{Budget, Check, Report, Validity};
+
+/// Some whole keys of a history.
+#[derive(Debug, Clone)]
+pub struct Batch {
+    /// The hashes of its keys.
+    pub hashes: RangeInclusive<u32>,
+    /// The footprint of its events.
+    pub bytes: u64,
+}
+
+/// The size of a stored history, and how much of it may be in memory. Bytes are sums of footprints.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Extent {
+    /// Its operations.
+    pub operations: u64,
+    /// Its footprint.
+    pub bytes: u64,
+    /// Whether it is only a prefix, because the rest could not be read.
+    pub is_cut: bool,
+    /// The size of a batch.
+    pub batch_bytes: u64,
+    /// The most that fits in memory.
+    pub room_bytes: u64,
+}
+
+/// Where a long history is. What it loads is in order, and includes the nemesis' events. Errors are sentences.
+pub trait Storage {
+    /// Its size.
+    fn extent(&self) -> Extent;
+
+    /// Divides it. Only a single key exceeds the size of a batch.
+    fn batches(&self) -> Result<&[Batch], String>;
+
+    /// The longest prefix within `bytes` of a batch, or else of all keys.
+    fn load(&self, batch: Option<&Batch>, bytes: u64) -> Result<Vec<Event>, String>;
+
+    /// All events of these keys, unless they exceed `bytes`.
+    fn load_keys(&self, keys: &[Option<Key>], bytes: u64) -> Result<Option<Vec<Event>>, String>;
+
+    /// Visits consecutive chunks. An operation is in the one in which it ends, and those that never do are in the last.
+    fn scan(&self, visit: &mut dyn FnMut(&History<'_>)) -> Result<(), String>;
+}
+
+/// Follows the evaluation of a long history.
+pub trait Observer: Send {
+    /// The budget of the next check, or `None` to stop.
+    fn allow(&mut self, usual: Budget) -> Option<Budget>;
+
+    /// More was checked.
+    fn advanced(&mut self, standing: Standing);
+}
+
+/// What the checks have found so far.
+#[derive(Debug, Clone)]
+pub struct Standing {
+    evaluation: Evaluation,
+    /// The checks that have not seen all operations, and how many they have.
+    unfinished: BTreeMap<&'static str, u64>,
+    extent: Extent,
+}
+
+impl Standing {
+    /// Before any check.
+    #[must_use]
+    pub fn new(plan: &Plan, extent: Extent) -> Self {
+        let mut evaluation = plan.begin();
+        evaluation.responses = evaluation.responses.without_counts();
+        let unfinished = evaluation.planned.iter().map(|&check| (check, 0)).collect();
+        Self { evaluation, unfinished, extent }
+    }
+
+    /// How far the most advanced of the unfinished checks is.
+    #[must_use]
+    pub fn progress(&self) -> String {
+        self.describe(self.unfinished.values().copied().max().unwrap_or(self.extent.operations))
+    }
+
+    fn describe(&self, checked: u64) -> String {
+        let more = if self.extent.is_cut { "more than " } else { "" };
+        format!("{checked} of {more}{} operations were checked", self.extent.operations)
+    }
+
+    /// The evaluation, in which unfinished checks are undecided for this reason.
+    #[must_use]
+    pub fn conclude(mut self, why: &str) -> Evaluation {
+        for (&check, &checked) in &self.unfinished {
+            let reason = format!("{}: {why}", self.describe(checked));
+            let report = self.evaluation.reports.entry(check.to_owned()).or_insert_with(Report::valid);
+            report.valid = report.valid.max(Validity::Unknown);
+            report.unchecked = None;
+            report.unknown.insert(0, reason);
+        }
+        self.evaluation
+    }
+}
+
+/// Runs a plan that was made for the history's [`Sample`]. The last [`Standing`] that the observer gets is the result.
+///
+/// # Errors
+/// If the storage fails, or the observer stops it.
+pub fn evaluate_stored(
+    mut plan: Plan,
+    sample: &History<'_>,
+    storage: &dyn Storage,
+    observer: &mut dyn Observer,
+) -> Result<(), String> {
+    let extent = storage.extent();
+    plan.load_end_ns = Some(load_end_ns(descriptor_of(&plan.model).final_state, sample.operations()));
+    let model = plan.model.clone();
+    let per_key = |check: &dyn Check| is_per_key(check, &model);
+    let is_divisible = plan.checks.iter().all(|check| per_key(&**check));
+    let has_keys = sample.operations().iter().any(|operation| operation.key().is_some());
+    let can_divide = has_keys && plan.checks.iter().any(|check| per_key(&**check));
+
+    let start = Standing::new(&plan, extent);
+    let ledger = Ledger { start, sample, observer, sums: BTreeMap::new(), current: BTreeMap::new() };
+    let mut run = Run { plan, storage, ledger };
+    if !can_divide || (!is_divisible && fits_easily(extent.bytes, extent)) {
+        return run.check(None, &|_| true);
+    }
+
+    let mut batches = match storage.batches() {
+        Ok(batches) => batches.to_vec(),
+        Err(why) => {
+            run.ledger
+                .start
+                .evaluation
+                .remarks
+                .push(Note::remark(format!("the history was not divided: {why}")));
+            return run.check(None, &|_| true);
+        }
+    };
+    // A huge key may exhaust the time or the memory, so it comes last.
+    batches.sort_by_key(|batch| batch.bytes.max(extent.batch_bytes));
+    for batch in &batches {
+        run.check(Some(batch), &per_key)?;
+    }
+    across_keys::revise(&mut run)?;
+    run.ledger.publish();
+
+    if is_divisible { Ok(()) } else { run.check(None, &|check| !per_key(check)) }
+}
+
+/// Whether it fits even if its footprint is far too low.
+fn fits_easily(bytes: u64, extent: Extent) -> bool {
+    bytes <= extent.batch_bytes.max(extent.room_bytes / 4)
+}
+
+type Selection<'s> = &'s dyn Fn(&dyn Check) -> bool;
+
+struct Run<'a, 'h> {
+    plan: Plan,
+    storage: &'a dyn Storage,
+    ledger: Ledger<'a, 'h>,
+}
+
+impl Run<'_, '_> {
+    /// Checks a batch or the whole history, as far as it fits.
+    fn check(&mut self, batch: Option<&Batch>, selected: Selection<'_>) -> Result<(), String> {
+        let extent = self.storage.extent();
+        let bytes = batch.map_or(extent.bytes, |batch| batch.bytes);
+        // What a short prefix shows stands if memory runs out on the longer one.
+        let trial = (!fits_easily(bytes, extent)).then_some(extent.room_bytes / 8);
+        let most = if bytes <= extent.room_bytes { bytes } else { extent.room_bytes / 2 };
+
+        for limit in trial.into_iter().chain([most]) {
+            self.ledger.observer.allow(self.plan.budget).ok_or("it was stopped")?;
+            let events = self.storage.load(batch, limit)?;
+            self.plan.is_of_prefix = limit < bytes || extent.is_cut;
+            if self.plan.is_of_prefix {
+                prefix::check(self, events, selected)?;
+                continue;
+            }
+
+            let history = self.prepare(&events)?;
+            let responses = &mut self.ledger.start.evaluation.responses;
+            match batch {
+                Some(_) => responses.add(&self.plan.model, &self.plan.responses),
+                None => responses.clone_from(&self.plan.responses),
+            }
+            self.examine(&history, history.operations().len(), selected);
+        }
+
+        merge::add_all(&mut self.ledger.sums, std::mem::take(&mut self.ledger.current));
+        Ok(())
+    }
+
+    fn prepare<'e>(&mut self, events: &'e [Event]) -> Result<History<'e>, String> {
+        let history = History::new(events).map_err(|error| error.to_string())?;
+        self.plan.turn_to(&history).map_err(|error| error.to_string())?;
+        Ok(history)
+    }
+
+    fn examine(&mut self, history: &History<'_>, operations: usize, selected: Selection<'_>) {
+        let mut relay =
+            Relay { plan: &self.plan, ledger: &mut self.ledger, history, operations: operations as u64 };
+        // The other checks do not see impossible values, so none may finish before those are reported.
+        let is_first = |check: &dyn Check| check.name() == impossible_values::CHECK;
+        if self.plan.checks.iter().any(|check| is_first(&**check)) {
+            self.plan.run_selected(history, &|check| selected(check) && is_first(check), &mut relay);
+        }
+        self.plan.run_selected(history, &|check| selected(check) && !is_first(check), &mut relay);
+    }
+}
+
+/// The results so far.
+struct Ledger<'a, 'h> {
+    /// Everything but the checks' reports.
+    start: Standing,
+    sample: &'a History<'h>,
+    observer: &'a mut dyn Observer,
+    /// By check, of the finished batches.
+    sums: BTreeMap<&'static str, Sum>,
+    /// By check, of the current batch. Those of a longer prefix replace them.
+    current: BTreeMap<&'static str, Sum>,
+}
+
+impl Ledger<'_, '_> {
+    fn publish(&mut self) {
+        let mut sums = self.sums.clone();
+        merge::add_all(&mut sums, self.current.clone());
+        let mut standing = self.start.clone();
+        let mut sums = Vec::from_iter(sums);
+        sums.sort_by_key(|(check, _)| {
+            standing.evaluation.planned.iter().take_while(|name| *name != check).count()
+        });
+
+        for (check, sum) in sums {
+            let has_seen_all = !sum.has_gaps && sum.operations == standing.extent.operations;
+            // That check joins with the first batch that can fail it, and is never behind the others.
+            if has_seen_all || check == impossible_values::CHECK {
+                standing.unfinished.remove(check);
+            } else {
+                standing.unfinished.insert(check, sum.operations);
+            }
+            let outcome = sum.finish(check, &standing.evaluation.model, self.sample);
+            standing.evaluation.finished(check, outcome);
+        }
+        if !standing.unfinished.is_empty() {
+            standing.evaluation.responses = Responses::without_counts(&standing.evaluation.responses);
+        }
+        self.observer.advanced(standing);
+    }
+}
+
+/// Enters the results for one batch or prefix into the ledger.
+struct Relay<'r, 'a, 'h, 'e> {
+    plan: &'r Plan,
+    ledger: &'r mut Ledger<'a, 'h>,
+    history: &'r History<'e>,
+    operations: u64,
+}
+
+impl Relay<'_, '_, '_, '_> {
+    /// `operations` is `None` while the check is running.
+    fn enter(&mut self, check: &'static str, mut outcome: Finished, operations: Option<u64>) {
+        if self.plan.is_of_prefix && !prefix::qualify(self.plan, check, &mut outcome.report) {
+            let text = format!(
+                "the findings of {check} on a prefix were discarded: it read a value that it did not write"
+            );
+            merge::add_new(&mut self.ledger.start.evaluation.remarks, vec![Note::remark(text)]);
+            return self.ledger.publish();
+        }
+        let mut sum = Sum::of(check, &self.plan.model, self.history, outcome);
+        sum.operations = operations.unwrap_or(0);
+        sum.has_gaps = self.plan.is_of_prefix || operations.is_none();
+
+        let is_refuted =
+            |earlier: &Sum| earlier.operations > 0 && earlier.outcome.report.valid == Validity::Invalid;
+        let is_weaker = operations.is_none() || sum.outcome.report.valid == Validity::Unknown;
+        if !(is_weaker && self.ledger.current.get(check).is_some_and(is_refuted)) {
+            self.ledger.current.insert(check, sum);
+            self.ledger.publish();
+        }
+    }
+}
+
+impl Progress for Relay<'_, '_, '_, '_> {
+    fn budget(&mut self, _check: &'static str, usual: Budget) -> Option<Budget> {
+        self.ledger.observer.allow(usual)
+    }
+
+    fn refuted(&mut self, check: &'static str, report: &dyn Fn() -> Report) {
+        let note =
+            Note::new(NoteKind::NotConfirmed, format!("the last violations that the check {check} found"));
+        self.enter(check, Finished { remarks: vec![note], ..report().into() }, None);
+    }
+
+    fn found(&mut self, check: &'static str, report: &dyn Fn() -> Report) {
+        self.refuted(check, report);
+    }
+
+    fn finished(&mut self, check: &'static str, outcome: Finished) {
+        self.enter(check, outcome, Some(self.operations));
+    }
+}

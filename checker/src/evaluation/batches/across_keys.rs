@@ -1,0 +1,193 @@
+//! What findings take from keys in other batches. None of it changes whether the history is valid.
+
+use std::collections::BTreeSet;
+
+use rustc_hash::FxHashMap;
+use serde_json::Value;
+
+use super::merge::{Sum, add_new, kind_of};
+use super::sample::events_of;
+use super::{Run, Storage};
+use crate::accounting::checks::lists_every_key;
+use crate::anomaly::{self, PHANTOM_VALUE};
+use crate::evaluation::Evaluation;
+use crate::finding::facts::register::{RegisterFacts, Source};
+use crate::finding::{Facts, Finding, Narrator, Op};
+use crate::history::{Event, EventType, Operation, Outcome, pair};
+use crate::linearizability::register::object::{Action, Entry, Object};
+use crate::model::descriptor::ModelKind;
+use crate::verdict::{Facet, Report, Validity};
+
+/// The largest footprint of the keys with findings that are checked again together.
+const RECHECKED_BYTES: u64 = 64 << 20;
+
+pub(super) fn revise(run: &mut Run<'_, '_>) -> Result<(), String> {
+    for (check, mut sum) in run.ledger.sums.clone() {
+        if sum.faulty_batches > 1 && !sum.has_gaps && !ModelKind::of(&run.plan.model).is_custom() {
+            recheck_together(run, check, &mut sum)?;
+        }
+        // Only the check of registers has facets.
+        let report = &mut sum.outcome.report;
+        if report.valid == Validity::Invalid && report.facets.is_some() {
+            cite_other_keys(report, run.storage)?;
+            if !sum.has_gaps {
+                count_observations(run, report)?;
+            }
+        }
+        run.ledger.sums.insert(check, sum);
+    }
+    Ok(())
+}
+
+/// Which findings are listed, and which of two responses is blamed, depends on the other keys with findings. If those are
+/// too many to check together, each batch had enough of them.
+fn recheck_together(run: &mut Run<'_, '_>, check: &str, sum: &mut Sum) -> Result<(), String> {
+    let Some(keys) = sum.faulty_keys.clone().map(Vec::from_iter) else { return Ok(()) };
+    let bytes = RECHECKED_BYTES.min(run.storage.extent().room_bytes / 4);
+    let Some(events) = run.storage.load_keys(&keys, bytes)? else { return Ok(()) };
+
+    let mut again = Evaluation::default();
+    run.plan.is_of_prefix = false;
+    run.plan.budget = run.ledger.observer.allow(run.plan.budget).ok_or("it was stopped")?;
+    let history = run.prepare(&events)?;
+    run.plan.run_selected(&history, &|other| other.name() == check, &mut again);
+    add_new(&mut sum.outcome.defects, again.defects);
+
+    let report = &mut sum.outcome.report;
+    let is_as_good =
+        |new: &Report| new.valid == Validity::Invalid && new.unknown.len() <= report.unknown.len();
+    let Some(new) = again.reports.remove(check).filter(is_as_good) else { return Ok(()) };
+    if lists_every_key(check) {
+        add_new(&mut report.unknown, new.unknown.clone());
+    } else {
+        // Among more findings, a rare kind may be only counted.
+        let kinds: BTreeSet<_> = new.findings.iter().map(kind_of).collect();
+        if !new.undiagnosed.is_empty()
+            || !report.findings.iter().all(|finding| kinds.contains(&kind_of(finding)))
+        {
+            return Ok(());
+        }
+    }
+
+    let is_replaced = |name: &str| {
+        let counts_findings = anomaly::find(name).is_some() || name == "certificate_steps";
+        name.starts_with("certificates_") || (counts_findings && lists_every_key(check))
+    };
+    report.stats.retain(|name, _| !is_replaced(name));
+    for (all, left) in LEFT {
+        if let Some(excluded) = excluded(&new, all, left) {
+            report
+                .stats
+                .insert(left.to_owned(), stat(report, all).unwrap_or(0).saturating_sub(excluded).into());
+        }
+    }
+    report.stats.extend(new.stats.into_iter().filter(|(name, _)| is_replaced(name)));
+    report.findings = new.findings;
+    report.reach = new.reach;
+    if report.unknown.is_empty() {
+        report.facets = new.facets;
+    }
+    sum.outcome.remarks = again.remarks;
+    sum.faulty_batches = 1;
+    Ok(())
+}
+
+/// The value of a phantom, and its write on another key.
+fn phantom(finding: &mut Finding) -> Option<(&Value, &mut Option<Op>)> {
+    finding.names().find(|name| *name == PHANTOM_VALUE)?;
+    match &mut finding.facts {
+        Facts::Register(RegisterFacts::Unwritten {
+            observed, source: Source::Nobody { elsewhere }, ..
+        }) => Some((observed, elsewhere)),
+        _ => None,
+    }
+}
+
+/// Links each phantom to the history's only write of its value.
+fn cite_other_keys(report: &mut Report, storage: &dyn Storage) -> Result<(), String> {
+    let mut writers: FxHashMap<Value, Vec<Vec<Event>>> = FxHashMap::default();
+    let mut cited = BTreeSet::new();
+    for finding in &mut report.findings {
+        let Some((value, _)) = phantom(finding) else { continue };
+        writers.insert(value.clone(), Vec::new());
+        finding.each_cited(&mut |op| cited.extend(op.index()));
+    }
+    if writers.is_empty() {
+        return Ok(());
+    }
+
+    let mut events = Vec::new();
+    storage.scan(&mut |chunk| {
+        for operation in chunk.operations() {
+            let found =
+                operation.written().and_then(|value| writers.get_mut(value)).filter(|found| found.len() < 2);
+            if found.is_some() || cited.contains(&operation.index) {
+                events.extend(events_of(operation));
+            }
+            found.into_iter().for_each(|found| found.push(events_of(operation)));
+        }
+    })?;
+    events.sort_by_key(|event| event.index);
+    let operations = pair(&events).map_err(|error| error.to_string())?;
+    let text = Narrator::new(&operations);
+
+    for finding in &mut report.findings {
+        let key = finding.anomaly.key.clone();
+        let Some((value, elsewhere)) = phantom(finding) else { continue };
+        *elsewhere = match writers[value].as_slice() {
+            [only] if only[0].key != key && only.iter().all(|event| event.kind != EventType::Fail) => {
+                Some(Op::Index(only[0].index))
+            }
+            _ => None,
+        };
+        finding.explain(&text);
+    }
+    Ok(())
+}
+
+/// The stats of all observations, and of those that no finding excluded.
+const LEFT: [(&str, &str); 2] = [("reads", "reads_left"), ("writes", "writes_left")];
+
+fn stat(report: &Report, name: &str) -> Option<u64> {
+    report.stats.get(name)?.as_u64()
+}
+
+fn excluded(report: &Report, all: &str, left: &str) -> Option<u64> {
+    Some(stat(report, all)?.saturating_sub(stat(report, left)?))
+}
+
+/// A batch of registers counts its observations only if it is invalid. This counts those of all.
+fn count_observations(run: &Run<'_, '_>, report: &mut Report) -> Result<(), String> {
+    const NAMES: [&str; 5] = ["reads", "writes", "conditions_held", "conditions_refused", "images"];
+    let kinds = |entry: &Entry| {
+        [
+            matches!(entry.action, Action::Read(_)),
+            entry.ret.is_some() && entry.action.wrote().is_some(),
+            entry.ret.is_some() && matches!(entry.action, Action::Cas { .. }),
+            matches!(entry.action, Action::Refused { .. }),
+            entry.says(Facet::Images),
+        ]
+    };
+    let mut counts = [0_u64; 5];
+    let mut entries = 0;
+    run.storage.scan(&mut |chunk| {
+        let is_used =
+            |operation: &&Operation<'_>| operation.outcome() != Outcome::Fail || operation.condition_failed();
+        let object =
+            Object::new("cas-register", None, chunk.operations().iter().filter(is_used).copied().collect());
+        for entry in object.iter().flat_map(|object| &object.entries) {
+            entries += 1;
+            counts.iter_mut().zip(kinds(entry)).for_each(|(count, is_one)| *count += u64::from(is_one));
+        }
+    })?;
+    // The check's other operations wrote initial values.
+    counts[1] += stat(report, "operations").unwrap_or(0).saturating_sub(entries);
+
+    for ((all, left), count) in LEFT.into_iter().zip(counts) {
+        report
+            .stats
+            .insert(left.to_owned(), count.saturating_sub(excluded(report, all, left).unwrap_or(0)).into());
+    }
+    report.stats.extend(NAMES.into_iter().zip(counts).map(|(name, count)| (name.to_owned(), count.into())));
+    Ok(())
+}

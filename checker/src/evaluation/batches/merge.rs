@@ -1,0 +1,202 @@
+//! Adds up one check's reports on disjoint sets of keys.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use super::stats;
+use crate::accounting::blind_spots;
+use crate::accounting::checks::lists_every_key;
+use crate::collections::index_sort::IndexSort;
+use crate::evaluation::Finished;
+use crate::finding::{Finding, Note, Verification};
+use crate::history::{History, Key};
+use crate::verdict::collector::{LISTED, REASONS};
+use crate::verdict::{Report, Validity};
+
+/// Beyond so many findings, only keys with a new kind of finding are listed. All findings are counted.
+const KEPT: usize = 2_000;
+
+/// One check's outcome on some keys, without the blind spots that follow from its stats.
+#[derive(Debug, Clone)]
+pub(super) struct Sum {
+    pub(super) outcome: Finished,
+    pub(super) operations: u64,
+    /// Whether it has seen only a part of some key.
+    pub(super) has_gaps: bool,
+    /// The number of batches whose findings it lists.
+    pub(super) faulty_batches: usize,
+    /// The keys of those findings' operations. None once findings were left out.
+    pub(super) faulty_keys: Option<BTreeSet<Option<Key>>>,
+    /// The number of findings by name, listed or not.
+    totals: BTreeMap<String, u64>,
+}
+
+pub(super) fn add_all(sums: &mut BTreeMap<&'static str, Sum>, more: BTreeMap<&'static str, Sum>) {
+    for (check, sum) in more {
+        match sums.get_mut(check) {
+            Some(earlier) => earlier.add(check, sum),
+            None => _ = sums.insert(check, sum),
+        }
+    }
+}
+
+/// All that decides whether a finding is a violation.
+pub(super) fn kind_of(finding: &Finding) -> (Vec<String>, bool, bool) {
+    (
+        finding.names().map(str::to_owned).collect(),
+        finding.undiagnosed,
+        finding.verification == Verification::Refuted,
+    )
+}
+
+pub(super) fn add_new<T: PartialEq>(list: &mut Vec<T>, mut more: Vec<T>) {
+    more.retain(|item| !list.contains(item));
+    list.append(&mut more);
+}
+
+impl Sum {
+    pub(super) fn of(check: &str, model: &str, history: &History<'_>, mut outcome: Finished) -> Self {
+        let report = &mut outcome.report;
+        let derived = blind_spots(check, model, history, report);
+        report.notes.retain(|note| !derived.contains(note));
+
+        let operations = history.operations();
+        let mut totals = BTreeMap::<String, u64>::new();
+        let mut keys = BTreeSet::new();
+        for finding in &report.findings {
+            *totals.entry(finding.name().to_owned()).or_default() += 1;
+            let position = |index| operations.binary_search_by_key(index, |operation| operation.index).ok();
+            let cited = finding.anomaly.ops.iter().find_map(position);
+            keys.insert(cited.map_or(finding.anomaly.key.as_ref(), |at| operations[at].key()).cloned());
+        }
+        for (name, total) in &mut totals {
+            *total = report.stats.get(name).and_then(Value::as_u64).unwrap_or(0).max(*total);
+        }
+
+        let faulty_batches = usize::from(!keys.is_empty());
+        Self { outcome, operations: 0, has_gaps: false, faulty_batches, faulty_keys: Some(keys), totals }
+    }
+
+    fn add(&mut self, check: &str, mut other: Self) {
+        self.operations += other.operations;
+        self.has_gaps |= other.has_gaps;
+        self.faulty_batches += other.faulty_batches;
+        other.totals.into_iter().for_each(|(name, count)| *self.totals.entry(name).or_default() += count);
+        add_new(&mut self.outcome.remarks, other.outcome.remarks);
+        add_new(&mut self.outcome.defects, other.outcome.defects);
+
+        let report = &mut self.outcome.report;
+        if report.findings.len() >= KEPT && other.faulty_batches > 0 {
+            keep_new_kinds(report, &mut other.outcome.report);
+            self.faulty_keys = None;
+        }
+        if let Some(keys) = &mut self.faulty_keys {
+            keys.extend(other.faulty_keys.into_iter().flatten());
+        }
+        add_reports(report, other.outcome.report);
+        report.unknown.truncate(if lists_every_key(check) { KEPT } else { REASONS });
+    }
+
+    /// The outcome, as if the check had seen all these keys at once.
+    pub(super) fn finish(mut self, check: &str, model: &str, sample: &History<'_>) -> Finished {
+        let report = &mut self.outcome.report;
+        if self.faulty_keys.is_none() {
+            report.notes.push(Note::remark(format!(
+                "the check {check} counts all findings, but lists only those of some keys"
+            )));
+            report.stats.extend(self.totals.into_iter().map(|(name, count)| (name, count.into())));
+        }
+        if self.faulty_batches > 1 {
+            order_findings(check, report);
+        }
+        if report.valid == Validity::Valid && report.unchecked.is_none() {
+            report.notes.extend(blind_spots(check, model, sample, report));
+        }
+        self.outcome
+    }
+}
+
+/// A finding may rely on the earlier ones of its key, so a key keeps all or none.
+fn keep_new_kinds(earlier: &Report, report: &mut Report) {
+    let mut kinds: BTreeSet<_> = earlier.findings.iter().map(kind_of).collect();
+    let new = report.findings.iter().filter(|finding| kinds.insert(kind_of(finding)));
+    let keys: BTreeSet<_> = new.map(|finding| finding.anomaly.key.clone()).collect();
+    report.findings.retain(|finding| keys.contains(&finding.anomaly.key));
+    report.reach.retain(|reach| keys.contains(&reach.key));
+}
+
+fn order_findings(check: &str, report: &mut Report) {
+    if lists_every_key(check) {
+        report.findings.index_sort_by(|a, b| a.anomaly.key.cmp(&b.anomaly.key));
+        report.reach.index_sort_by(|a, b| a.key.cmp(&b.key));
+        return;
+    }
+
+    report
+        .findings
+        .index_sort_by(|a, b| (a.anomaly.ops.last(), a.name()).cmp(&(b.anomaly.ops.last(), b.name())));
+    let mut kinds = BTreeSet::new();
+    let mut counts = BTreeMap::<String, u64>::new();
+    report.findings.retain(|finding| {
+        let count = counts.entry(finding.name().to_owned()).or_default();
+        *count += 1;
+        kinds.insert(kind_of(finding)) || *count <= LISTED
+    });
+}
+
+fn add_reports(report: &mut Report, mut other: Report) {
+    add_counted_sentences(report, &mut other);
+    let has_evidence = report.summands.has_evidence || other.summands.has_evidence;
+    if has_evidence {
+        accept_evidence(report);
+        accept_evidence(&mut other);
+    }
+    report.summands.no_evidence = report.summands.no_evidence.take().or(other.summands.no_evidence.take());
+    stats::add(report, &mut other);
+
+    report.valid = report.valid.max(other.valid);
+    report.unchecked = other.unchecked.and(report.unchecked.take());
+    report.findings.extend(other.findings);
+    report.reach.extend(other.reach);
+    add_new(&mut report.unknown, other.unknown);
+    add_new(&mut report.notes, other.notes);
+    other
+        .undiagnosed
+        .into_iter()
+        .for_each(|(name, count)| *report.undiagnosed.entry(name).or_default() += count);
+    match (&mut report.facets, other.facets) {
+        (Some(facets), Some(more)) => facets.merge(more),
+        (facets, more) => *facets = facets.or(more),
+    }
+}
+
+/// Withdraws the reason that no key has evidence.
+fn accept_evidence(report: &mut Report) {
+    report.summands.has_evidence = true;
+    let Some(reason) = report.summands.no_evidence.take() else { return };
+    report.unknown.retain(|other| *other != reason);
+    if report.valid == Validity::Unknown && report.unknown.is_empty() {
+        report.valid = Validity::Valid;
+    }
+}
+
+/// Gives the sentences of both reports the sum of their counts.
+fn add_counted_sentences(report: &mut Report, other: &mut Report) {
+    for (subject, theirs) in std::mem::take(&mut other.summands.counted) {
+        let Some(ours) = report.summands.counted.get_mut(&subject) else {
+            report.summands.counted.insert(subject, theirs);
+            continue;
+        };
+        let before = ours.text();
+        ours.count += theirs.count;
+        let after = ours.text();
+        reword(report, &before, &after);
+        reword(other, &theirs.text(), &after);
+    }
+}
+
+fn reword(report: &mut Report, before: &str, after: &str) {
+    let sentences = report.unknown.iter_mut().chain(report.notes.iter_mut().map(|note| &mut note.text));
+    sentences.filter(|text| *text == before).for_each(|text| after.clone_into(text));
+}

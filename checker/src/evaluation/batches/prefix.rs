@@ -1,0 +1,126 @@
+//! Checks the beginning of a history or a key, so that no later event can explain a finding. Open operations are
+//! indeterminate, and no read is final.
+
+use rustc_hash::FxHashSet;
+use serde_json::Value;
+
+use super::{Run, Selection, Storage};
+use crate::accounting::checks::{OnPrefix, on_prefix};
+use crate::anomaly::PHANTOM_VALUE;
+use crate::evaluation::Plan;
+use crate::finding::Severity;
+use crate::history::{Event, EventType, History, Operation, Outcome, Process, pair};
+use crate::promise::constrains_final_state;
+use crate::verdict::{Check, Report, Validity};
+
+/// With more indeterminate writes than this, a search decides nothing.
+const LATER_WRITES_MAX: usize = 10_000;
+
+pub(super) fn check(
+    run: &mut Run<'_, '_>,
+    mut events: Vec<Event>,
+    selected: Selection<'_>,
+) -> Result<(), String> {
+    events.truncate(length_with_arguments(&events, run.ledger.sample));
+    let is_call = |event: &&Event| event.kind == EventType::Invoke && event.process != Process::Nemesis;
+    let operations = events.iter().filter(is_call).count();
+
+    let needs_later =
+        |check: &dyn Check| selected(check) && on_prefix(check.name()) == OnPrefix::WithLaterWrites;
+    let is_needed = run.plan.checks.iter().any(|check| needs_later(&**check));
+    let later = if is_needed { later_writes(&events, run.storage)? } else { None };
+    let has_later = later.is_some();
+    events.extend(later.into_iter().flatten());
+
+    let is_real_time = constrains_final_state(&run.plan.model, &run.plan.promise);
+    let is_sound = |check: &dyn Check| match on_prefix(check.name()) {
+        OnPrefix::Sound | OnPrefix::WithoutPhantoms => true,
+        OnPrefix::InRealTime => is_real_time,
+        OnPrefix::WithLaterWrites => has_later,
+        OnPrefix::Unsound => false,
+    };
+    let history = run.prepare(&events)?;
+    run.examine(&history, operations, &|check| selected(check) && is_sound(check));
+    Ok(())
+}
+
+/// Reduces a report on a prefix to what holds for the whole history. False if nothing does.
+pub(super) fn qualify(plan: &Plan, check: &str, report: &mut Report) -> bool {
+    let has_phantom = report.findings.iter().any(|finding| finding.names().any(|name| name == PHANTOM_VALUE));
+    let may_read_ahead =
+        on_prefix(check) == OnPrefix::WithoutPhantoms && !constrains_final_state(&plan.model, &plan.promise);
+
+    // The rest may show that a lost write was only late, or that a phantom was written too late.
+    for finding in &mut report.findings {
+        finding.undiagnosed |=
+            Severity::of(finding.name()) == Severity::Lost || finding.name() == PHANTOM_VALUE;
+    }
+    report.valid = report.valid.max(Validity::Unknown);
+    report.summands.no_evidence = None;
+    report.facets = None;
+    // The isolation levels that a prefix satisfies say nothing about the rest.
+    report.stats.remove("allowed");
+    !(has_phantom && may_read_ahead)
+}
+
+/// The longest prefix in which no open operation has its argument only in its completion.
+fn length_with_arguments(events: &[Event], sample: &History<'_>) -> usize {
+    let late = sample.operations().iter().filter(|operation| operation.argument_came_late());
+    let late: FxHashSet<&str> = late.map(Operation::f).collect();
+    let mut open = FxHashSet::default();
+    let mut length = 0;
+    for (position, event) in events.iter().enumerate() {
+        if event.kind != EventType::Invoke {
+            open.remove(&event.process);
+        } else if event.value.is_null() && late.contains(event.f.as_str()) {
+            open.insert(event.process);
+        }
+        if open.is_empty() {
+            length = position + 1;
+        }
+    }
+    length
+}
+
+/// The writes after a prefix that could explain a response in it, each as an open and unconditional write in a session of
+/// its own. None if they are unknown or too many.
+fn later_writes(events: &[Event], storage: &dyn Storage) -> Result<Option<Vec<Event>>, String> {
+    let Some(last) = events.last().filter(|_| !storage.extent().is_cut) else { return Ok(None) };
+    let mut observed = FxHashSet::default();
+    for operation in pair(events).map_err(|error| error.to_string())? {
+        let required = operation.argument().get(0).filter(|_| operation.f() == "cas");
+        let returned = operation.result().filter(|_| operation.written().is_none());
+        let values = [required, returned, operation.observed()].into_iter().flatten();
+        observed.extend(values.map(|value| (operation.key(), Some(value))));
+        // Any value may have made this condition false.
+        if operation.condition_failed() && operation.observed().is_none() {
+            observed.insert((operation.key(), None::<&Value>));
+        }
+    }
+
+    let used: FxHashSet<_> =
+        events.iter().flat_map(|event| [Some(event.process), event.session().map(Process::Client)]).collect();
+    let mut unused = (0..).map(Process::Client).filter(|&process| !used.contains(&Some(process)));
+    let mut writes = Vec::new();
+    storage.scan(&mut |chunk| {
+        for write in
+            chunk.operations().iter().filter(|op| op.index > last.index && op.outcome() != Outcome::Fail)
+        {
+            if let Some(value) = write.written()
+                && [Some(value), None].iter().any(|&value| observed.contains(&(write.key(), value)))
+                && writes.len() <= LATER_WRITES_MAX
+                && let Some(process) = unused.next()
+            {
+                let event = Event::new(process, EventType::Invoke, "write", value.clone());
+                writes.push(Event {
+                    index: write.index,
+                    time: write.start_ns(),
+                    key: write.key().cloned(),
+                    ..event
+                });
+            }
+        }
+    })?;
+    writes.sort_by_key(|event| event.index);
+    Ok((writes.len() <= LATER_WRITES_MAX).then_some(writes))
+}

@@ -1,0 +1,55 @@
+//! A history that was read. It stays until the process ends, because work that exceeds a limit is left running.
+
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+use growler_checker::Evaluation;
+use growler_checker::history::{History, PairError};
+use growler_results::internal::{LongHistory, Operations, Recording};
+
+/// The time between two signs of life.
+pub(super) const SAID_EVERY: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Copy)]
+pub(crate) struct Loaded {
+    pub(crate) recording: &'static Recording,
+    /// All of a short history, or the sample of a long one.
+    pub(crate) history: &'static History<'static>,
+}
+
+impl Loaded {
+    pub(crate) fn new(recording: Recording) -> Result<Self, PairError> {
+        let recording = &*Box::leak(Box::new(recording));
+        Ok(Self { recording, history: Box::leak(Box::new(History::new(&recording.events)?)) })
+    }
+
+    /// Stands for a history that could not be read.
+    pub(crate) fn empty() -> Self {
+        Self { recording: Box::leak(Box::default()), history: Box::leak(Box::default()) }
+    }
+
+    pub(crate) fn long(self) -> Option<&'static LongHistory> {
+        self.recording.long.as_ref()
+    }
+
+    pub(crate) fn operations(self) -> Operations<'static> {
+        self.recording.operations(self.history.operations())
+    }
+
+    /// Whether its size may have kept the checks from finding an expected anomaly.
+    pub(crate) fn may_hide_findings(self, evaluation: &Evaluation, is_out_of_memory: bool) -> bool {
+        (self.long().is_some() || is_out_of_memory)
+            && evaluation.reports.values().any(|report| !report.unknown.is_empty())
+    }
+}
+
+/// Passes the number of operations that were read to `say`, from time to time.
+pub(crate) fn reading_progress(say: impl Fn(&str)) -> impl Fn(u64) {
+    let said = Cell::new(Instant::now());
+    move |operations| {
+        if said.get().elapsed() >= SAID_EVERY {
+            said.set(Instant::now());
+            say(&format!("{operations} operations were read"));
+        }
+    }
+}

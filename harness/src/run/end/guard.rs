@@ -1,0 +1,76 @@
+//! Runs the steps after the load so that neither a lack of memory nor Ctrl-C can keep a run from writing its verdict.
+
+use growler_results::internal::{Limits, Reading, Recording, RecordingError};
+use growler_results::verdict::Verdict;
+use growler_workloads::dynamodb::outcome::is_refusal;
+
+use crate::interrupt::Interrupt;
+use crate::judge::{Loaded, reading_progress};
+use crate::memory::MemoryLimit;
+use crate::run::Run;
+
+/// The steps for a smaller history take no time worth interrupting.
+const INTERRUPTIBLE_BYTES: u64 = 16 << 20;
+
+/// Why a step did not finish, and the verdict that follows.
+pub(super) type Gap = (Verdict, String);
+
+pub(super) struct Guard {
+    pub(super) memory: &'static MemoryLimit,
+    interrupt: Interrupt,
+}
+
+impl Guard {
+    pub(super) fn of(run: &Run) -> Self {
+        let is_slow = run.folder.history().metadata().is_ok_and(|file| file.len() >= INTERRUPTIBLE_BYTES);
+        Self {
+            memory: MemoryLimit::of_runs(),
+            interrupt: if is_slow { run.interrupt.clone() } else { Interrupt::default() },
+        }
+    }
+
+    /// Does a step, until memory runs out or the user insists. `loss` says what is missing then.
+    pub(super) async fn run<T: Send + 'static>(
+        &self,
+        loss: &str,
+        step: impl FnOnce() -> Result<T, String> + Send + 'static,
+    ) -> Result<T, Gap> {
+        let (verdict, why) = tokio::select! {
+            biased;
+            () = self.interrupt.wait_insisted() => (Verdict::Interrupted, "interrupted twice".to_owned()),
+            outcome = self.memory.guard(step) => match outcome {
+                Ok(Ok(Ok(value))) => return Ok(value),
+                Ok(Ok(Err(why))) => (Verdict::Environment, why),
+                Ok(Err(_)) => (Verdict::Internal, "growler panicked".to_owned()),
+                Err(why) => (Verdict::Unknown, why),
+            },
+        };
+        Err((verdict, format!("{loss}: {why}")))
+    }
+
+    /// The history as it was recorded.
+    pub(super) async fn read_back(&self, run: &Run) -> Result<Loaded, Gap> {
+        const LOSS: &str = "the recorded history cannot be read back";
+        let file = run.folder.history();
+        let test = run.test.clone();
+        let display = run.progress.clone();
+        let limits = Limits::within(self.memory.room());
+
+        let read = move || {
+            let progress = reading_progress(|line| display.phase("check", line));
+            let reading = Reading { limits, test: Some(&test), is_refusal, progress: &progress };
+            let recording = match Recording::read(&file, reading) {
+                // The history may have filled the disk, and still fit in memory.
+                Err(RecordingError::Disk(why)) => {
+                    display.say(&format!("warning: {why}"));
+                    Recording::read(&file, Reading { limits: Limits::NONE, ..reading })
+                }
+                read => read,
+            };
+            Ok(recording
+                .map_err(|e| e.to_string())
+                .and_then(|recording| Loaded::new(recording).map_err(|e| e.to_string())))
+        };
+        self.run(LOSS, read).await?.map_err(|why| (Verdict::Internal, format!("{LOSS}: {why}")))
+    }
+}

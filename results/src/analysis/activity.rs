@@ -1,0 +1,39 @@
+//! What a report's charts and tables show of all operations, also if it holds only an excerpt of them.
+
+use std::collections::BTreeMap;
+
+use growler_checker::internal::Histogram;
+
+use super::availability::{Availability, AvailabilitySum, availability};
+use crate::files::contents::Contents;
+use crate::series::{FunctionCounts, Series, SeriesSum, bucket_for, count_by_function, series};
+
+pub(crate) struct Activity {
+    pub(crate) series: Series,
+    pub(crate) availability: Availability,
+    /// Without latencies.
+    pub(crate) functions: BTreeMap<String, FunctionCounts>,
+}
+
+impl Activity {
+    pub(crate) fn of(contents: &Contents<'_>, disturbed: &[(u64, u64)], run_ns: u64) -> Self {
+        let mut functions = BTreeMap::new();
+        let Some(long) = contents.long() else {
+            count_by_function(&mut functions, contents.operations);
+            return Self {
+                series: series(contents.operations, bucket_for(run_ns), run_ns),
+                availability: availability(contents.operations, disturbed, run_ns),
+                functions,
+            };
+        };
+
+        let mut series = SeriesSum::new(bucket_for(run_ns), run_ns, Histogram::coarse());
+        let mut availability = AvailabilitySum::new(contents.operations, disturbed, run_ns);
+        long.scan_from(contents.origin_ns, &mut |chunk| {
+            series.add(chunk.operations());
+            availability.add(chunk.operations());
+            count_by_function(&mut functions, chunk.operations());
+        });
+        Self { series: series.finish(), availability: availability.finish(), functions }
+    }
+}

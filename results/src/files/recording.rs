@@ -1,0 +1,202 @@
+//! A history as commands hold it: in memory if it is short, and otherwise in a temporary file.
+
+use std::borrow::Cow;
+use std::path::{Path, PathBuf};
+
+use growler_checker::history::{Event, Operation};
+use growler_checker::internal::batches::Storage;
+use serde_json::Value;
+
+use super::phase_kind::PhaseKind;
+use super::test_file::TestFile;
+use crate::history::limits::{Allowance, Limits};
+use crate::history::long::{Excerpt, LongHistory, Operations, WriteError, Writer};
+use crate::history::requests::Clients;
+use crate::history::{ReadError, Source, read_blocks, skip_bom};
+use crate::verdict::{Outcomes, Results};
+
+/// A history that was read. The default stands for one that could not be.
+#[derive(Debug, Default)]
+pub struct Recording {
+    /// All events of a short history, or the sample of a long one.
+    pub events: Vec<Event>,
+    /// The rest of a long one.
+    pub long: Option<LongHistory>,
+    /// The outcomes of all operations.
+    pub outcomes: Outcomes,
+    /// Problems that were tolerated, as sentences.
+    pub warnings: Vec<String>,
+}
+
+/// Why there is no [`Recording`].
+#[derive(Debug, thiserror::Error)]
+pub enum RecordingError {
+    /// The history is missing or malformed.
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    /// Its temporary file failed.
+    #[error("{0}")]
+    Disk(String),
+}
+
+/// How a history is read.
+#[derive(Clone, Copy)]
+pub struct Reading<'a> {
+    /// How much of it may be in memory.
+    pub limits: Limits,
+    /// Its run, if it has one.
+    pub test: Option<&'a TestFile>,
+    /// As for [`crate::verdict::FailureReason::table`].
+    pub is_refusal: fn(&str, &str) -> bool,
+    /// Gets the number of operations so far, once the history is long.
+    pub progress: &'a dyn Fn(u64),
+}
+
+impl Default for Reading<'_> {
+    fn default() -> Self {
+        Self { limits: Limits::within(u64::MAX), test: None, is_refusal: |_, _| false, progress: &|_| () }
+    }
+}
+
+impl Recording {
+    /// Reads a history that growler wrote. `path` may be its run directory.
+    ///
+    /// # Errors
+    /// If it is malformed, or its temporary file fails.
+    pub fn read(path: &Path, reading: Reading<'_>) -> Result<Self, RecordingError> {
+        let mut source = Source::open(path)?;
+        skip_bom(&mut source.text);
+        let mut intake = Intake::new(&source.file, reading);
+        let warnings = read_blocks(&source.file, source.text, &mut |block, expected| {
+            if intake.writer.is_none() && intake.events.is_empty() {
+                intake.allowance.reserve(&mut intake.events, expected);
+            }
+            intake.take(block)
+        })?;
+        intake.finish(warnings, false)
+    }
+
+    /// All operations, given those of [`Self::events`].
+    #[must_use]
+    pub fn operations<'a>(&'a self, paired: &'a [Operation<'a>]) -> Operations<'a> {
+        self.long.as_ref().map_or(Operations::Short(paired), Operations::Long)
+    }
+
+    /// Whether only its beginning was read.
+    #[must_use]
+    pub fn is_cut(&self) -> bool {
+        self.long.as_ref().is_some_and(|long| long.extent().is_cut)
+    }
+
+    /// Whether everything that was derived from its [`Operations`] is complete.
+    ///
+    /// # Errors
+    /// If its temporary file could not be read.
+    pub fn verify(&self) -> Result<(), String> {
+        self.long.as_ref().map_or(Ok(()), LongHistory::verify)
+    }
+
+    /// The events that concern the findings: all of a short history.
+    ///
+    /// # Errors
+    /// If its temporary file cannot be read.
+    pub fn around(&self, results: &Results) -> Result<Cow<'_, [Event]>, String> {
+        Ok(self
+            .excerpt(Some(results))?
+            .map_or(Cow::Borrowed(&self.events), |excerpt| Cow::Owned(excerpt.events)))
+    }
+
+    /// None for a short history.
+    pub(crate) fn excerpt(&self, results: Option<&Results>) -> Result<Option<Excerpt>, String> {
+        let Some(long) = &self.long else { return Ok(None) };
+        let numbered = results.into_iter().flat_map(Results::numbered).map(|(_, anomaly)| anomaly);
+        let all = results
+            .into_iter()
+            .flat_map(|results| results.checks.values())
+            .flat_map(|check| &check.anomalies);
+        Excerpt::of(long, &self.events, &numbered.chain(all).collect::<Vec<_>>()).map(Some)
+    }
+}
+
+/// Takes the events of a history, and moves them to a temporary file once they are too many.
+pub(crate) struct Intake<'a> {
+    file: PathBuf,
+    reading: Reading<'a>,
+    allowance: Allowance,
+    events: Vec<Event>,
+    writer: Option<Writer>,
+    outcomes: Outcomes,
+}
+
+impl<'a> Intake<'a> {
+    pub(crate) fn new(file: &Path, reading: Reading<'a>) -> Self {
+        let allowance = reading.limits.short();
+        Self {
+            file: file.to_owned(),
+            reading,
+            allowance,
+            events: Vec::new(),
+            writer: None,
+            outcomes: Outcomes::default(),
+        }
+    }
+
+    /// Drains the next events.
+    pub(crate) fn take(&mut self, events: &mut Vec<Event>) -> Result<(), RecordingError> {
+        self.outcomes.add(events, self.reading.is_refusal);
+        if let Some(writer) = &mut self.writer {
+            (self.reading.progress)(self.outcomes.counts().ops);
+            return events
+                .drain(..)
+                .try_for_each(|event| writer.push(event))
+                .map_err(|error| failure(&self.file, error));
+        }
+
+        if self.events.capacity() == 0 {
+            std::mem::swap(&mut self.events, events);
+        }
+        self.events.append(events);
+        if self.allowance.admits(&mut self.events) { Ok(()) } else { self.move_to_disk() }
+    }
+
+    fn move_to_disk(&mut self) -> Result<(), RecordingError> {
+        let failed = |error| failure(&self.file, error);
+        let writer =
+            Writer::new(&self.file, self.reading.limits, clients_of(self.reading.test)).map_err(failed)?;
+        let writer = self.writer.insert(writer);
+        std::mem::take(&mut self.events).into_iter().try_for_each(|event| writer.push(event)).map_err(failed)
+    }
+
+    /// `is_cut`: more events exist.
+    pub(crate) fn finish(mut self, warnings: Vec<String>, is_cut: bool) -> Result<Recording, RecordingError> {
+        // Only a long history can say that it is cut, which keeps it from passing.
+        if is_cut && self.writer.is_none() {
+            self.move_to_disk()?;
+        }
+        let written = self.writer.map(|writer| writer.finish(is_cut)).transpose();
+        let (long, sample) = written.map_err(|error| failure(&self.file, error))?.unzip();
+        Ok(Recording { events: sample.unwrap_or(self.events), long, outcomes: self.outcomes, warnings })
+    }
+}
+
+fn failure(file: &Path, error: WriteError) -> RecordingError {
+    match error {
+        WriteError::Pair(error) => {
+            ReadError { file: file.to_owned(), line: None, reason: format!("not a valid history: {error}") }
+                .into()
+        }
+        WriteError::Disk(why) => RecordingError::Disk(why),
+    }
+}
+
+pub(crate) fn clients_of(test: Option<&TestFile>) -> Clients {
+    let Some(test) = test else { return Clients::default() };
+    let pacing = test.pacing.as_ref();
+    Clients {
+        workers: test.options.get("concurrency").and_then(Value::as_u64),
+        session_step: pacing.and_then(|pacing| pacing.session_step).unwrap_or(0),
+        first_reader: pacing.and_then(|pacing| pacing.first_reader),
+        noisy_prefix: test.neighbours.as_ref().map(|tables| tables.noisy_prefix.clone()),
+        end_ns: PhaseKind::Main.find(&test.timings).map(|phase| phase.end_ns),
+    }
+}

@@ -1,0 +1,189 @@
+//! Reads a history in any format for checking, within a limit on memory.
+//!
+//! JSON Lines in real-time order are streamed. Any other history can only be interpreted as a whole, so it is read as far
+//! as it fits.
+
+use std::io::BufRead;
+use std::path::Path;
+
+use growler_checker::history::{Event, Process, has_only_completions, with_invocations};
+use rustc_hash::FxHashMap;
+
+use super::broadcast::broadcast_as_set;
+use super::collect::number_json_names;
+use super::{Format, Input, read_within};
+use crate::files::recording::{Intake, Reading, Recording, RecordingError};
+use crate::history::{Contradiction, Order, ReadError, ReadHistory, Times, read_blocks, skip_bom};
+
+/// How the events of a file are to be understood.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Interpretation {
+    /// `--format`.
+    pub format: Option<Format>,
+    /// `--order`.
+    pub order: Option<Order>,
+    /// `--all-reads`.
+    pub all_reads: bool,
+    /// Whether it may be a history of Maelstrom's `broadcast`.
+    pub may_be_set: bool,
+}
+
+/// A history that is ready to be checked.
+#[derive(Debug)]
+pub struct Imported {
+    /// Its format, without compression.
+    pub format: Format,
+    /// Its events.
+    pub recording: Recording,
+    /// Whether its invocations are made up, because it had none.
+    pub is_untimed: bool,
+    /// Its consistency model, if it is a history of `broadcast`.
+    pub implied_promise: Option<&'static str>,
+}
+
+impl Interpretation {
+    /// Reads the history at `path`, which may be a run directory.
+    ///
+    /// # Errors
+    /// If it is missing or malformed, or its temporary file fails.
+    pub fn read(self, path: &Path, reading: Reading<'_>) -> Result<Imported, RecordingError> {
+        let mut input = Input::open(path, self.format)?;
+        let file = input.source.file.clone();
+        let importer =
+            Importer { how: self, path, reading, format: input.format, intake: Intake::new(&file, reading) };
+        if matches!(input.format, Format::Jsonl | Format::JsonlZst) {
+            return importer.read_lines(&file, &mut input.source.text).map_err(|error| match error {
+                RecordingError::Read(error) if error.line.is_some() => input.with_advice(error).into(),
+                other => other,
+            });
+        }
+
+        let mut allowance = reading.limits.whole();
+        let mut history = read_within(input.source.text, &file, input.parser, &mut allowance)?;
+        if let Some(skipped_ns) = allowance.earliest_skipped_ns {
+            history.end_before(skipped_ns, self.order);
+        }
+        importer.finish_whole(history, allowance.is_spent())
+    }
+}
+
+struct Importer<'a> {
+    how: Interpretation,
+    path: &'a Path,
+    reading: Reading<'a>,
+    format: Format,
+    intake: Intake<'a>,
+}
+
+/// The state of a history that is being streamed.
+struct Stream {
+    times: Times,
+    /// The number of each process, if some have names.
+    numbers: Option<FxHashMap<Process, u64>>,
+}
+
+impl Importer<'_> {
+    fn read_lines(mut self, file: &Path, mut text: impl BufRead) -> Result<Imported, RecordingError> {
+        let limits = self.reading.limits;
+        let mut short = limits.short();
+        let mut whole = limits.whole();
+        let mut held = Vec::new();
+        let mut stream = None;
+        let mut horizon_ns = None;
+
+        skip_bom(&mut text);
+        let mut warnings = read_blocks(file, text, &mut |block, expected| {
+            if let Some(stream) = &mut stream {
+                return self.pass_on(stream, block);
+            }
+            if held.is_empty() {
+                short.reserve(&mut held, expected);
+            }
+            if whole.is_spent() && self.how.order != Some(Order::Time) {
+                whole.skip(block.iter().map(|event| event.time).min());
+                return Ok(());
+            }
+            block.retain(|event| horizon_ns.is_none_or(|horizon| event.time < horizon));
+            held.append(block);
+
+            if !short.is_spent() && !short.admits(&mut held) && self.can_stream(&held) {
+                let numbers = held.iter().any(|event| event.process.is_named()).then(FxHashMap::default);
+                self.pass_on(stream.insert(Stream { times: Times::default(), numbers }), &mut held)?;
+            } else if short.is_spent() && !whole.admits(&mut held) && self.how.order == Some(Order::Time) {
+                horizon_ns = Some(keep_earlier_half(&mut held));
+                whole = limits.whole();
+            }
+            Ok(())
+        })?;
+
+        let Some(stream) = stream else {
+            let mut history = number_json_names(ReadHistory { events: held, warnings });
+            if let Some(skipped_ns) = whole.earliest_skipped_ns {
+                history.end_before(skipped_ns, self.how.order);
+            }
+            return self.finish_whole(history, whole.is_spent() || horizon_ns.is_some());
+        };
+        stream.times.finish().map_err(|error| self.contradiction(&error))?;
+        warnings.extend(
+            stream
+                .numbers
+                .map(|_| "processes were numbered from 0, in the order of their first events".to_owned()),
+        );
+        let recording = self.intake.finish(warnings, false)?;
+        Ok(Imported { format: self.format, recording, is_untimed: false, implied_promise: None })
+    }
+
+    /// Whether a history that begins like this needs no step that looks at all of it.
+    fn can_stream(&self, head: &[Event]) -> bool {
+        let is_broadcast = self.how.may_be_set && head.iter().any(|event| event.f == "broadcast");
+        self.how.order != Some(Order::Time) && !is_broadcast && !has_only_completions(head)
+    }
+
+    fn pass_on(&mut self, stream: &mut Stream, events: &mut Vec<Event>) -> Result<(), RecordingError> {
+        if let Some(numbers) = &mut stream.numbers {
+            for event in events.iter_mut().filter(|event| event.process != Process::Nemesis) {
+                let next = numbers.len() as u64;
+                event.process = Process::Client(*numbers.entry(event.process).or_insert(next));
+            }
+        }
+        if self.how.order.is_none() {
+            stream.times.add(events).map_err(|error| self.contradiction(&error))?;
+        }
+        self.take(events)
+    }
+
+    fn take(&mut self, events: &mut Vec<Event>) -> Result<(), RecordingError> {
+        if self.how.all_reads {
+            events.iter_mut().for_each(|event| event.consistency = None);
+        }
+        self.intake.take(events)
+    }
+
+    fn finish_whole(mut self, history: ReadHistory, is_cut: bool) -> Result<Imported, RecordingError> {
+        let is_untimed = has_only_completions(&history.events);
+        let order = self.how.order.or(is_untimed.then_some(Order::Lines));
+        let mut history = history.ordered(order).map_err(|error| self.contradiction(&error))?;
+        let implied_promise = self.how.may_be_set.then(|| broadcast_as_set(&mut history)).flatten();
+
+        if is_untimed {
+            // In pieces, because the invocations double it.
+            for completion in history.events {
+                self.take(&mut with_invocations(vec![completion]))?;
+            }
+        } else {
+            self.take(&mut history.events)?;
+        }
+        let recording = self.intake.finish(history.warnings, is_cut)?;
+        Ok(Imported { format: self.format, recording, is_untimed, implied_promise })
+    }
+
+    fn contradiction(&self, error: &Contradiction) -> ReadError {
+        ReadError { file: self.path.to_owned(), line: None, reason: error.to_string() }
+    }
+}
+
+/// Returns the time of the first event that was dropped. Later lines of that time follow it.
+fn keep_earlier_half(events: &mut Vec<Event>) -> u64 {
+    events.sort_unstable_by_key(|event| (event.time, event.index));
+    events.drain(events.len() / 2..).next().map_or(0, |event| event.time)
+}

@@ -1,0 +1,203 @@
+//! A history that is too long for memory. It is parsed once into a temporary file, and read from there in order or by key.
+//!
+//! Keys are divided by their hashes. That needs no table of keys, and makes each batch a random sample of them.
+
+mod chunks;
+mod excerpt;
+mod record;
+mod writer;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
+use std::ops::ControlFlow;
+use std::sync::{Arc, OnceLock};
+
+use growler_checker::history::{Event, History, Key, Names, Operation};
+use growler_checker::internal::batches::{Batch, Extent, Storage, decode};
+
+use self::chunks::Chunks;
+pub(crate) use self::excerpt::Excerpt;
+use self::record::{Record, each_record, hash_of};
+pub(crate) use self::writer::{WriteError, Writer};
+use super::requests::Requests;
+use super::tape::Tape;
+
+/// The top byte of a key's hash is its bucket.
+const BUCKET_SHIFT: u32 = 24;
+const BUCKET_BLOCK_BYTES: usize = 16 << 10;
+
+/// A history in a temporary file.
+#[derive(Debug)]
+pub struct LongHistory {
+    /// The clients' events, in order.
+    log: Tape,
+    nemesis: Vec<Event>,
+    extent: Extent,
+    pub(crate) requests: Arc<Requests>,
+    division: OnceLock<Result<Division, String>>,
+}
+
+#[derive(Debug)]
+struct Division {
+    buckets: Vec<Tape>,
+    batches: Vec<Batch>,
+}
+
+impl LongHistory {
+    /// Whether everything that was derived from it so far is complete.
+    pub(crate) fn verify(&self) -> Result<(), String> {
+        self.log.file.verify()
+    }
+
+    fn division(&self) -> Result<&Division, String> {
+        self.division.get_or_init(|| self.divide()).as_ref().map_err(String::clone)
+    }
+
+    fn divide(&self) -> Result<Division, String> {
+        // If this fills the disk, the verdict gets the space back.
+        let file = self.log.file.sibling()?;
+        let mut buckets: Vec<_> = (0..=u8::MAX).map(|_| (Tape::new(&file, BUCKET_BLOCK_BYTES), 0)).collect();
+        let failure = each_record(&self.log, |record| {
+            let (bucket, bytes) = &mut buckets[(record.hash >> BUCKET_SHIFT) as usize];
+            *bytes += record.footprint;
+            bucket.push(record.whole).err().map_or(ControlFlow::Continue(()), ControlFlow::Break)
+        });
+        failure.map_or(Ok(()), Err)?;
+
+        let mut batches: Vec<Batch> = Vec::new();
+        let mut add = |from, to, bytes| match batches.last_mut() {
+            Some(last) if last.bytes + bytes <= self.extent.batch_bytes => {
+                *last = Batch { hashes: *last.hashes.start()..=to, bytes: last.bytes + bytes };
+            }
+            _ => batches.push(Batch { hashes: from..=to, bytes }),
+        };
+        for ((bucket, bytes), number) in buckets.iter().zip(0_u32..) {
+            let from = number << BUCKET_SHIFT;
+            if *bytes > self.extent.batch_bytes {
+                bytes_by_hash(bucket).into_iter().for_each(|(hash, bytes)| add(hash, hash, bytes));
+            } else if *bytes > 0 {
+                add(from, from | ((1 << BUCKET_SHIFT) - 1), *bytes);
+            }
+        }
+        self.verify()?;
+        Ok(Division { buckets: buckets.into_iter().map(|(bucket, _)| bucket).collect(), batches })
+    }
+
+    /// The wanted events within `bytes`, with those of the nemesis, and whether they are all.
+    fn gather(
+        &self,
+        tapes: &[Tape],
+        bytes: u64,
+        is_wanted: &mut dyn FnMut(&Record<'_>) -> bool,
+    ) -> Result<(Vec<Event>, bool), String> {
+        let mut encoded = Vec::new();
+        let mut places = Vec::new();
+        let mut taken = 0;
+        let cut = tapes.iter().find_map(|tape| {
+            each_record(tape, |record| {
+                if is_wanted(record) {
+                    taken += record.footprint;
+                    if taken > bytes {
+                        return ControlFlow::Break(record.index);
+                    }
+                    places.push((record.index, encoded.len()));
+                    encoded.extend_from_slice(record.event);
+                }
+                ControlFlow::Continue(())
+            })
+        });
+        places.sort();
+
+        let mut nemesis =
+            self.nemesis.iter().take_while(|event| cut.is_none_or(|cut| event.index < cut)).peekable();
+        let mut events = Vec::with_capacity(places.len() + self.nemesis.len());
+        let mut names = Names::default();
+        for (index, offset) in places {
+            while let Some(earlier) = nemesis.next_if(|event| event.index < index) {
+                events.push(earlier.clone());
+            }
+            events.push(decode(&encoded[offset..], &mut names).ok_or("a temporary file is damaged")?);
+        }
+        events.extend(nemesis.cloned());
+        self.verify()?;
+        Ok((events, cut.is_none()))
+    }
+
+    /// [`Storage::scan`], with times that count from `origin_ns`. [`Self::verify`] tells whether it reached the end.
+    pub(crate) fn scan_from(&self, origin_ns: u64, visit: &mut dyn FnMut(&History<'_>)) {
+        let mut chunks = Chunks::default();
+        let mut names = Names::default();
+        let failure = each_record(&self.log, |record| {
+            let Some(mut event) = decode(record.event, &mut names) else { return ControlFlow::Break(()) };
+            super::timestamp::shift(&mut event, origin_ns);
+            let added = chunks.note(&event).and_then(|_| chunks.push(event, visit));
+            added.map_or(ControlFlow::Break(()), ControlFlow::Continue)
+        });
+        if failure.is_some() || chunks.finish(visit).is_err() {
+            self.log.file.fail(&ErrorKind::InvalidData.into());
+        }
+    }
+}
+
+fn bytes_by_hash(bucket: &Tape) -> BTreeMap<u32, u64> {
+    let mut keys = BTreeMap::new();
+    each_record::<()>(bucket, |record| {
+        *keys.entry(record.hash).or_default() += record.footprint;
+        ControlFlow::Continue(())
+    });
+    keys
+}
+
+impl Storage for LongHistory {
+    fn extent(&self) -> Extent {
+        self.extent
+    }
+
+    fn batches(&self) -> Result<&[Batch], String> {
+        Ok(&self.division()?.batches)
+    }
+
+    fn load(&self, batch: Option<&Batch>, bytes: u64) -> Result<Vec<Event>, String> {
+        let Some(Batch { hashes, bytes: all }) = batch else {
+            return Ok(self.gather(std::slice::from_ref(&self.log), bytes, &mut |_| true)?.0);
+        };
+        let [first, last] = [hashes.start(), hashes.end()].map(|hash| (hash >> BUCKET_SHIFT) as usize);
+        assert!(first == last || *all <= bytes, "only a single bucket is in order, and can be cut");
+        Ok(self
+            .gather(&self.division()?.buckets[first..=last], bytes, &mut |record| {
+                hashes.contains(&record.hash)
+            })?
+            .0)
+    }
+
+    fn load_keys(&self, keys: &[Option<Key>], bytes: u64) -> Result<Option<Vec<Event>>, String> {
+        let hashes: BTreeSet<u32> = keys.iter().map(|key| hash_of(key.as_ref())).collect();
+        let (events, are_all) =
+            self.gather(std::slice::from_ref(&self.log), bytes, &mut |record| hashes.contains(&record.hash))?;
+        Ok(are_all.then_some(events))
+    }
+
+    fn scan(&self, visit: &mut dyn FnMut(&History<'_>)) -> Result<(), String> {
+        self.scan_from(0, visit);
+        self.verify()
+    }
+}
+
+/// All operations of a history, wherever they are.
+#[derive(Debug, Clone, Copy)]
+pub enum Operations<'a> {
+    /// In memory.
+    Short(&'a [Operation<'a>]),
+    /// In a temporary file.
+    Long(&'a LongHistory),
+}
+
+impl Operations<'_> {
+    /// Visits them in chunks, each in order of invocation. Short ones are a single chunk.
+    pub fn each_chunk(self, visit: &mut dyn FnMut(&[Operation<'_>])) {
+        match self {
+            Self::Short(operations) => visit(operations),
+            Self::Long(history) => history.scan_from(0, &mut |chunk| visit(chunk.operations())),
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Cuts a stream of the clients' events into small histories. An open invocation waits for the chunk of its completion.
+
+use growler_checker::history::{Event, EventType, History, PairError, Process};
+use growler_checker::internal::batches::footprint;
+use rustc_hash::FxHashMap;
+
+use super::record::hash_of;
+
+/// The footprint of a chunk: some thousands of register operations.
+const CHUNK_BYTES: u64 = 4 << 20;
+
+#[derive(Default)]
+pub(super) struct Chunks {
+    events: Vec<Event>,
+    bytes: u64,
+    /// By process: the index of its open operation, and the hash of its key.
+    open: FxHashMap<Process, (u64, u32)>,
+}
+
+impl Chunks {
+    /// Notes the next event, and returns the index of its operation and the hash of its key.
+    pub(super) fn note(&mut self, event: &Event) -> Result<(u64, u32), PairError> {
+        let Process::Client(process) = event.process else {
+            unreachable!("the nemesis' events are kept apart")
+        };
+        let index = event.index;
+        if event.kind != EventType::Invoke {
+            return self.open.remove(&event.process).ok_or_else(|| PairError::NotOpen {
+                index,
+                process,
+                f: event.f.to_string(),
+            });
+        }
+
+        let operation = (index, hash_of(event.key.as_ref()));
+        match self.open.insert(event.process, operation) {
+            Some((open, _)) => Err(PairError::StillOpen { index, process, open }),
+            None => Ok(operation),
+        }
+    }
+
+    /// Adds the event that was just noted, and visits the chunk that it completes, if any.
+    pub(super) fn push(
+        &mut self,
+        event: Event,
+        visit: &mut dyn FnMut(&History<'_>),
+    ) -> Result<(), PairError> {
+        self.bytes += footprint(&event);
+        self.events.push(event);
+        if self.bytes < CHUNK_BYTES || self.events.len() < 2 * self.open.len() {
+            return Ok(());
+        }
+
+        let oldest = self.open.values().map(|&(index, _)| index).min().unwrap_or(u64::MAX);
+        let first = self.events.partition_point(|event| event.index < oldest);
+        let is_open =
+            |event: &mut Event| self.open.get(&event.process).is_some_and(|&(index, _)| index == event.index);
+        let waiting: Vec<Event> = self.events.extract_if(first.., is_open).collect();
+        visit(&History::new(&self.events)?);
+
+        self.events.clear();
+        self.events.extend(waiting);
+        self.bytes = 0;
+        Ok(())
+    }
+
+    pub(super) fn finish(self, visit: &mut dyn FnMut(&History<'_>)) -> Result<(), PairError> {
+        visit(&History::new(&self.events)?);
+        Ok(())
+    }
+}

@@ -1,0 +1,64 @@
+//! An event in a temporary file. Its header suffices to select it.
+
+use std::hash::BuildHasher;
+use std::ops::ControlFlow;
+
+use growler_checker::history::{Event, Key};
+use growler_checker::internal::batches::{encode, footprint};
+use rustc_hash::FxBuildHasher;
+
+use crate::history::tape::{Tape, word};
+
+const HEADER_BYTES: usize = 32;
+
+pub(super) struct Record<'b> {
+    pub(super) index: u64,
+    /// The index of its operation.
+    pub(super) operation: u64,
+    /// Of its operation's key.
+    pub(super) hash: u32,
+    pub(super) footprint: u64,
+    pub(super) event: &'b [u8],
+    /// With the header.
+    pub(super) whole: &'b [u8],
+}
+
+/// Keys with the same hash are never separated, which does no harm.
+pub(super) fn hash_of(key: Option<&Key>) -> u32 {
+    // The factor spreads consecutive keys over the top bits.
+    (FxBuildHasher.hash_one(key).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as u32
+}
+
+/// Replaces `bytes` with an event's record, and returns its footprint.
+pub(super) fn write(event: &Event, operation: u64, hash: u32, bytes: &mut Vec<u8>) -> u64 {
+    bytes.resize(HEADER_BYTES, 0);
+    encode(event, bytes);
+    let footprint = footprint(event);
+    let header = [event.index, operation, footprint, (bytes.len() as u64) << 32 | u64::from(hash)];
+    bytes[..HEADER_BYTES].copy_from_slice(header.map(u64::to_le_bytes).as_flattened());
+    footprint
+}
+
+/// Visits the records until `visit` breaks, and returns its value.
+pub(super) fn each_record<T>(tape: &Tape, mut visit: impl FnMut(&Record<'_>) -> ControlFlow<T>) -> Option<T> {
+    for block in tape.blocks() {
+        let mut rest = block.as_slice();
+        while !rest.is_empty() {
+            let length_and_hash = word(rest, 3);
+            let (whole, later) = rest.split_at((length_and_hash >> 32) as usize);
+            let record = Record {
+                index: word(whole, 0),
+                operation: word(whole, 1),
+                footprint: word(whole, 2),
+                hash: length_and_hash as u32,
+                event: &whole[HEADER_BYTES..],
+                whole,
+            };
+            if let ControlFlow::Break(value) = visit(&record) {
+                return Some(value);
+            }
+            rest = later;
+        }
+    }
+    None
+}

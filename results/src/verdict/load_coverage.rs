@@ -1,0 +1,109 @@
+//! Measures what a run's load covered, from one chunk of its history at a time.
+
+use growler_checker::history::{Event, EventType, History, Operation};
+use growler_checker::internal::RunCoverage;
+use growler_checker::verdict::Dropped;
+
+use super::contention::Exposure;
+use super::coverage::{Coverage, invoked_during};
+use super::final_reads::Ending;
+use super::outcomes::Outcomes;
+use crate::history::long::{LongHistory, Operations};
+use crate::plan::PlanFile;
+
+/// What a load is measured against.
+#[derive(Debug, Clone)]
+pub struct LoadCoverage {
+    /// When the set-up ended. What came before counts for nothing.
+    pub from_ns: u64,
+    /// The faults as they happened.
+    pub plan: PlanFile,
+    /// The workload's functions.
+    pub functions: Vec<String>,
+    /// The requested kinds of fault.
+    pub faults: Vec<String>,
+    /// When the final reads began, if they did.
+    pub final_reads_ns: Option<u64>,
+    /// The read-only functions of a custom model.
+    pub reads: Option<&'static [&'static str]>,
+    /// As for [`super::FailureReason::table`].
+    pub is_refusal: fn(&str, &str) -> bool,
+}
+
+impl LoadCoverage {
+    fn of_load<'o, 'h>(&self, operations: &'o [Operation<'h>]) -> &'o [Operation<'h>] {
+        &operations[operations.partition_point(|operation| operation.start_ns() < self.from_ns)..]
+    }
+
+    /// The coverage of a short history, or of a long one with this sample. The caller adds the requirements.
+    #[must_use]
+    pub fn measure(&self, history: &History<'_>, long: Option<&LongHistory>) -> Coverage {
+        let mut coverage = Coverage::of(&[], &self.plan, &self.functions, &self.faults, 0);
+        let sample = self.of_load(history.operations());
+        let mut final_reads =
+            self.final_reads_ns.map(|from_ns| RunCoverage::new(sample, from_ns, self.reads));
+        let mut outcomes = Outcomes::default();
+        let mut contention = ContentionSum::default();
+        let mut earlier_ns = None;
+
+        let mut add = |chunk: &History<'_>| {
+            let events = &chunk.events()[chunk.events().partition_point(|event| event.time < self.from_ns)..];
+            let operations = self.of_load(chunk.operations());
+            let is_ok = |event: &&Event| event.kind == EventType::Ok && event.session().is_some();
+            coverage.never_ok.retain(|f| !events.iter().filter(is_ok).any(|event| event.f == *f));
+            for (kind, covered) in &mut coverage.faults {
+                covered.invoked += invoked_during(events, &self.plan, kind, earlier_ns);
+            }
+            earlier_ns = earlier_ns.max(operations.last().map(Operation::start_ns));
+            outcomes.add(events, self.is_refusal);
+            contention.add(operations, &[]);
+            final_reads.iter_mut().for_each(|reads| reads.add(operations));
+        };
+        match long {
+            Some(long) => long.scan_from(0, &mut add),
+            None => add(history),
+        }
+
+        let refused = outcomes.refused();
+        let ending = final_reads.map(|reads| Ending::stored(reads.finish(), false));
+        Coverage { refused, ending, exposure: Some(contention.exposure), ..coverage }
+    }
+
+    /// The contention without these excluded observations.
+    #[must_use]
+    pub fn contention(&self, operations: Operations<'_>, dropped: &[Dropped]) -> Exposure {
+        let mut contention = ContentionSum::default();
+        operations.each_chunk(&mut |chunk| contention.add(self.of_load(chunk), dropped));
+        contention.exposure
+    }
+}
+
+/// A lower bound, since it misses the few overlaps between chunks.
+#[derive(Default)]
+struct ContentionSum {
+    exposure: Exposure,
+    first_ns: Option<u64>,
+    last_ns: u64,
+    open_ns: u64,
+}
+
+impl ContentionSum {
+    fn add(&mut self, operations: &[Operation<'_>], dropped: &[Dropped]) {
+        let Some((first, last)) = operations.first().zip(operations.last()) else { return };
+        let more = Exposure::of(operations, dropped);
+        let sum = &mut self.exposure;
+        let kinds = [&mut sum.conditional, &mut sum.blind, &mut sum.deletes, &mut sum.checks];
+        for (sum, more) in kinds.into_iter().zip([more.conditional, more.blind, more.deletes, more.checks]) {
+            sum.operations += more.operations;
+            sum.overlapped += more.overlapped;
+            sum.acknowledged += more.acknowledged;
+        }
+
+        self.open_ns += operations.iter().filter_map(|op| Some(op.end_ns()? - op.start_ns())).sum::<u64>();
+        self.last_ns = self.last_ns.max(last.start_ns());
+        sum.open = self
+            .first_ns
+            .map_or(more.open, |first_ns| self.open_ns as f64 / (self.last_ns - first_ns).max(1) as f64);
+        self.first_ns.get_or_insert(first.start_ns());
+    }
+}
