@@ -20,6 +20,8 @@ use crate::platform::ResidentSize;
 /// The interval between checks of the resident size. A process grows by tens of megabytes in that time.
 const POLL: Duration = Duration::from_millis(10);
 
+/// Huge pages add tens of megabytes, which a lower limit cannot spare.
+const HUGE_PAGES_FROM: u64 = 500_000_000;
 /// Address space that is set aside for reporting the verdict.
 const RESERVE: u64 = 4 << 20;
 
@@ -46,6 +48,9 @@ impl MemoryLimit {
         };
         let default = || Some(available::bytes()?.saturating_add(limit.resident()) / 10 * 9);
         limit.bytes = bytes.or_else(default).unwrap_or(u64::MAX);
+        if limit.bytes < HUGE_PAGES_FROM {
+            crate::platform::disable_huge_pages();
+        }
         limit.set_aside(RESERVE);
         allocator::watch();
         Box::leak(Box::new(limit))

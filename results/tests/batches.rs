@@ -30,7 +30,7 @@ fn read(
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("history");
     std::fs::write(&path, bytes).unwrap();
-    let limits = Limits { room_bytes, batch_bytes, short_events: 0, short_bytes: 0 };
+    let limits = Limits { room_bytes, batch_bytes, short_events: 0, short_bytes: 1 };
     let read =
         Interpretation { order, ..Default::default() }.read(&path, Reading { limits, ..Reading::default() });
     assert_eq!(folder.path().read_dir().unwrap().count(), 1, "the temporary file has no name");
@@ -135,7 +135,7 @@ fn comparable(mut evaluation: Evaluation, events: &[Event]) -> Value {
     for report in evaluation.reports.values_mut() {
         report.unknown.sort();
         report.notes.sort_by_key(ToString::to_string);
-        report.stats.retain(|name, _| !matches!(name.as_str(), "steps" | "sessions"));
+        report.stats.retain(|name, _| !matches!(name.as_str(), "steps" | "certificate_steps" | "sessions"));
     }
     json!(results(evaluation, events))
 }

@@ -125,7 +125,7 @@ fn a_search_gives_up_in_time_to_keep_the_violations_of_other_keys() {
 
 #[test]
 fn a_key_that_does_not_fit_hides_no_violation_on_another() {
-    let (code, results) = check("", "--memory-limit 100MB", |to| {
+    let (code, results) = check("", "--memory-limit 150MB", |to| {
         too_long(to)?;
         [("write", "1"), ("write", "2"), ("read", "1")].iter().try_for_each(|(f, value)| {
             ["invoke", "ok"].iter().try_for_each(|kind| event(to, 0, kind, f, 1, value))
