@@ -31,7 +31,7 @@ const RESERVE_OF_RUN: u64 = 16 << 20;
 pub(crate) struct MemoryLimit {
     bytes: u64,
     is_given: bool,
-    resident: ResidentSize,
+    resident: &'static ResidentSize,
     reserve: Mutex<Vec<u8>>,
     reason: OnceLock<String>,
 }
@@ -39,10 +39,11 @@ pub(crate) struct MemoryLimit {
 impl MemoryLimit {
     /// Makes the calling thread the watcher. Without a number, the limit is nine tenths of what is available.
     pub(crate) fn watch(bytes: Option<u64>) -> &'static Self {
+        static RESIDENT: OnceLock<ResidentSize> = OnceLock::new();
         let mut limit = Self {
             bytes: u64::MAX,
             is_given: bytes.is_some(),
-            resident: ResidentSize::open(),
+            resident: RESIDENT.get_or_init(ResidentSize::open),
             reserve: Mutex::default(),
             reason: OnceLock::new(),
         };
@@ -56,15 +57,16 @@ impl MemoryLimit {
         Box::leak(Box::new(limit))
     }
 
-    /// The default limit, which all runs of a process share. Makes the calling thread a watcher.
-    pub(crate) fn of_runs() -> &'static Self {
-        static SHARED: OnceLock<&MemoryLimit> = OnceLock::new();
-        never_stop_this_thread();
-        SHARED.get_or_init(|| {
-            let limit = Self::watch(None);
-            limit.set_aside(RESERVE_OF_RUN.min(limit.room() / 4));
-            limit
-        })
+    /// The default limit, for the end of one run.
+    pub(crate) fn of_run() -> &'static Self {
+        let limit = Self::watch(None);
+        limit.set_aside(RESERVE_OF_RUN.min(limit.room() / 4));
+        limit
+    }
+
+    /// Frees what was set aside.
+    pub(crate) fn release(&self) {
+        *self.reserve.lock() = Vec::new();
     }
 
     /// If even that is refused, the work will be too.
@@ -96,7 +98,7 @@ impl MemoryLimit {
     fn poll(&self) -> Option<&str> {
         let was_refused = allocator::was_refused();
         if was_refused || self.left() == 0 {
-            drop(std::mem::take(&mut *self.reserve.lock()));
+            self.release();
             self.reason.get_or_init(|| {
                 if was_refused {
                     "out of memory: the system refused an allocation; raise `ulimit -v` or `ulimit -d`, or \
@@ -114,8 +116,7 @@ impl MemoryLimit {
     pub(crate) fn advice(&self) -> String {
         let megabytes = self.bytes.div_ceil(1_000_000);
         let origin = if self.is_given { "" } else { " (90 % of the available memory)" };
-        let remedy =
-            if self.is_given { "raise --memory-limit" } else { "run `growler check` with more memory" };
+        let remedy = if self.is_given { "raise --memory-limit" } else { "give growler more memory" };
         format!("the limit is {megabytes} MB{origin}; {remedy}, or split the history")
     }
 

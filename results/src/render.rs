@@ -27,9 +27,7 @@ impl Recording {
         with_shown(self, run.path(), Some(results), |history, abridged, _| {
             Ok(write_all(run, history, abridged, step_summary))
         })
-        .unwrap_or_else(|error| {
-            std::iter::once(error).chain(Self::default().show(run, results, None)).collect()
-        })
+        .unwrap_or_else(|error| vec![error])
     }
 }
 

@@ -100,6 +100,7 @@ impl Reading<'_> {
 pub(crate) fn build_from(contents: &Contents<'_>, run: &RunFolder) -> Result<PathBuf, ReportError> {
     let started = contents.test.as_ref().and_then(|test| test.timings.started.parse().ok());
     let page = render(contents, &run.path().to_string_lossy(), started)?;
+    contents.verify(run.path())?;
     run.write_bytes(&run.index_html(), page.as_bytes())?;
     Ok(run.index_html())
 }
@@ -154,6 +155,7 @@ fn write_page(
 
     let started = shifted.as_ref().and_then(bare_history::Shifted::started);
     let page = render(&contents, &file.to_string_lossy(), started)?;
+    contents.verify(file)?;
     Ok(replace_file(to, page.as_bytes())?)
 }
 

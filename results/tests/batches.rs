@@ -241,6 +241,22 @@ fn a_later_write_may_explain_a_read_without_real_time() {
 }
 
 #[test]
+fn a_prefix_of_transactions_refutes_only_what_no_later_one_explains() {
+    let run = |history: HistoryBuilder, steps: Value| history.invoke(0, "txn", steps.clone()).ok(0, steps);
+    let validity = |start: HistoryBuilder, last: u64| {
+        let read_first = run(start, json!([["r", 1, [1]]]));
+        let padded = (2..200).fold(read_first, |history, key| run(history, json!([["append", key, 1]])));
+        let events = run(padded, json!([["append", 1, last]])).events();
+        evaluate_long(&read(&lines(&events), None, 1, 40_000).unwrap(), &against("serializable")).validity()
+    };
+    assert_eq!(validity(HistoryBuilder::new(), 1), Validity::Unknown);
+    assert_eq!(
+        validity(HistoryBuilder::new().invoke(1, "txn", json!([["append", 1, 1]])).fail(1), 2),
+        Validity::Invalid
+    );
+}
+
+#[test]
 fn what_cannot_be_streamed_is_checked_as_far_as_it_fits() {
     for (value, expected) in [(1, Validity::Invalid), (2, Validity::Unknown)] {
         let start = HistoryBuilder::new().write(0, 1).write(0, 2).read(1, value);
@@ -267,14 +283,14 @@ fn what_cannot_be_streamed_is_checked_as_far_as_it_fits() {
 
 #[test]
 fn concatenated_logs_that_do_not_fit_raise_no_false_alarm() {
-    let operation = |process: u64, f: &str, seconds: u64| {
+    let operation = |process: u64, f: &str, ms: u64| {
         ["invoke", "ok"]
-            .map(|kind| {
-                format!("{{:process {process} :type :{kind} :f :{f} :value 1 :time {seconds}000000000}}\n")
-            })
+            .map(|kind| format!("{{:process {process} :type :{kind} :f :{f} :value 1 :time {ms}000000}}\n"))
             .concat()
     };
-    let edn = operation(0, "read", 5).repeat(200) + &operation(1, "write", 1);
+    let edn = operation(0, "read", 1_050)
+        + &operation(0, "read", 5_000).repeat(200)
+        + &operation(1, "write", 1_000);
     let mut options = Options::default();
     options.model = Some("register".to_owned());
     for order in [None, Some(Order::Time)] {

@@ -36,6 +36,11 @@ impl Loaded {
         self.recording.operations(self.history.operations())
     }
 
+    /// Frees its temporary files, which also ends the work that was left running on them.
+    pub(crate) fn discard(self) {
+        self.long().into_iter().for_each(LongHistory::discard);
+    }
+
     /// Whether its size may have kept the checks from finding an expected anomaly.
     pub(crate) fn may_hide_findings(self, evaluation: &Evaluation, is_out_of_memory: bool) -> bool {
         (self.long().is_some() || is_out_of_memory)

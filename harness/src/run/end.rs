@@ -37,7 +37,7 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
     run.progress.phase("check", "");
     end_recording(&mut run);
 
-    let guard = Guard::of(&run);
+    let mut guard = Guard::of(&run);
     let read = guard.read_back(&run).await;
     let loaded = read.clone().unwrap_or_else(|_| Loaded::empty());
     // Before the checks, which may use up the memory: `growler check` can repeat those, but not this.
@@ -53,18 +53,19 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
     let excluded = coverage::exclude_findings(&run, &guard, loaded, &evaluation, &mut coverage).await;
     let is_partial =
         covered.is_err() || loaded.may_hide_findings(&evaluation, guard.memory.reason().is_some());
-    let told = Vec::from_iter(covered.err().or(excluded.err()));
+    let gaps = covered.err().or(excluded.err());
 
     let mut input = VerdictInput {
         stats: loaded.recording.outcomes.counts(),
         failures: loaded.recording.outcomes.failures(),
         expectations: run.test.expectations(),
-        run: Some(RunEnd { told, ..end(&mut run, coverage, unread) }),
+        run: Some(end(&mut run, coverage, unread)),
         run_notes: take_notes(&mut run),
         inconclusive: baseline::unfinished_case(&run.test, &evaluation).into_iter().collect(),
         baseline: run.test.baseline.clone(),
         evaluation,
     };
+    gaps.into_iter().zip(&mut input.run).for_each(|(gap, end)| store(gap, end));
     if is_partial || model_failure(&run).is_some() {
         input.expectations.relax();
     }
@@ -77,6 +78,8 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
     update_baseline(&mut run, &mut input, &assessment);
 
     let results = write_down(&mut run, &guard, input, &assessment, loaded).await;
+    loaded.discard();
+    guard.memory.release();
     run.progress.finish();
     Finished { results, folder: run.folder.path().to_owned() }
 }
@@ -90,6 +93,15 @@ fn false_alarm(run: &Run, loaded: Loaded, evaluation: &Evaluation) -> Option<Str
         None => loaded.history.events().len(),
     };
     fail_fast::contradiction(run.notes.alarm.as_ref()?, &evaluation.checks(), events)
+}
+
+/// Keeps a gap that no later check can fill.
+fn store((verdict, why): Gap, end: &mut RunEnd) {
+    if verdict == Verdict::Internal {
+        end.internal.push(why);
+    } else {
+        end.told.push((verdict, why));
+    }
 }
 
 fn note_interruption(run: &Run, input: &mut VerdictInput) {
@@ -326,7 +338,7 @@ async fn measure_sensitivity(
             sensitivity::drop_allowed(&mut measured, run.spec.workload.model, &run.spec.promise);
             end.coverage.sensitivity = measured;
         }
-        Err(gap) => end.told.push(gap),
+        Err(gap) => store(gap, end),
     }
 }
 
@@ -403,8 +415,12 @@ async fn write_down(
     let step_summary = || std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
     let folder = run.folder.clone();
     let shown = results.clone();
-    let show = move || Ok(loaded.recording.show(&folder, &shown, step_summary().as_deref()));
+    let show = move || {
+        let failures = loaded.recording.show(&folder, &shown, step_summary().as_deref());
+        loaded.recording.verify().map(|()| failures)
+    };
     let failures = guard.run("the report has no operations", show).await.unwrap_or_else(|gap| {
+        loaded.discard();
         run.notes.unfinished.push(gap);
         results = keep(run, &input, assessment);
         Recording::default().show(&run.folder, &results, step_summary().as_deref())

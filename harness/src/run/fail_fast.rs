@@ -183,7 +183,7 @@ impl EventFeed {
 struct Shared {
     seen: AtomicU64,
     stop: AtomicBool,
-    /// Whether the monitor ended because its events took too much memory.
+    /// Whether the monitor left out events to save memory.
     is_full: AtomicBool,
 }
 
@@ -250,7 +250,10 @@ impl Watcher {
         let warning = if alarm.is_some() || defect.is_some() {
             None
         } else if self.shared.is_full.load(Ordering::Relaxed) {
-            Some("--fail-fast: the history grew too large for the monitor, and the rest of the run was not monitored".to_owned())
+            Some(
+                "--fail-fast: the history grew too large for the monitor, and a part of it was not monitored"
+                    .to_owned(),
+            )
         } else if self.feed.overflowed.load(Ordering::Relaxed) {
             Some(format!(
                 "--fail-fast: the monitor fell behind by {BACKLOG} events, and the rest of the run was \
@@ -285,6 +288,7 @@ fn look(events: &Receiver<Event>, shared: &Shared, raise: &watch::Sender<Option<
             .then(|| monitors.entry(event.key.clone()).or_default().observe(&event))
             .flatten();
         shared.seen.fetch_add(1, Ordering::Relaxed);
+        shared.is_full.store(keys.has_missed, Ordering::Relaxed);
         if let Some(alarm) = alarm {
             raise.send_replace(Some(Alarm {
                 kind: None,

@@ -88,6 +88,11 @@ impl<'h> Contents<'h> {
         self.abridged?.0.long.as_ref()
     }
 
+    /// Whether everything that was derived from the history in `file` is complete.
+    pub(crate) fn verify(&self, file: &Path) -> Result<(), ReportError> {
+        self.long().map_or(Ok(()), LongHistory::verify).map_err(|why| unreadable(file, why))
+    }
+
     pub(crate) fn all_operations(&self) -> Operations<'h> {
         self.long().map_or(Operations::Short(self.operations), Operations::Long)
     }

@@ -49,6 +49,14 @@ impl LongHistory {
         self.log.file.verify()
     }
 
+    /// Frees its disk space. Work that still uses it fails.
+    pub fn discard(&self) {
+        self.log.file.discard();
+        if let Some(Ok(division)) = self.division.get() {
+            division.buckets[0].file.discard();
+        }
+    }
+
     fn division(&self) -> Result<&Division, String> {
         self.division.get_or_init(|| self.divide()).as_ref().map_err(String::clone)
     }

@@ -43,11 +43,11 @@ impl ReadHistory {
     pub(crate) fn end_before(&mut self, skipped_ns: u64, by: Option<Order>) {
         let before = self.events.len();
         match by {
-            Some(Order::Lines) => {}
             Some(Order::Time) => self.events.retain(|event| event.time <= skipped_ns),
-            None => self.events.truncate(
-                self.events.iter().take_while(|event| event.time.saturating_sub(SLACK) <= skipped_ns).count(),
-            ),
+            None if self.events.iter().any(|event| event.time.saturating_sub(SLACK) > skipped_ns) => {
+                self.events.truncate(self.events.iter().take_while(|event| event.time < skipped_ns).count());
+            }
+            Some(Order::Lines) | None => {}
         }
         if self.events.len() < before {
             self.warnings.push(

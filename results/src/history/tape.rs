@@ -50,6 +50,13 @@ impl TemporaryFile {
         Ok(Arc::new(Self { file, directory, length: 0.into(), read_failure: Arc::clone(&self.read_failure) }))
     }
 
+    /// Frees its space, which ends every read.
+    pub(super) fn discard(&self) {
+        self.fail(&io::ErrorKind::Interrupted.into());
+        // At worst the space is freed with the process.
+        let _ = self.file.set_len(0);
+    }
+
     pub(super) fn fail(&self, error: &io::Error) {
         self.read_failure
             .get_or_init(|| format!("cannot read a temporary file in {}: {error}", self.directory.display()));

@@ -21,6 +21,11 @@ pub(super) fn assess(
 ) -> anyhow::Result<Assessment> {
     // Its figures would be wrong, and it cannot pass anyway.
     if loaded.recording.is_cut() {
+        if run.is_some() || !given.is_empty() {
+            crate::terminal::warning(
+                "no figure or objective is measured, because only a part of the history fits in memory",
+            );
+        }
         return Ok(run.map(|run| Operations::unmeasured(&run.test)).unwrap_or_default());
     }
 

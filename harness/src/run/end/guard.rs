@@ -9,7 +9,7 @@ use crate::judge::{Loaded, reading_progress};
 use crate::memory::MemoryLimit;
 use crate::run::Run;
 
-/// The steps for a smaller history take no time worth interrupting.
+/// Reading a smaller history takes no time worth interrupting.
 const INTERRUPTIBLE_BYTES: u64 = 16 << 20;
 
 /// Why a step did not finish, and the verdict that follows.
@@ -24,7 +24,7 @@ impl Guard {
     pub(super) fn of(run: &Run) -> Self {
         let is_slow = run.folder.history().metadata().is_ok_and(|file| file.len() >= INTERRUPTIBLE_BYTES);
         Self {
-            memory: MemoryLimit::of_runs(),
+            memory: MemoryLimit::of_run(),
             interrupt: if is_slow { run.interrupt.clone() } else { Interrupt::default() },
         }
     }
@@ -49,7 +49,7 @@ impl Guard {
     }
 
     /// The history as it was recorded.
-    pub(super) async fn read_back(&self, run: &Run) -> Result<Loaded, Gap> {
+    pub(super) async fn read_back(&mut self, run: &Run) -> Result<Loaded, Gap> {
         const LOSS: &str = "the recorded history cannot be read back";
         let file = run.folder.history();
         let test = run.test.clone();
@@ -71,6 +71,12 @@ impl Guard {
                 .map_err(|e| e.to_string())
                 .and_then(|recording| Loaded::new(recording).map_err(|e| e.to_string())))
         };
-        self.run(LOSS, read).await?.map_err(|why| (Verdict::Internal, format!("{LOSS}: {why}")))
+        let loaded =
+            self.run(LOSS, read).await?.map_err(|why| (Verdict::Internal, format!("{LOSS}: {why}")))?;
+        // Whoever insists on ending a slow search still wants the evidence, which is quick for a short history.
+        if loaded.long().is_none() {
+            self.interrupt = Interrupt::default();
+        }
+        Ok(loaded)
     }
 }

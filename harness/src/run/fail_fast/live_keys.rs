@@ -10,12 +10,15 @@ pub(super) struct LiveKeys {
     live: HashMap<Option<Key>, u64>,
     /// Their later events are ignored: without the earlier ones, they would raise false alarms.
     forgotten: HashSet<Option<Key>>,
+    /// Whether one of those was still in use, other than by reads such as the final ones.
+    pub(super) has_missed: bool,
 }
 
 impl LiveKeys {
     /// Notes an event, and returns whether its key is followed.
     pub(super) fn admit(&mut self, event: &Event) -> bool {
         let is_followed = self.follows(&event.key);
+        self.has_missed |= !is_followed && event.f != "read";
         if is_followed {
             self.live.insert(event.key.clone(), event.index);
         }
@@ -51,5 +54,6 @@ mod tests {
             events.iter().map(|event| keys.admit(event)).collect::<Vec<_>>(),
             [false, false, true, true]
         );
+        assert!(keys.has_missed);
     }
 }

@@ -122,9 +122,12 @@ impl Again {
                 raise.send_replace(alarm);
                 return;
             }
-            if matches!(&self.judge, Judge::Whole(recent) if recent.bytes > BYTES_MAX) {
-                shared.is_full.store(true, Ordering::Relaxed);
-                return;
+            if let Judge::Whole(Recent { bytes, keys, .. }) = &self.judge {
+                let has_missed = keys.as_ref().is_some_and(|keys| keys.has_missed);
+                shared.is_full.store(has_missed || *bytes > BYTES_MAX, Ordering::Relaxed);
+                if *bytes > BYTES_MAX {
+                    return;
+                }
             }
             if began >= due {
                 due = Instant::now() + EVERY.max(began.elapsed() * PAUSE);
