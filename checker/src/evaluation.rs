@@ -35,6 +35,7 @@ use crate::initial::Begun;
 use crate::linearizability::budget::{StepCost, shrinking_steps};
 use crate::verdict::cases::Cases;
 use crate::verdict::interim::Interim;
+use crate::verdict::summands::Summands;
 use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
 
 /// A check of a part of the history gets this many times the steps for shrinking one proof.
@@ -168,6 +169,8 @@ pub struct Finished {
     pub report: Report,
     /// The outcome of each case, if it checked cases.
     pub cases: Option<Cases>,
+    /// What is needed to add it to the outcome on other keys.
+    pub summands: Summands,
     /// Remarks on its verification.
     pub remarks: Vec<Note>,
     /// Bugs in growler that showed.
@@ -176,7 +179,7 @@ pub struct Finished {
 
 impl From<Report> for Finished {
     fn from(report: Report) -> Self {
-        Self { report, cases: None, remarks: Vec::new(), defects: Vec::new() }
+        Self { report, cases: None, summands: Summands::default(), remarks: Vec::new(), defects: Vec::new() }
     }
 }
 
@@ -274,12 +277,13 @@ impl Plan {
         let history = histories.checked;
 
         let mut defects = Vec::new();
-        let (mut report, cases) = guarded(&mut defects, &format!("the check {name}"), || {
-            let (mut report, cases) = histories.examine(check, budget, progress);
-            account_for(name, &self.model, understood, &mut report);
-            (report, cases)
-        })
-        .unwrap_or_else(|| (Report::undecided("it did not finish"), None));
+        let Finished { mut report, cases, summands, .. } =
+            guarded(&mut defects, &format!("the check {name}"), || {
+                let mut outcome = histories.examine(check, budget, progress);
+                account_for(name, &self.model, understood, &mut outcome.report);
+                outcome
+            })
+            .unwrap_or_else(|| Report::undecided("it did not finish").into());
         let mut remarks = Vec::new();
         if !report.findings.is_empty() {
             let all = report.findings.iter_mut().chain(&mut report.unlisted);
@@ -309,7 +313,7 @@ impl Plan {
             details::complete_all(&mut report.findings, self.setting(histories.given));
         });
         defects.append(&mut later_defects);
-        Finished { report, cases, remarks, defects }
+        Finished { report, cases, summands, remarks, defects }
     }
 
     /// The verified and diagnosed findings of a check on a part of the history.
@@ -335,12 +339,7 @@ impl Plan {
 
 impl Histories<'_, '_> {
     /// Runs a check, and passes its violations on as soon as it finds them.
-    fn examine(
-        &self,
-        check: &dyn Check,
-        budget: &Budget,
-        progress: &mut dyn Progress,
-    ) -> (Report, Option<Cases>) {
+    fn examine(&self, check: &dyn Check, budget: &Budget, progress: &mut dyn Progress) -> Finished {
         let progress = Mutex::new(progress);
         let publish = |findings: &[Finding]| {
             let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
@@ -349,7 +348,11 @@ impl Histories<'_, '_> {
         let interim = Interim::new(&publish);
         let report = check.examine_with(self.checked, budget, &interim);
 
-        (report, interim.cases.into_inner())
+        Finished {
+            cases: interim.cases.into_inner(),
+            summands: interim.summands.into_inner().unwrap_or_default(),
+            ..report.into()
+        }
     }
 
     fn interim_report(&self, check: &str, findings: &[Finding]) -> Report {

@@ -22,6 +22,8 @@ const POLL: Duration = Duration::from_millis(10);
 
 /// Huge pages add tens of megabytes, which a lower limit cannot spare.
 const HUGE_PAGES_FROM: u64 = 500_000_000;
+/// The address space of the allocator's partly used pages.
+const ALLOCATOR_PAGES: u64 = 48 << 20;
 /// Address space that is set aside for reporting the verdict.
 const RESERVE: u64 = 4 << 20;
 
@@ -76,7 +78,12 @@ impl MemoryLimit {
 
     /// How much more the work should plan to use. An rlimit also counts memory that is not resident. A given limit is trusted.
     pub(crate) fn room(&self) -> u64 {
-        self.left().min(available::under_rlimits().filter(|_| !self.is_given).unwrap_or(u64::MAX))
+        self.left().min(
+            available::under_rlimits()
+                .map(|left| left - ALLOCATOR_PAGES.min(left / 2))
+                .filter(|_| !self.is_given)
+                .unwrap_or(u64::MAX),
+        )
     }
 
     /// 0 where the kernel does not say.

@@ -33,8 +33,10 @@ fn read(
     let limits = Limits { room_bytes, batch_bytes, short_events: 0, short_bytes: 1 };
     let read =
         Interpretation { order, ..Default::default() }.read(&path, Reading { limits, ..Reading::default() });
-    assert_eq!(folder.path().read_dir().unwrap().count(), 1, "the temporary file has no name");
-    read.map(|imported| imported.recording)
+    let recording = read?.recording;
+    recording.long.as_ref().unwrap().batches().unwrap();
+    assert_eq!(folder.path().read_dir().unwrap().count(), 1, "the temporary files have no names");
+    Ok(recording)
 }
 
 struct Latest(Standing);

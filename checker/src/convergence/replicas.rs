@@ -59,6 +59,7 @@ use crate::history::version_index::{Action, OpId, Rules, VersionIndex, covers};
 use crate::history::{History, Outcome, elements};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::summands::Counted;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
@@ -110,9 +111,9 @@ impl Check for Convergence {
         "convergence"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let index = history.version_index(self.rules);
         let quiet = QuietPeriods::new(history.events(), self.settle);
         let mut audit = Audit {
@@ -126,7 +127,7 @@ impl Check for Convergence {
         for places in replaced::by_key(index).iter() {
             audit.key(places, quiet.ending(index, places));
         }
-        audit.report(self.settle)
+        audit.report(interim, self.settle)
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -288,7 +289,7 @@ impl Audit<'_, '_> {
         });
     }
 
-    fn report(mut self, settle: Duration) -> Report {
+    fn report(mut self, interim: &Interim<'_>, settle: Duration) -> Report {
         let counts = self.counts;
         for (node, &keys) in &counts.uncovered {
             let before = format!("{node} did not return its final state for ");
@@ -324,7 +325,7 @@ impl Audit<'_, '_> {
         self.findings.stat("keys_undecided", counts.undecided);
         self.findings.stat("keys_unversioned", counts.unversioned);
         self.findings.distribution("converged_ms", &self.converged_ms);
-        let mut report = self.findings.report();
+        let mut report = self.findings.report_to(interim);
         // Losses with a more specific name are lost writes too.
         report.stats.extend((counts.lost > 0).then(|| (LOST_WRITE.to_owned(), counts.lost.into())));
         report

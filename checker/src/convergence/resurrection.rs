@@ -49,6 +49,7 @@ use crate::history::version_index::{Action, ActorId, Dot, OpId, Order, Rules, Ve
 use crate::history::{History, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// The check that deleted items stay deleted. Its name in verdicts is `resurrection`.
@@ -83,9 +84,9 @@ impl Check for Resurrection {
         "resurrection"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let index = history.version_index(self.rules);
         let quiet = QuietPeriods::new(history.events(), self.settle);
         let mut audit =
@@ -116,7 +117,7 @@ impl Check for Resurrection {
         }
         sets.summarize(&mut audit.findings);
         super::stats::record(&audit.counts, &mut audit.findings);
-        audit.findings.report()
+        audit.findings.report_to(interim)
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {

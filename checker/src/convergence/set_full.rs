@@ -50,6 +50,7 @@ use crate::finding::wording::quoted;
 use crate::history::{History, Key, Operation, Outcome, REPLICA_READ, ValueKey};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 const NANOSECONDS_PER_MS: u64 = 1_000_000;
@@ -79,9 +80,9 @@ impl Check for SetFull {
         "set-full"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let mut audit = Audit::new();
         let (objects, faults) = (history.by_key(), faults(history.events()));
         let quiet = QuietPeriods::new(history.events(), SETTLE);
@@ -99,7 +100,7 @@ impl Check for SetFull {
             audit.object(&object, self.linearizable, &faults, &quiet, &mut missing);
         }
         audit.missing(history, missing);
-        audit.report()
+        audit.report(interim)
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {

@@ -45,6 +45,7 @@ use crate::history::History;
 use crate::history::version_index::{Action, KeyId, LifeId, OpId, Order, Rules, VersionIndex, counter};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 use distribution::Distribution;
 use write_index::{Column, ColumnId};
@@ -69,14 +70,14 @@ impl Check for Staleness {
         "staleness"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let index = history.version_index(self.rules);
         let max_ns = self.max.map(|max| u64::try_from(max.as_nanos()).unwrap_or(u64::MAX));
         let mut audit = Audit::new(index, max_ns);
         audit.sweep(history.events().len());
-        audit.report()
+        audit.report(interim)
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
@@ -224,7 +225,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         self.index.operation(read).invocation.time.saturating_sub(answered)
     }
 
-    fn report(mut self) -> Report {
+    fn report(mut self, interim: &Interim<'_>) -> Report {
         let (index, mut findings) = (self.index, Findings::new());
         let kinds =
             self.distributions.into_iter().enumerate().filter(|(_, distribution)| distribution.reads() > 0);
@@ -236,7 +237,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         let by_kind = serde_json::Value::Object(kinds.collect());
         findings.stat("by", by_kind);
         stats::summarize(index, &mut findings);
-        let Some(bound_ns) = self.max_ns else { return findings.report() };
+        let Some(bound_ns) = self.max_ns else { return findings.report_to(interim) };
         findings.stat("max_ns", bound_ns);
         findings.stat("too_stale", self.too_stale.len());
         self.too_stale.index_sort_by_key(|&(behind, place)| (std::cmp::Reverse(behind.time_ns), place));
@@ -255,6 +256,6 @@ impl<'b, 'h> Audit<'b, 'h> {
                 Finding { count, ..finding.caused_by(index.operation(write).index) }
             });
         }
-        findings.report()
+        findings.report_to(interim)
     }
 }

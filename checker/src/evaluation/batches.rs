@@ -21,7 +21,7 @@ use crate::accounting::accesses::load_end_ns;
 use crate::accounting::checks::is_per_key;
 use crate::accounting::impossible_values;
 use crate::finding::{Note, NoteKind};
-use crate::history::{Event, History, Key};
+use crate::history::{Event, History, INDEX_READ, Key};
 use crate::model::descriptor_of;
 use crate::verdict::{Budget, Check, Report, Validity};
 
@@ -136,7 +136,9 @@ pub fn evaluate_stored(
     let per_key = |check: &dyn Check| is_per_key(check, &model);
     let is_divisible = plan.checks.iter().all(|check| per_key(&**check));
     let has_keys = sample.operations().iter().any(|operation| operation.key().is_some());
-    let can_divide = has_keys && plan.checks.iter().any(|check| per_key(&**check));
+    // An index read has no key, and counts as a read of every item in it.
+    let reads_indexes = sample.operations().iter().any(|operation| operation.f() == INDEX_READ);
+    let can_divide = has_keys && !reads_indexes && plan.checks.iter().any(|check| per_key(&**check));
 
     let start = Standing::new(&plan, extent);
     let ledger = Ledger { start, sample, observer, sums: BTreeMap::new(), current: BTreeMap::new() };
@@ -280,7 +282,7 @@ struct Relay<'r, 'a, 'h, 'e> {
 impl Relay<'_, '_, '_, '_> {
     /// `operations` is `None` while the check is running.
     fn enter(&mut self, check: &'static str, mut outcome: Finished, operations: Option<u64>) {
-        if self.plan.is_of_prefix && !prefix::qualify(self.plan, check, &mut outcome.report) {
+        if self.plan.is_of_prefix && !prefix::qualify(self.plan, check, &mut outcome) {
             let text = format!(
                 "the findings of {check} on a prefix were discarded: it read a value that it did not write"
             );

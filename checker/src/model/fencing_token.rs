@@ -7,7 +7,7 @@ use crate::finding::{Note, NoteKind};
 use crate::history::{History, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::interim::Interim;
-use crate::verdict::summands::Counted;
+use crate::verdict::summands::{Counted, Summands};
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
 /// The value of a token that can be compared.
@@ -38,7 +38,7 @@ impl<C: Check> Check for Fenced<C> {
 
     fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let mut report = self.0.examine_with(history, budget, interim);
-        report_incomparable(history, &mut report);
+        report_incomparable(history, &mut report, interim);
         report
     }
 
@@ -48,7 +48,7 @@ impl<C: Check> Check for Fenced<C> {
 }
 
 /// A number is meant to be compared, so it prevents a pass. Any other token may only name its holder, and gets a note.
-fn report_incomparable(history: &History<'_>, report: &mut Report) {
+fn report_incomparable(history: &History<'_>, report: &mut Report, interim: &Interim<'_>) {
     let grants = history.operations().iter().filter(|op| op.f() == "acquire" && op.outcome() == Outcome::Ok);
     let tokens: Vec<(u64, &Value)> =
         grants.filter_map(|grant| Some((grant.index, grant.result()?))).collect();
@@ -63,7 +63,9 @@ fn report_incomparable(history: &History<'_>, report: &mut Report) {
         ));
     } else if !incomparable.is_empty() && tokens.iter().any(|(_, value)| !value.is_null()) {
         let before = "grants without an integer token are not checked for order: ";
-        let text = report.summands.count(before, Counted::new(before, incomparable.len() as u64, ""));
+        let mut summands = Summands::default();
+        let text = summands.count(before, Counted::new(before, incomparable.len() as u64, ""));
+        interim.summands.get_or_init(|| summands);
         report.notes.push(Note::new(NoteKind::BlindSpot, text));
     }
 }

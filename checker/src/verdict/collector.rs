@@ -11,6 +11,7 @@ use crate::collections::histogram::Histogram;
 use crate::collections::index_sort::IndexSort;
 use crate::finding::{Finding, Note, NoteKind, Op};
 use crate::history::Key;
+use crate::verdict::interim::Interim;
 use crate::verdict::summands::{Counted, Points, Summands};
 use crate::verdict::{Report, Validity};
 
@@ -32,6 +33,7 @@ pub(crate) struct Findings {
     /// The names that are listed, each with its general names.
     listed: BTreeSet<Vec<String>>,
     merges: bool,
+    summands: Summands,
 }
 
 impl Findings {
@@ -42,6 +44,7 @@ impl Findings {
             causes: BTreeMap::new(),
             listed: BTreeSet::new(),
             merges: true,
+            summands: Summands::default(),
         }
     }
 
@@ -134,37 +137,43 @@ impl Findings {
 
     /// Something that could not be decided for a number of keys.
     pub(crate) fn undecided_for(&mut self, reason: Counted) {
-        let text = self.report.summands.count(&reason.before.clone(), reason);
+        let text = self.summands.count(&reason.before.clone(), reason);
         self.undecided(text);
     }
 
     /// A warning that counts the cases of its subject.
     pub(crate) fn counted_warning(&mut self, subject: &str, warning: Counted) {
-        let text = self.report.summands.count(subject, warning);
+        let text = self.summands.count(subject, warning);
         self.warning(text);
     }
 
     /// Nothing is decided unless some key has evidence.
     pub(crate) fn undecided_unless(&mut self, has_evidence: bool, reason: &str) {
-        self.report.summands.has_evidence = has_evidence;
+        self.summands.has_evidence = has_evidence;
         if !has_evidence {
-            self.report.summands.no_evidence = Some(reason.to_owned());
+            self.summands.no_evidence = Some(reason.to_owned());
             self.undecided(reason.to_owned());
         }
     }
 
     pub(crate) fn summands(&mut self) -> &mut Summands {
-        &mut self.report.summands
+        &mut self.summands
     }
 
     /// A stat with the points of a distribution.
     pub(crate) fn distribution(&mut self, name: &str, values: &[u64]) {
-        let points = self.report.summands.distribution(&[name], Points::Jepsen, values, 0);
+        let points = self.summands.distribution(&[name], Points::Jepsen, values, 0);
         self.stat(name, points);
     }
 
     pub(crate) fn stat(&mut self, name: &str, value: impl Into<Value>) {
         self.report.stats.insert(name.to_owned(), value.into());
+    }
+
+    /// [`Self::report`] for a check that has recorded summands.
+    pub(crate) fn report_to(mut self, interim: &Interim<'_>) -> Report {
+        interim.summands.get_or_init(|| std::mem::take(&mut self.summands));
+        self.report()
     }
 
     /// The report: invalid if there is a finding, else unknown if something is undecided.

@@ -3,6 +3,7 @@
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use super::cases::Cases;
+use super::summands::Summands;
 use crate::finding::Finding;
 
 /// Receives the findings of a running check, from any thread. The check's own result does not depend on it.
@@ -14,6 +15,8 @@ pub struct Interim<'a> {
     publish: Option<Publish<'a>>,
     /// The outcomes of the history's cases, if it has any.
     pub(crate) cases: OnceLock<Cases>,
+    /// What is needed to add its report to one on other keys.
+    pub(crate) summands: OnceLock<Summands>,
 }
 
 type Publish<'a> = &'a (dyn Fn(&[Finding]) + Sync);

@@ -67,7 +67,7 @@ impl Recording {
         let mut source = Source::open(path)?;
         skip_bom(&mut source.text);
         let mut intake = Intake::new(&source.file, reading);
-        let warnings = read_blocks(&source.file, source.text, &mut |block, expected| {
+        let warnings = read_blocks(&source.file, source.text, reading.limits, &mut |block, expected| {
             if intake.writer.is_none() && intake.events.is_empty() {
                 intake.allowance.reserve(&mut intake.events, expected);
             }

@@ -92,7 +92,7 @@ impl Importer<'_> {
         let mut horizon_ns = None;
 
         skip_bom(&mut text);
-        let mut warnings = read_blocks(file, text, &mut |block, expected| {
+        let mut warnings = read_blocks(file, text, limits, &mut |block, expected| {
             if let Some(stream) = &mut stream {
                 return self.pass_on(stream, block);
             }
@@ -159,7 +159,13 @@ impl Importer<'_> {
         self.intake.take(events)
     }
 
-    fn finish_whole(mut self, history: ReadHistory, is_cut: bool) -> Result<Imported, RecordingError> {
+    fn finish_whole(mut self, mut history: ReadHistory, is_cut: bool) -> Result<Imported, RecordingError> {
+        if is_cut {
+            history.warnings.push(
+                "only a part of the history fits in memory; JSON Lines in time order can have any length"
+                    .to_owned(),
+            );
+        }
         let is_untimed = has_only_completions(&history.events);
         let order = self.how.order.or(is_untimed.then_some(Order::Lines));
         let mut history = history.ordered(order).map_err(|error| self.contradiction(&error))?;

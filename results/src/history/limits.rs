@@ -32,6 +32,11 @@ impl Limits {
         }
     }
 
+    /// Whether the tens of megabytes that parsing on all CPUs takes cannot be spared.
+    pub(crate) fn is_tight(self) -> bool {
+        self.room_bytes < 256 << 20
+    }
+
     /// What a short history may take.
     pub(crate) fn short(self) -> Allowance {
         Allowance::new(self.short_bytes, self.short_events)

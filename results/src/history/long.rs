@@ -24,7 +24,7 @@ use super::tape::Tape;
 
 /// The top byte of a key's hash is its bucket.
 const BUCKET_SHIFT: u32 = 24;
-const BUCKET_BLOCK_BYTES: usize = 16 << 10;
+const BUCKET_BLOCK_BYTES: usize = 8 << 10;
 
 /// A history in a temporary file.
 #[derive(Debug)]

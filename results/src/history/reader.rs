@@ -18,6 +18,7 @@ use blocks::End;
 use growler_checker::history::Event;
 use parse::Pipeline;
 
+use super::limits::Limits;
 use super::read_error::ReadError;
 use super::source::{Source, skip_bom};
 use crate::history::timestamp;
@@ -46,7 +47,7 @@ pub fn read_history(path: &Path) -> Result<ReadHistory, ReadError> {
 /// Reads lines up to the end of the input, or up to a truncated last line.
 pub(crate) fn read_lines(file: &Path, input: impl Read) -> Result<ReadHistory, ReadError> {
     let mut events = Vec::new();
-    let warnings = read_blocks::<ReadError>(file, input, &mut |block, expected| {
+    let warnings = read_blocks::<ReadError>(file, input, Limits::NONE, &mut |block, expected| {
         if events.is_empty() {
             // A growing vector needs twice its memory while it moves. A wrong estimate costs no more than that.
             let _ = events.try_reserve_exact(expected);
@@ -64,13 +65,14 @@ type Sink<'s, E> = &'s mut dyn FnMut(&mut Vec<Event>, usize) -> Result<(), E>;
 pub(crate) fn read_blocks<E: From<ReadError>>(
     file: &Path,
     input: impl Read,
+    limits: Limits,
     sink: Sink<'_, E>,
 ) -> Result<Vec<String>, E> {
     let bytes = file.metadata().map_or(0, |file| file.len());
     let refuse =
         |line: u64, reason| E::from(ReadError { file: file.to_owned(), line: Some(line + 1), reason });
     thread::scope(|scope| {
-        let mut blocks = Pipeline::new(scope, input);
+        let mut blocks = Pipeline::new(scope, input, limits.is_tight());
         let mut last = None;
         let mut lines = 0;
         while let Some(mut block) = blocks.next() {

@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use nix::sys::statvfs::{Statvfs, statvfs};
+
 #[derive(Debug)]
 pub(super) struct TemporaryFile {
     file: File,
@@ -16,7 +18,7 @@ pub(super) struct TemporaryFile {
 }
 
 impl TemporaryFile {
-    /// The usual directory comes last, because it may be in memory.
+    /// Prefers a directory with enough space. The usual one comes last, because it may be in memory.
     pub(super) fn beside(history: &Path) -> Result<Arc<Self>, String> {
         let own = history
             .canonicalize()
@@ -24,7 +26,13 @@ impl TemporaryFile {
             .filter(|path| path.is_file())
             .and_then(|path| Some(path.parent()?.to_owned()));
         let mut failure = String::new();
-        for directory in own.into_iter().chain(["/var/tmp".into(), std::env::temp_dir()]) {
+        let mut directories: Vec<_> =
+            own.into_iter().chain(["/var/tmp".into(), std::env::temp_dir()]).collect();
+        let needed = 2 * u128::from(history.metadata().map_or(0, |file| file.len()));
+        let has_space =
+            |disk: Statvfs| u128::from(disk.blocks_available()) * u128::from(disk.fragment_size()) > needed;
+        directories.sort_by_cached_key(|directory| !statvfs(directory).is_ok_and(has_space));
+        for directory in directories {
             match tempfile::tempfile_in(&directory) {
                 Ok(file) => {
                     return Ok(Arc::new(Self {
@@ -91,7 +99,7 @@ impl Tape {
         let offset = self.file.length.fetch_add(self.unwritten.len() as u64, Ordering::Relaxed);
         self.file.file.write_all_at(&self.unwritten, offset).map_err(|error| {
             let directory = self.file.directory.display();
-            format!("cannot write a temporary file in {directory}: {error}; a long history needs free space for a copy")
+            format!("cannot write a temporary file in {directory}: {error}; a long history needs free space of twice its size")
         })?;
         self.blocks.push((offset, self.unwritten.len()));
         self.unwritten.clear();

@@ -17,6 +17,7 @@ use crate::history::version_index::{Moment, OpId, Rules};
 use crate::history::{History, Key, Operation, Outcome};
 use crate::verdict::Report;
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::summands::Counted;
 
 /// An element that a read should not have had, or not twice.
@@ -220,7 +221,7 @@ impl Audit {
         }
     }
 
-    pub(super) fn report(mut self) -> Report {
+    pub(super) fn report(mut self, interim: &Interim<'_>) -> Report {
         let totals = self.totals;
         let (stable, lost) = (totals.stable_ms.len() as u64, totals.lost_ms.len() as u64);
         let counts = [
@@ -252,7 +253,7 @@ impl Audit {
             stable + lost + totals.lost_in_replicas > 0,
             "no element has a successful final read, so lost elements cannot be detected",
         );
-        self.findings.report()
+        self.findings.report_to(interim)
     }
 }
 

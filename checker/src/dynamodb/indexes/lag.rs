@@ -5,6 +5,7 @@ use crate::collections::index_sort::IndexSort;
 use crate::finding::Op;
 use crate::history::{Event, EventType, History, INDEX_READ, Process};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// A check of registers that also sees each entry of a global index as a read of its item.
@@ -16,10 +17,12 @@ impl<C: Check> Check for WithIndexEntries<C> {
         self.0.name()
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
-        let Some((events, origins)) = project(history) else { return self.0.examine(history, budget) };
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+        let Some((events, origins)) = project(history) else {
+            return self.0.examine_with(history, budget, interim);
+        };
         let mut report = match History::new(&events) {
             Ok(projected) => self.0.examine(&projected, budget),
             Err(error) => return Report::undecided(error.to_string()),

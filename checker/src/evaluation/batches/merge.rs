@@ -83,6 +83,7 @@ impl Sum {
         self.has_gaps |= other.has_gaps;
         self.faulty_batches += other.faulty_batches;
         other.totals.into_iter().for_each(|(name, count)| *self.totals.entry(name).or_default() += count);
+        add_summands(&mut self.outcome, &mut other.outcome);
         add_new(&mut self.outcome.remarks, other.outcome.remarks);
         add_new(&mut self.outcome.defects, other.outcome.defects);
 
@@ -145,16 +146,17 @@ fn order_findings(check: &str, report: &mut Report) {
     });
 }
 
-fn add_reports(report: &mut Report, mut other: Report) {
-    add_counted_sentences(report, &mut other);
-    let has_evidence = report.summands.has_evidence || other.summands.has_evidence;
-    if has_evidence {
-        accept_evidence(report);
-        accept_evidence(&mut other);
+fn add_summands(sum: &mut Finished, other: &mut Finished) {
+    add_counted_sentences(sum, other);
+    if sum.summands.has_evidence || other.summands.has_evidence {
+        accept_evidence(sum);
+        accept_evidence(other);
     }
-    report.summands.no_evidence = report.summands.no_evidence.take().or(other.summands.no_evidence.take());
-    stats::add(report, &mut other);
+    sum.summands.no_evidence = sum.summands.no_evidence.take().or(other.summands.no_evidence.take());
+    stats::add(sum, other);
+}
 
+fn add_reports(report: &mut Report, other: Report) {
     report.valid = report.valid.max(other.valid);
     report.unchecked = other.unchecked.and(report.unchecked.take());
     report.findings.extend(other.findings);
@@ -172,9 +174,9 @@ fn add_reports(report: &mut Report, mut other: Report) {
 }
 
 /// Withdraws the reason that no key has evidence.
-fn accept_evidence(report: &mut Report) {
-    report.summands.has_evidence = true;
-    let Some(reason) = report.summands.no_evidence.take() else { return };
+fn accept_evidence(Finished { report, summands, .. }: &mut Finished) {
+    summands.has_evidence = true;
+    let Some(reason) = summands.no_evidence.take() else { return };
     report.unknown.retain(|other| *other != reason);
     if report.valid == Validity::Unknown && report.unknown.is_empty() {
         report.valid = Validity::Valid;
@@ -182,17 +184,17 @@ fn accept_evidence(report: &mut Report) {
 }
 
 /// Gives the sentences of both reports the sum of their counts.
-fn add_counted_sentences(report: &mut Report, other: &mut Report) {
+fn add_counted_sentences(Finished { report, summands, .. }: &mut Finished, other: &mut Finished) {
     for (subject, theirs) in std::mem::take(&mut other.summands.counted) {
-        let Some(ours) = report.summands.counted.get_mut(&subject) else {
-            report.summands.counted.insert(subject, theirs);
+        let Some(ours) = summands.counted.get_mut(&subject) else {
+            summands.counted.insert(subject, theirs);
             continue;
         };
         let before = ours.text();
         ours.count += theirs.count;
         let after = ours.text();
         reword(report, &before, &after);
-        reword(other, &theirs.text(), &after);
+        reword(&mut other.report, &theirs.text(), &after);
     }
 }
 

@@ -7,11 +7,11 @@ use serde_json::Value;
 use super::{Run, Selection, Storage};
 use crate::accounting::checks::{OnPrefix, on_prefix};
 use crate::anomaly::PHANTOM_VALUE;
-use crate::evaluation::Plan;
+use crate::evaluation::{Finished, Plan};
 use crate::finding::Severity;
 use crate::history::{Event, EventType, History, Operation, Outcome, Process, pair};
 use crate::promise::constrains_final_state;
-use crate::verdict::{Check, Report, Validity};
+use crate::verdict::{Check, Validity};
 
 /// With more indeterminate writes than this, a search decides nothing.
 const LATER_WRITES_MAX: usize = 10_000;
@@ -45,7 +45,7 @@ pub(super) fn check(
 }
 
 /// Reduces a report on a prefix to what holds for the whole history. False if nothing does.
-pub(super) fn qualify(plan: &Plan, check: &str, report: &mut Report) -> bool {
+pub(super) fn qualify(plan: &Plan, check: &str, Finished { report, summands, .. }: &mut Finished) -> bool {
     let has_phantom = report.findings.iter().any(|finding| finding.names().any(|name| name == PHANTOM_VALUE));
     let may_read_ahead =
         on_prefix(check) == OnPrefix::WithoutPhantoms && !constrains_final_state(&plan.model, &plan.promise);
@@ -56,7 +56,7 @@ pub(super) fn qualify(plan: &Plan, check: &str, report: &mut Report) -> bool {
             Severity::of(finding.name()) == Severity::Lost || finding.name() == PHANTOM_VALUE;
     }
     report.valid = report.valid.max(Validity::Unknown);
-    report.summands.no_evidence = None;
+    summands.no_evidence = None;
     report.facets = None;
     // The isolation levels that a prefix satisfies say nothing about the rest.
     report.stats.remove("allowed");

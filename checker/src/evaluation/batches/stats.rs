@@ -3,9 +3,11 @@
 use serde_json::Value;
 
 use crate::collections::index_sort::IndexSort;
+use crate::evaluation::Finished;
 use crate::verdict::Report;
 
-pub(super) fn add(report: &mut Report, other: &mut Report) {
+pub(super) fn add(Finished { report, summands, .. }: &mut Finished, more: &mut Finished) {
+    let other = &mut more.report;
     // The coverage of replicas says nothing without a key that was checked.
     let is_idle = |report: &Report| report.stats.get("keys_judged").is_some_and(|keys| *keys == 0);
     if is_idle(other) {
@@ -17,11 +19,10 @@ pub(super) fn add(report: &mut Report, other: &mut Report) {
         add_value(&name, report.stats.entry(name.clone()).or_default(), value);
     }
 
-    for (path, (points, more)) in std::mem::take(&mut other.summands.distributions) {
+    for (path, (points, more)) in std::mem::take(&mut more.summands.distributions) {
         let first = report.stats.entry(path[0].clone()).or_default();
         let stat = path[1..].iter().fold(first, |value, name| &mut value[name]);
-        let (_, histogram) =
-            report.summands.distributions.entry(path).or_insert((points, Default::default()));
+        let (_, histogram) = summands.distributions.entry(path).or_insert((points, Default::default()));
         histogram.merge(&more);
         *stat = points.of(&histogram.ranks());
     }

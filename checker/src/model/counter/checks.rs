@@ -61,9 +61,9 @@ impl Check for Bounded {
         "bounds"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let objects = match Modelled::new(Counter).objects(history) {
             Ok(objects) => objects,
             Err(error) => return Report::undecided(error.to_string()),
@@ -72,7 +72,7 @@ impl Check for Bounded {
         let reads: usize = objects.iter().map(|object| check_bounds(object, &mut findings)).sum();
         findings.undecided_unless(reads > 0, "no strongly consistent read returned the counter");
         findings.stat("reads", reads);
-        findings.report()
+        findings.report_to(interim)
     }
 }
 

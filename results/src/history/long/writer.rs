@@ -15,7 +15,7 @@ use crate::history::limits::Limits;
 use crate::history::requests::{Clients, RequestCollector};
 use crate::history::tape::{Tape, TemporaryFile};
 
-const BLOCK_BYTES: usize = 128 << 10;
+const BLOCK_BYTES: usize = 64 << 10;
 
 #[derive(Debug)]
 pub(crate) enum WriteError {

@@ -12,7 +12,7 @@ use crate::history::{EVENT_BYTES_MAX, TOO_LONG};
 
 /// Bytes read at once. Large enough that passing a block to a thread is cheap, and small enough that it is still in the
 /// cache when it is parsed.
-const SIZE: u64 = 1 << 18;
+pub(super) const SIZE: u64 = 1 << 18;
 
 #[derive(Debug)]
 pub(super) enum End {
@@ -27,14 +27,15 @@ pub(super) enum End {
 #[derive(Debug)]
 pub(super) struct Blocks<R> {
     input: R,
+    size: u64,
     /// The beginning of a line whose end has not been read.
     rest: Vec<u8>,
     end: Option<End>,
 }
 
 impl<R: Read> Blocks<R> {
-    pub(super) fn new(input: R) -> Self {
-        Self { input, rest: Vec::new(), end: None }
+    pub(super) fn new(input: R, size: u64) -> Self {
+        Self { input, size, rest: Vec::new(), end: None }
     }
 
     /// Replaces the contents of `block` with the next lines. Returns false after the last block.
@@ -43,7 +44,7 @@ impl<R: Read> Blocks<R> {
         block.append(&mut self.rest);
         while self.end.is_none() {
             let old = block.len();
-            match (&mut self.input).take(SIZE).read_to_end(block) {
+            match (&mut self.input).take(self.size).read_to_end(block) {
                 Ok(0) => self.end = Some(End::Complete),
                 Ok(_) => {}
                 Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => self.end = Some(End::Truncated),
@@ -82,7 +83,7 @@ mod tests {
     use super::*;
 
     fn blocks(input: impl Read) -> (Vec<Vec<u8>>, End, bool) {
-        let mut blocks = Blocks::new(input);
+        let mut blocks = Blocks::new(input, SIZE);
         let (mut block, mut all) = (Vec::new(), Vec::new());
         while blocks.fill(&mut block) {
             all.push(block.clone());

@@ -11,7 +11,7 @@ use std::thread::{self, Scope};
 use growler_checker::history::{Event, Names};
 use memchr::memchr;
 
-use super::blocks::{Blocks, End};
+use super::blocks::{Blocks, End, SIZE};
 
 /// The length of each worker's input and output queue.
 const AHEAD: usize = 2;
@@ -118,10 +118,13 @@ pub(super) struct Pipeline<'scope, 'env, R> {
 }
 
 impl<'scope, 'env, R: Read> Pipeline<'scope, 'env, R> {
-    pub(super) fn new(scope: &'scope Scope<'scope, 'env>, input: R) -> Self {
-        let workers_max =
-            thread::available_parallelism().map(usize::from).ok().filter(|&n| n > 1).unwrap_or(0);
-        let (blocks, names) = (Blocks::new(input), Names::default());
+    pub(super) fn new(scope: &'scope Scope<'scope, 'env>, input: R, is_tight: bool) -> Self {
+        let workers_max = thread::available_parallelism()
+            .map(usize::from)
+            .ok()
+            .filter(|&n| n > 1 && !is_tight)
+            .unwrap_or(0);
+        let (blocks, names) = (Blocks::new(input, if is_tight { SIZE / 16 } else { SIZE }), Names::default());
         Self { scope, blocks, workers: Vec::new(), workers_max, names, sent: 0, taken: 0, spare: Vec::new() }
     }
 
