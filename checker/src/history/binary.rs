@@ -125,7 +125,7 @@ impl Writer<'_> {
         match value {
             Value::Null => self.0.push(tag::NULL),
             Value::Number(number) if let Some(number) = number.as_u64() => {
-                self.tagged(tag::INTEGER).number(number)
+                self.tagged(tag::INTEGER).number(number);
             }
             Value::String(text) => self.tagged(tag::TEXT).text(text),
             Value::Array(list) => {

@@ -141,7 +141,7 @@ impl Checks {
         let (standing, latest) = watch::channel(Standing::new(&plan, long.extent()));
         let (done, mut ended) = tokio::sync::oneshot::channel();
         let work = move || {
-            drop(done.send(evaluate_stored(plan, history, long, &mut Publisher { standing, memory })))
+            drop(done.send(evaluate_stored(plan, history, long, &mut Publisher { standing, memory })));
         };
         let conclude = |why: &str| latest.borrow().clone().conclude(why);
         if let Err(error) = std::thread::Builder::new().name("checks".to_owned()).spawn(work) {

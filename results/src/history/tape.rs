@@ -43,7 +43,7 @@ impl TemporaryFile {
                     }));
                 }
                 Err(error) => {
-                    failure = format!("cannot create a temporary file in {}: {error}", directory.display())
+                    failure = format!("cannot create a temporary file in {}: {error}", directory.display());
                 }
             }
         }
