@@ -14,6 +14,15 @@ pub(super) type BalanceVector = Rc<[i128]>;
 /// The two accounts of a transfer, and what each gains.
 pub(super) type Sides = [(usize, i128); 2];
 
+/// Which transfers real time orders.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum RealTime {
+    /// Those that share an account.
+    #[default]
+    PerAccount,
+    Global,
+}
+
 /// A transfer that did not fail.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Move {
@@ -36,9 +45,10 @@ impl Move {
         self.sides.map(|(account, gain)| (account, -gain))
     }
 
-    /// Whether this acknowledged transfer must precede the other: real time orders those that share an account.
-    pub(super) fn precedes(&self, other: &Self) -> bool {
-        self.ret < other.call && self.sides.iter().any(|own| other.sides.iter().any(|side| side.0 == own.0))
+    /// Whether this acknowledged transfer must precede the other.
+    pub(super) fn precedes(&self, other: &Self, real_time: RealTime) -> bool {
+        let shares_account = || self.sides.iter().any(|own| other.sides.iter().any(|side| side.0 == own.0));
+        self.ret < other.call && (real_time == RealTime::Global || shares_account())
     }
 }
 
@@ -59,6 +69,7 @@ pub(super) struct Problem<'h> {
     pub(super) doubtful: Vec<usize>,
     pub(super) reads: Vec<Read<'h>>,
     pub(super) initial: Option<BalanceVector>,
+    pub(super) real_time: RealTime,
 }
 
 impl<'h> Problem<'h> {

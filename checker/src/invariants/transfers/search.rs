@@ -15,7 +15,7 @@ use std::rc::Rc;
 
 use rustc_hash::FxHashMap;
 
-use super::problem::{BalanceVector, Problem, gained};
+use super::problem::{BalanceVector, Problem, RealTime, gained};
 use super::state::{Position, State};
 use super::subsets::{Step, Subsets};
 use crate::verdict::Budget;
@@ -25,6 +25,9 @@ const PATIENCE: usize = 16;
 
 /// Nodes per read at the least effort. Each further effort has four times as many.
 const NODES: u64 = 64;
+
+/// Steps without progress after which the search for a strict order gives up.
+const STRICT_STALLED: u64 = 2_000_000;
 
 /// The result of a search. The read is the earliest to complete that no order got past.
 #[derive(Debug)]
@@ -71,6 +74,22 @@ pub(super) fn search(
     let order = search.run(limits, budget);
     budget.steps = budget.steps.saturating_sub(search.spent.steps);
     (order, search.states)
+}
+
+/// Whether it finds an order in which all transfers and reads follow real time. `false` proves nothing.
+///
+/// Each step applies a transfer together with all that completed before its invocation. So sorting each step's transfers by
+/// invocation gives a strictly serial order.
+pub(super) fn finds_strict_order(problem: &Problem<'_>, budget: &mut Budget) -> bool {
+    let mut strict = problem.clone();
+    strict.real_time = RealTime::Global;
+
+    let limits = Limits { until: usize::MAX, stalled: STRICT_STALLED };
+    let mut share = Budget { steps: budget.steps / 2, ..*budget };
+    budget.steps -= share.steps;
+    let (order, _) = search(&strict, vec![State::start(&strict)], limits, &mut share);
+    budget.steps += share.steps;
+    matches!(order, Order::Found { .. })
 }
 
 impl Search<'_, '_> {
@@ -170,7 +189,7 @@ impl Search<'_, '_> {
         let candidates = [&open[..], recent, &self.late(&state, optional)].concat();
         let first_late = open.len() + recent.len();
         let moves = candidates.iter().map(|&at| &problem.moves[at]).collect();
-        let mut subsets = Subsets::new(moves, open.len(), first_late);
+        let mut subsets = Subsets::new(moves, open.len(), first_late, problem.real_time);
         let from = balances.as_deref();
         let to = |read: usize| &problem.reads[read].balances[..];
         // The nearest read first: its step prunes those of the others.

@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use super::Transfers;
 use super::lag::lagging_reads;
 use super::problem::Problem;
+use super::search::finds_strict_order;
 use super::serial_search::{Answer, search};
 use crate::anomaly::{NONLINEARIZABLE, NONSEQUENTIAL, NONSERIALIZABLE};
 use crate::collections::runs::{Runs, remove_runs};
@@ -162,6 +163,11 @@ struct Orders<'a, 'h> {
 impl Orders<'_, '_> {
     /// Searches for an order, and reports the snapshots that rule one out.
     fn check(&mut self, problem: &Problem<'_>, respects: Respects) -> Answer {
+        // Ordering only the snapshots is much faster than ordering each transfer.
+        if respects == Respects::RealTime && finds_strict_order(problem, &mut self.left) {
+            return Answer::Ordered;
+        }
+
         let budget = self.left;
         let answer = search(problem, self.operations, respects, &mut self.left);
         if answer != Answer::Impossible {

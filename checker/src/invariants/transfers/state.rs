@@ -79,7 +79,7 @@ impl State {
         let Position { open, balances, .. } = &*self.position;
         let candidates: Vec<_> = open.iter().chain(&self.recent).map(|&at| &problem.moves[at]).collect();
         let (count, to) = (candidates.len(), &problem.reads[read].balances);
-        let mut subsets = Subsets::new(candidates, open.len(), count);
+        let mut subsets = Subsets::new(candidates, open.len(), count, problem.real_time);
         subsets.reach((read, 0), (Some(balances.as_deref()?), to), 0, NODES);
         *work += subsets.work;
         let applied = &subsets.steps.first()?.applied;

@@ -5,7 +5,7 @@
 //!
 //! Example: with open credits of 3 and 5, one read needs {3} and another {3, 5}. Only the step to the first read is kept.
 
-use super::problem::Move;
+use super::problem::{Move, RealTime};
 
 /// Bounds the recursion.
 const DEPTH_MAX: usize = 2_000;
@@ -31,6 +31,7 @@ pub(super) struct Subsets<'p> {
     candidates: Vec<&'p Move>,
     acknowledged: usize,
     first_late: usize,
+    real_time: RealTime,
     marks: Vec<Mark>,
     chosen: Vec<usize>,
     /// What each account still has to gain.
@@ -46,9 +47,14 @@ pub(super) struct Subsets<'p> {
 }
 
 impl<'p> Subsets<'p> {
-    pub(super) fn new(candidates: Vec<&'p Move>, acknowledged: usize, first_late: usize) -> Self {
+    pub(super) fn new(
+        candidates: Vec<&'p Move>,
+        acknowledged: usize,
+        first_late: usize,
+        real_time: RealTime,
+    ) -> Self {
         let marks = vec![Mark::Free; candidates.len()];
-        Self { candidates, acknowledged, first_late, marks, ..Self::default() }
+        Self { candidates, acknowledged, first_late, real_time, marks, ..Self::default() }
     }
 
     /// Adds the steps to a read that was invoked at `call`, with at most `optional` late transfers. `from` is none if the
@@ -99,7 +105,7 @@ impl<'p> Subsets<'p> {
             for earlier in 0..self.acknowledged.min(later) {
                 match self.marks[earlier] {
                     Mark::Chosen => {}
-                    _ if !self.candidates[earlier].precedes(self.candidates[later]) => {}
+                    _ if !self.candidates[earlier].precedes(self.candidates[later], self.real_time) => {}
                     Mark::Excluded => return false,
                     Mark::Free => self.take(earlier),
                 }
