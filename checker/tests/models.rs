@@ -3,8 +3,10 @@
 //! Verdicts must agree on every random history, and every certificate must be one by the definition: it still proves the
 //! violation when everything else is weakened, and none of its members can be weakened too.
 
+mod cost;
 mod custom;
 pub(crate) mod oracle;
+mod remote;
 mod unique;
 
 use growler_checker::evidence::certificate::verify_all;

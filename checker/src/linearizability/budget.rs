@@ -15,8 +15,8 @@ const TRIAL_SHARE: u64 = 8;
 /// The most steps of such a search, unless this multiple of the first search is more.
 const TRIAL_STEPS: u64 = 2_000_000;
 const TRIAL_FACTOR: u64 = 8;
-/// If steps are requests, the whole budget takes hours. Later searches then get this many steps for each operation, and
-/// an object counts as having at least `FEW_OPERATIONS`.
+/// If steps are requests, the whole budget takes hours. Later searches then get the steps of the first, and this many for
+/// each operation. An object counts as having at least `FEW_OPERATIONS`.
 const REQUESTS_EACH: u64 = 20;
 const FEW_OPERATIONS: usize = 500;
 
@@ -57,7 +57,7 @@ impl ObjectBudget {
     pub(crate) fn for_search(&self) -> Limits {
         let total = match (self.cost, self.first_search) {
             (StepCost::Request, Some(first)) => {
-                self.limits.steps.min(first + REQUESTS_EACH * self.operations.max(FEW_OPERATIONS) as u64)
+                self.limits.steps.min(2 * first + REQUESTS_EACH * self.operations.max(FEW_OPERATIONS) as u64)
             }
             _ => self.limits.steps,
         };

@@ -5,6 +5,7 @@
 //! | search | keeps | can conclude |
 //! |---|---|---|
 //! | `witness` | the most promising partial orders | linearizable |
+//! | `depth_first`, if steps are requests | the partial orders that it has tried | linearizable |
 //! | `sweep` | every partial order | either |
 //! | relaxed `sweep` | every partial order, as if indeterminate jobs could repeat | not linearizable |
 //! | greedy `sweep` | one partial order, extended by the shortest chain of jobs | linearizable |
@@ -26,6 +27,7 @@ mod sweep;
 mod timeline;
 mod witness;
 
+use sweep::{Mode, Sweep};
 use timeline::Timeline;
 
 use crate::collections::ids::numbered;
@@ -132,12 +134,54 @@ pub struct Unguided;
 
 impl<M: Model> Guide<M> for Unguided {}
 
+/// Announces steps that a search is about to take, so that a model in another process can be asked for all at once.
+pub(crate) type Prefetch<'a, M> = &'a dyn Fn(&[(&<M as Model>::State, &<M as Model>::Op)]);
+
 /// The problem that all searches share.
-struct Input<'a, M: Model> {
+pub(crate) struct Input<'a, M: Model> {
     model: &'a M,
     initial: &'a [M::State],
     jobs: &'a [Job<M::Op>],
     timeline: Timeline,
+    prefetch: Option<Prefetch<'a, M>>,
+}
+
+impl<'a, M: Model> Input<'a, M> {
+    pub(crate) fn new(model: &'a M, initial: &'a [M::State], jobs: &'a [Job<M::Op>]) -> Self {
+        Self { model, initial, jobs, timeline: Timeline::of(model, jobs), prefetch: None }
+    }
+
+    /// The same problem for a model whose steps are requests.
+    pub(crate) fn with_prefetch(self, prefetch: Prefetch<'a, M>) -> Self {
+        Self { prefetch: Some(prefetch), ..self }
+    }
+
+    pub(crate) fn search(&self, guide: &dyn Guide<M>, limits: Limits) -> Outcome<M::State> {
+        // A mandatory job with an empty interval can never take effect.
+        let late = numbered(self.jobs).filter(|(_, job)| job.must && job.ret < job.call);
+        if let Some((at, job)) = late.min_by_key(|(_, job)| job.ret) {
+            let stuck = Some((at, self.initial.to_vec()));
+            return Outcome { answer: Answer::Not { at: job.ret }, steps: 0, stuck, order: None };
+        }
+        portfolio::solve(self, guide, limits)
+    }
+
+    /// The states from which a sweep continues at the moment `cut`, if the limits suffice, and the steps used.
+    ///
+    /// If the problem has an order, it has one that passes through one of them after all jobs that return before `cut`,
+    /// and before all that are called from then on. A relaxed sweep only adds states.
+    pub(crate) fn states_at(mut self, cut: Moment, limits: Limits) -> (Option<Vec<M::State>>, u64) {
+        self.timeline.moments.retain(|&(moment, _)| moment < cut);
+
+        let mut steps = 0;
+        let states = [Mode::Exact, Mode::Relaxed].into_iter().find_map(|mode| {
+            let mut sweep = Sweep::new(mode, &self, &Unguided);
+            let outcome = sweep.run(Limits { steps: limits.steps / 2, ..limits });
+            steps += outcome.steps;
+            (outcome.answer == Answer::Linearizable).then(|| sweep.frontier_states())
+        });
+        (states, steps)
+    }
 }
 
 /// Whether the jobs can be ordered into a run of the model.
@@ -158,14 +202,7 @@ pub fn search_from<M: Model, G: Guide<M>>(
     jobs: &[Job<M::Op>],
     limits: Limits,
 ) -> Outcome<M::State> {
-    // A mandatory job with an empty interval can never take effect.
-    let late = numbered(jobs).filter(|(_, job)| job.must && job.ret < job.call);
-    if let Some((at, job)) = late.min_by_key(|(_, job)| job.ret) {
-        let (answer, stuck) = (Answer::Not { at: job.ret }, Some((at, initial.to_vec())));
-        return Outcome { answer, steps: 0, stuck, order: None };
-    }
-    let timeline = Timeline::of(model, jobs);
-    portfolio::solve(&Input { model, initial, jobs, timeline }, guide, limits)
+    Input::new(model, initial, jobs).search(guide, limits)
 }
 
 #[cfg(test)]

@@ -91,6 +91,8 @@ mod object_check;
 mod rollbacks;
 mod semantics;
 mod sensitivity;
+mod shrink;
+mod solve;
 
 use std::collections::HashMap;
 
@@ -101,7 +103,7 @@ pub use semantics::{Names, Said, Said as Translation, Weak};
 pub use sensitivity::SingleFault;
 use serde_json::Value;
 
-use super::general::{self, Answer, END, Job, Limits, Outcome, Unguided};
+use super::general::{Answer, END, Job, Limits};
 use super::merge::{CheckedObject, Span, merge};
 pub use super::precheck::{Fault, Unexplained, find as find_unexplained};
 use super::{HistoryError, in_parallel, share};
@@ -172,6 +174,10 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
     fn has_slow_steps(&self) -> bool {
         false
     }
+
+    /// Announces [slow steps](Self::has_slow_steps) that the search is about to take.
+    #[doc(hidden)]
+    fn prefetch(&self, _steps: &[(&Self::State, &Self::Op)]) {}
 
     /// The jobs at fault in violations of this kind, as far as one pass finds them. They are counted without proofs.
     #[doc(hidden)]
@@ -342,46 +348,6 @@ impl<V: Vocabulary> Modelled<V> {
         hold_in_time(&self.vocabulary, entries.iter_mut().map(|entry| &mut entry.said.weak));
         self.vocabulary.refine(&mut entries.iter_mut().map(|entry| &mut entry.said).collect::<Vec<_>>());
         Ok(Object { key, ops, entries, parts: names.into_parts() })
-    }
-
-    /// Searches for an order with all entries but the `strong` ones weakened. With `None`, nothing is weakened.
-    fn solve(&self, object: &Object<'_, V::Op>, strong: Option<&[usize]>, limits: Limits) -> (Answer, u64) {
-        let jobs = match strong {
-            None => object.jobs(),
-            Some(strong) => {
-                let mut is_strong = vec![false; object.entries.len()];
-                strong.iter().for_each(|&at| is_strong[at] = true);
-                let calls: Vec<&V::Op> = strong.iter().map(|&at| &object.entries[at].said.op).collect();
-                let can_help = self.vocabulary.can_help(&calls);
-                let job = |(entry, is_strong): (&Entry<V::Op>, bool)| match &entry.said.weak {
-                    _ if is_strong => Some(entry.job()),
-                    Weak::Anytime(op) | Weak::InTime(op) if can_help(op) => entry.weak_job(),
-                    _ => None,
-                };
-                let jobs = object.entries.iter().zip(is_strong).filter_map(job);
-
-                // What begins after the last strong response cannot explain it.
-                let responses = strong.iter().map(|&at| &object.entries[at]).filter(|entry| entry.must);
-                let last = responses.map(|entry| entry.ret).max().unwrap_or(Moment::START);
-                jobs.filter(|job| job.call <= last).collect()
-            }
-        };
-        self.solve_jobs(jobs, limits)
-    }
-
-    fn solve_jobs(&self, mut jobs: Vec<Job<V::Op>>, limits: Limits) -> (Answer, u64) {
-        if let Some(found) = self.vocabulary.unexplained(&jobs) {
-            return (Answer::Not { at: jobs[found.job].ret }, jobs.len() as u64);
-        }
-        let (answer, spent) = self.vocabulary.decide(&jobs, limits);
-        if let Some(answer) = answer {
-            return (answer, spent + jobs.len() as u64);
-        }
-        let limits = Limits { steps: limits.steps.saturating_sub(spent), ..limits };
-        self.vocabulary.tighten(&mut jobs);
-        let model = self.vocabulary.narrowed(&jobs);
-        let Outcome { answer, steps, .. } = general::search(&model, &Unguided, &jobs, limits);
-        (answer, spent + steps)
     }
 }
 

@@ -53,12 +53,16 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
         self.steps
     }
 
+    pub(crate) fn steps_left(&self) -> u64 {
+        self.limits.steps
+    }
+
     pub(crate) fn is_spent(&self) -> bool {
         self.limits.steps == 0
     }
 
     /// Whether these entries prove a violation with all others weakened; none if undecided.
-    fn attempt(&mut self, members: &[usize]) -> Option<bool> {
+    pub(crate) fn attempt(&mut self, members: &[usize]) -> Option<bool> {
         if members.len() > REMEMBERED {
             return self.search(members);
         }

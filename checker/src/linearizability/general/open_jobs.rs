@@ -53,6 +53,12 @@ impl OpenJobs {
         self.vacant.push(slot);
     }
 
+    /// The reads and the other free jobs, each with its slot.
+    pub(super) fn free(&self) -> impl Iterator<Item = (u32, JobId)> {
+        let jobs = (0..).zip(&self.job_of).filter_map(|(slot, &job)| Some((slot, job?)));
+        jobs.filter(|&(slot, _)| self.roles.free[slot as usize / 64] >> (slot % 64) & 1 == 1)
+    }
+
     pub(super) fn add_write(&mut self, write: OpenWrite) {
         let order = |write: &OpenWrite| (write.ret, !write.must);
         let at = self.writes.partition_point(|other| order(other) <= order(&write));

@@ -5,7 +5,7 @@
 //! turns with it, each in proportion to the steps that it has been stuck for.
 
 use super::sweep::{Mode, Sweep};
-use super::witness::{Progress, Witness};
+use super::witness::{Progress, Witness, depth_first};
 use super::{Answer, Exhausted, Guide, Input, JobId, Limits, Moment, Outcome};
 use crate::specification::Model;
 
@@ -28,14 +28,24 @@ pub(super) fn solve<M: Model>(
     limits: Limits,
 ) -> Outcome<M::State> {
     let mut exact = Sweep::new(Mode::Exact, input, guide);
-    let outcome = run_while_cheap(&mut exact, Limits { steps: limits.steps / 4, ..limits });
+    // The searches for an order try fewer different steps, which is all that counts if they are requests.
+    let cheap = if input.prefetch.is_some() { 0 } else { CHEAP };
+    let outcome = run_while_cheap(&mut exact, cheap, Limits { steps: limits.steps / 4, ..limits });
     let Answer::Unknown { from, to, why } = outcome.answer else { return outcome };
+
+    let share = Limits { steps: limits.steps / 2, bytes: limits.bytes.saturating_sub(exact.bytes()) };
+    let (order, steps) = depth_first::find(input, share);
+    let steps = outcome.steps + steps;
+    if order.is_some() {
+        return Outcome { answer: Answer::Linearizable, steps, stuck: None, order };
+    }
+
     let mut sweeps = Vec::from_iter((why == Exhausted::Steps).then_some(exact));
     if !input.timeline.classes.is_empty() {
         sweeps.extend([Mode::Greedy, Mode::Relaxed].map(|mode| Sweep::new(mode, input, guide)));
     }
     let witness = Some(Witness::new(input, guide));
-    let mut portfolio = Portfolio { witness, sweeps, limits, steps: outcome.steps, from, to };
+    let mut portfolio = Portfolio { witness, sweeps, limits, steps, from, to };
     let mut turn = GRACE.min(GRACE_PER_JOB * input.jobs.len() as u64).min(limits.steps / 8).max(1);
     loop {
         if let Some(outcome) = portfolio.take_turns(turn) {
@@ -142,8 +152,8 @@ impl<M: Model> Portfolio<'_, M> {
     }
 }
 
-fn run_while_cheap<M: Model>(sweep: &mut Sweep<'_, M>, limits: Limits) -> Outcome<M::State> {
-    let allowed = |sweep: &Sweep<'_, M>| limits.steps.min(HEAD_START + CHEAP * sweep.events_passed() as u64);
+fn run_while_cheap<M: Model>(sweep: &mut Sweep<'_, M>, cheap: u64, limits: Limits) -> Outcome<M::State> {
+    let allowed = |sweep: &Sweep<'_, M>| limits.steps.min(HEAD_START + cheap * sweep.events_passed() as u64);
     loop {
         let outcome = sweep.run(Limits { steps: allowed(sweep), ..limits });
         let is_paused = matches!(outcome.answer, Answer::Unknown { why: Exhausted::Steps, .. });

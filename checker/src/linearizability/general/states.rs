@@ -8,6 +8,8 @@ use std::hash::BuildHasher;
 use rustc_hash::FxBuildHasher;
 
 use super::hash::{Index, finish, mix};
+use super::{Input, JobId};
+use crate::collections::ids::Id;
 use crate::specification::Model;
 
 /// Where an operation leads.
@@ -66,6 +68,16 @@ impl<'a, M: Model> States<'a, M> {
         let next = self.step(state, op);
         self.steps[at] = (state, name, next);
         next
+    }
+
+    /// Announces that these jobs are about to be tried in these states.
+    pub(super) fn prefetch(&self, input: &Input<'_, M>, steps: impl Iterator<Item = (u32, JobId)>) {
+        let Some(prefetch) = input.prefetch else { return };
+        let steps: Vec<_> =
+            steps.map(|(state, job)| (self.get(state), &input.jobs[job.index()].op)).collect();
+        if steps.len() > 1 {
+            prefetch(&steps);
+        }
     }
 
     fn step(&mut self, state: u32, op: &M::Op) -> Next {

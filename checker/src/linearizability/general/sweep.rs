@@ -28,6 +28,8 @@
 //! relaxed one, so if no relaxed order exists, no real one does. A *greedy* sweep keeps only the first configuration that
 //! it reaches, by the shortest chain of jobs. If that survives, there is an order.
 
+mod frontier;
+
 use super::configuration::{self, Layout, halves, head};
 use super::configuration_set::ConfigurationSet;
 use super::open_jobs::{OpenJobs, OpenWrite};
@@ -67,7 +69,7 @@ pub(super) enum Mode {
 }
 
 pub(super) struct Sweep<'a, M: Model> {
-    model: &'a M,
+    input: &'a Input<'a, M>,
     guide: &'a dyn Guide<M>,
     jobs: &'a [Job<M::Op>],
     timeline: &'a Timeline,
@@ -103,11 +105,11 @@ impl<'a, M: Model> Sweep<'a, M> {
     pub(super) fn new(mode: Mode, input: &'a Input<'a, M>, guide: &'a dyn Guide<M>) -> Self {
         // A guide's claims are about real orders.
         let guide = if mode == Mode::Relaxed { &Unguided } else { guide };
-        let &Input { model, initial, jobs, ref timeline } = input;
+        let &Input { model, initial, jobs, ref timeline, .. } = input;
         let mut states = States::new(model, jobs.len());
         let frontier = initial.iter().map(|state| head(states.number(state.clone()), START)).collect();
         Self {
-            model,
+            input,
             guide,
             jobs,
             timeline,
@@ -232,7 +234,7 @@ impl<'a, M: Model> Sweep<'a, M> {
         let Job { op, ret, must, .. } = &self.jobs[job.index()];
         let name = self.timeline.op_of[job];
         self.open_jobs.bounded += usize::from(!is_endless(&self.jobs[job.index()]));
-        let is_read = self.model.is_read(op);
+        let is_read = self.input.model.is_read(op);
         if !is_read {
             self.open_jobs.add_write(OpenWrite { job, op: name, slot, ret: *ret, must: *must });
         }
@@ -247,6 +249,7 @@ impl<'a, M: Model> Sweep<'a, M> {
         };
         role[slot as usize / 64] |= 1 << (slot % 64);
         if free {
+            self.prefetch_call(job);
             for row in self.frontier.chunks_exact_mut(self.open_jobs.layout.stride()) {
                 if self.states.stays(configuration::state(row), op, name) {
                     configuration::insert(row, slot);
@@ -320,6 +323,7 @@ impl<'a, M: Model> Sweep<'a, M> {
             }
         }
         let mut from = self.extending.take().unwrap_or(0);
+        let mut announced = from;
         while from < self.seen.len() {
             if from == self.layer.end {
                 self.layer = Layer { depth: self.layer.depth + 1, end: self.seen.len() };
@@ -328,6 +332,9 @@ impl<'a, M: Model> Sweep<'a, M> {
                 Mode::Greedy if self.reached.len() > 0 || from > GREEDY_ROWS => break,
                 Mode::Relaxed if self.layer.depth > RELAXED_DEPTH => return Err(Exhausted::Bytes),
                 _ => {}
+            }
+            if from == announced {
+                announced = self.prefetch_rows(from);
             }
             from += 1;
             if !self.seen.is_alive(from - 1) {

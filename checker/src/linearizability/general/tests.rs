@@ -4,8 +4,7 @@ use std::collections::HashSet;
 
 use rand::{Rng, RngExt, SeedableRng};
 
-use super::sweep::{Mode, Sweep};
-use super::witness::{Progress, Witness};
+use super::witness::{Progress, Witness, depth_first};
 use super::*;
 use crate::collections::ids::Id;
 use crate::linearizability::register::problem::Problem;
@@ -208,7 +207,8 @@ fn compare_searches<M: Model<Op: std::fmt::Debug>>(
     guide: &dyn Guide<M>,
     jobs: &[Job<M::Op>],
 ) -> (bool, bool) {
-    let input = Input { model, initial: &[model.initial()], jobs, timeline: Timeline::of(model, jobs) };
+    let initial = [model.initial()];
+    let input = Input::new(model, &initial, jobs);
     let expected = has_order(model, &model.initial(), &jobs.iter().collect::<Vec<_>>());
     let whole = Sweep::new(Mode::Exact, &input, guide).run(PLENTY);
     assert_eq!(whole.answer == Answer::Linearizable, expected);
@@ -218,13 +218,37 @@ fn compare_searches<M: Model<Op: std::fmt::Debug>>(
     assert_eq!((resumed.answer, &resumed.order), (whole.answer, &whole.order));
     let found = witness(&input, guide);
     let greedy = Sweep::new(Mode::Greedy, &input, guide).run(PLENTY).order;
-    for order in whole.order.iter().chain(&found).chain(&greedy) {
+    let deep = compare_requests(model, jobs, expected);
+    for order in whole.order.iter().chain(&deep).chain(&found).chain(&greedy) {
         assert!(replays(model, jobs, order), "{jobs:?}: {:?}, {found:?}", whole.order);
     }
     let is_refuted =
         matches!(Sweep::new(Mode::Relaxed, &input, guide).run(PLENTY).answer, Answer::Not { .. });
     assert!(!(is_refuted && expected));
     (expected, is_refuted || found.is_some())
+}
+
+/// Checks what only models with slow steps use. Returns the order of the depth-first search.
+fn compare_requests<M: Model>(model: &M, jobs: &[Job<M::Op>], expected: bool) -> Option<Vec<JobId>> {
+    let initial = [model.initial()];
+    let input = Input::new(model, &initial, jobs).with_prefetch(&|_| {});
+    assert_eq!(input.search(&Unguided, PLENTY).answer == Answer::Linearizable, expected);
+
+    let (order, _) = depth_first::find(&input, PLENTY);
+    if jobs.len() <= 5 && jobs.iter().all(|job| job.must) {
+        assert_eq!(order.is_some(), expected);
+    }
+
+    // A cut loses no order, and adds none if no job is open there.
+    let cut = Moment::from(6);
+    let rest = jobs.iter().filter(|job| job.ret >= cut);
+    let rest: Vec<_> = rest.map(|job| Job { must: job.must && job.call >= cut, ..job.clone() }).collect();
+    let rest: Vec<_> = rest.iter().collect();
+    let states = input.states_at(cut, PLENTY).0.unwrap_or_default();
+    if expected || rest.iter().all(|job| job.call >= cut) {
+        assert_eq!(states.iter().any(|state| has_order(model, state, &rest)), expected);
+    }
+    order
 }
 
 #[test]
@@ -320,8 +344,8 @@ fn indeterminate_writes_do_not_hide_a_read_that_none_of_them_explains() {
     }
     jobs.push(job(Need::Is(ABSENT), None, 200));
     let limits = Limits { steps: 100_000, ..PLENTY };
-    let input =
-        Input { model: &Register, initial: &[ABSENT], jobs: &jobs, timeline: Timeline::of(&Register, &jobs) };
+    let initial = [ABSENT];
+    let input = Input::new(&Register, &initial, &jobs);
     assert!(matches!(Sweep::new(Mode::Exact, &input, &Unguided).run(limits).answer, Answer::Unknown { .. }));
     assert_eq!(search(&Register, &Unguided, &jobs, limits).answer, not_at(200));
 }
@@ -343,8 +367,8 @@ fn a_long_chain_of_indeterminate_jobs_is_found() {
 fn other_searches_leave_their_memory_to_the_exact_sweep() {
     let mut jobs = vec![may(Op::Put(0), 1, u32::MAX), must(Op::Sum(99), 21, 22)];
     jobs.extend((1..7).map(|digit| must(Op::Put(digit), 3, 20)));
-    let input =
-        Input { model: &Bag, initial: &[Vec::new()], jobs: &jobs, timeline: Timeline::of(&Bag, &jobs) };
+    let initial = [Vec::new()];
+    let input = Input::new(&Bag, &initial, &jobs);
     let all = (1..=16).map(|size| Limits { steps: 5_000_000, bytes: size << 17 });
     let suffices = |&limits: &Limits| {
         let tight = Limits { bytes: limits.bytes * 3 / 4, ..limits };
@@ -358,8 +382,8 @@ fn other_searches_leave_their_memory_to_the_exact_sweep() {
 #[test]
 fn a_relaxed_sweep_gives_up_on_states_without_end() {
     let jobs = [may(Op::Put(0), 1, u32::MAX), must(Op::Sum(1), 2, 3)];
-    let input =
-        Input { model: &Bag, initial: &[Vec::new()], jobs: &jobs, timeline: Timeline::of(&Bag, &jobs) };
+    let initial = [Vec::new()];
+    let input = Input::new(&Bag, &initial, &jobs);
     let outcome = Sweep::new(Mode::Relaxed, &input, &Unguided).run(PLENTY);
     assert!(matches!(outcome.answer, Answer::Unknown { .. }) && outcome.steps < 1_000, "{outcome:?}");
 }
@@ -379,8 +403,8 @@ fn states_are_collected_while_candidates_refer_to_them() {
         jobs.extend((0..3).map(|n| job(value(3 * round + 1 + n), n, 3 + n)));
         jobs.push(job(RegisterOp { need: Need::Is(last), set: None }, 7, 8));
     }
-    let input =
-        Input { model: &Register, initial: &[ABSENT], jobs: &jobs, timeline: Timeline::of(&Register, &jobs) };
+    let initial = [ABSENT];
+    let input = Input::new(&Register, &initial, &jobs);
     assert!(replays(&Register, &jobs, &witness(&input, &Unguided).unwrap()));
 }
 

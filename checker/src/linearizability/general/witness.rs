@@ -9,6 +9,7 @@
 //! multiply. If the search stays stuck, it starts again, with more rounds before it uses one and a longer memory.
 
 mod candidate;
+pub(super) mod depth_first;
 mod extension;
 mod levels;
 

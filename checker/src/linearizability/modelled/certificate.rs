@@ -4,7 +4,6 @@
 //! moment where the search got stuck until they suffice, takes the shortest sufficient prefix by end time, and minimises
 //! that.
 
-use super::super::general::Limits;
 use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
 use crate::linearizability::counterexample::minimise::{Core, Minimiser, Prove};
@@ -21,23 +20,40 @@ const ATTEMPTS: u64 = 200;
 /// If this many evenly spaced suspects are all needed, most of the others are too.
 const SAMPLE: usize = 4;
 
-/// Finds a certificate among entries with these intervals, and returns it with the steps used. The engine got stuck `at`
-/// this moment. `suspects` are entries known to be a proof, if any.
+/// After this many undecided attempts in search of a first proof, the weakened history counts as too hard.
+const UNDECIDED: usize = 3;
+
+/// How many members of a long proof are tried to estimate how many are needed.
+const ESTIMATE: usize = 8;
+
+/// What some entries prove.
+pub(super) enum Nearby {
+    Proof(Core),
+    NoProof,
+    TooHard,
+}
+
+/// Finds a certificate among entries with these intervals, which are a proof. The engine got stuck `at` this moment.
 pub(super) fn find(
     spans: &[(Moment, Moment)],
     at: Moment,
-    suspects: &[usize],
-    limits: Limits,
-    prove: impl Prove,
-) -> (Core, u64) {
-    let mut search = Minimiser::new(limits, prove);
-    let core = among(suspects, spans.len(), &mut search).unwrap_or_else(|| {
-        let mut order = around(spans, at, &mut search);
-        // The proof depends on those that ended last, so they are removed last.
-        order.reverse();
-        search.core(&order)
-    });
-    (core, search.steps())
+    search: &mut Minimiser<impl Prove>,
+) -> Option<Core> {
+    let order = nearest_first(spans, at);
+    let count = sufficient(&order, UNDECIDED, search)?;
+    Some(reduce(spans, order, count, search))
+}
+
+/// Like [`find`], for entries that may prove nothing. It gives up sooner.
+pub(super) fn nearby(spans: &[(Moment, Moment)], at: Moment, search: &mut Minimiser<impl Prove>) -> Nearby {
+    let order = nearest_first(spans, at);
+    let Some(count) = sufficient(&order, 1, search) else { return Nearby::TooHard };
+    let is_proof = if count < order.len() { Some(true) } else { search.attempt(&order) };
+    match is_proof {
+        Some(true) => Nearby::Proof(reduce(spans, order, count, search)),
+        Some(false) => Nearby::NoProof,
+        None => Nearby::TooHard,
+    }
 }
 
 /// Finds a certificate among these suspects alone. `entries` is the object's size.
@@ -60,17 +76,50 @@ pub(super) fn among(suspects: &[usize], entries: usize, search: &mut Minimiser<i
     Some(search.core(&suspects.iter().rev().copied().collect::<Vec<_>>()))
 }
 
-/// Entries near `at` that are a proof, sorted by end time.
-fn around(spans: &[(Moment, Moment)], at: Moment, search: &mut Minimiser<impl Prove>) -> Vec<usize> {
-    let mut order = nearest_first(spans, at);
+/// Doubles the number of entries until they are a proof, or all. None after `patience` undecided attempts.
+fn sufficient(order: &[usize], mut patience: usize, search: &mut Minimiser<impl Prove>) -> Option<usize> {
     let mut count = 1;
-    while count < order.len() && !search.proves(&order[..count]) {
+    while count < order.len() && patience > 0 {
+        match search.attempt(&order[..count]) {
+            Some(true) => break,
+            Some(false) => {}
+            None => patience -= 1,
+        }
         count *= 2;
     }
+    (patience > 0).then_some(count)
+}
+
+/// Minimises the earliest proof near the first `count` entries, which are one.
+fn reduce(
+    spans: &[(Moment, Moment)],
+    mut order: Vec<usize>,
+    count: usize,
+    search: &mut Minimiser<impl Prove>,
+) -> Core {
     order.truncate(count.saturating_mul(NEIGHBOURHOOD));
     order.index_sort_by_key(|&entry| spans[entry].1);
     search.until_refuted(&mut order);
-    order
+
+    if count > MANY && order.len() > MANY && needs_too_many(&order, search) {
+        order.sort_unstable();
+        return Core { members: order, irreducible: false };
+    }
+
+    // The proof depends on those that ended last, so they are removed last.
+    order.reverse();
+    search.core(&order)
+}
+
+/// Whether a sample suggests that the budget cannot pay two attempts for each needed member. One hit may be chance.
+fn needs_too_many(proof: &[usize], search: &mut Minimiser<impl Prove>) -> bool {
+    let before = search.steps();
+    let sample = (1..=ESTIMATE).map(|part| part * proof.len() / (ESTIMATE + 1));
+    let hits = sample.filter(|&at| !search.proves(&[&proof[..at], &proof[at + 1..]].concat())).count();
+
+    let needed = (proof.len() * hits / ESTIMATE) as u64;
+    let steps_each = (search.steps() - before) / ESTIMATE as u64;
+    hits > 1 && 2 * needed * steps_each > search.steps_left()
 }
 
 /// All entries by distance from `at`. An entry that is open then has distance 0.

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::shrink::Ending;
 use super::{Fault, Object};
 use crate::anomaly::dynamodb::LOCK_HELD_TWICE;
 use crate::anomaly::{
@@ -30,6 +31,22 @@ impl<O: Clone> Object<'_, O> {
             ObjectFacts::SearchFailed { response: read, operations: indexes.len() }
         };
         Finding::new(causes(Evidence::PASSING_LAG).main.name(), self.key, indexes, facts)
+    }
+
+    /// The finding whose sentence describes the end of a proof, and only counts its past.
+    pub(super) fn ending_finding(&self, ending: &Ending) -> Finding {
+        let mut proof = Proof::new(&self.indexes(&ending.core), Vec::new());
+        proof.omitted += ending.past;
+
+        let certificate = ending.certificate();
+        let mut finding = Finding::new(
+            NONLINEARIZABLE,
+            self.key,
+            self.indexes(&certificate),
+            ObjectFacts::NoOrder { proof },
+        );
+        finding.anomaly.irreducible = certificate.irreducible;
+        finding
     }
 
     /// The finding that a certificate proves. `fault` is the diagnosis, if known, and `about` the wrong parts of a response.

@@ -39,6 +39,9 @@ use crate::verdict::interim::Interim;
 /// After this many failed proofs of causes, no more are attempted.
 const FAILED_ATTEMPTS: usize = 100;
 
+/// A proof of this many operations is better than one that keeps the past, even if it is not minimal.
+const SHORT_PROOF: usize = 32;
+
 struct ObjectCheck<'a, V> {
     check: &'a Modelled<V>,
     interim: &'a Interim<'a>,
@@ -94,13 +97,6 @@ impl<V: Vocabulary> Modelled<V> {
         (report, check.listing.tally)
     }
 
-    /// Whether these members are refuted with everything else weakened, and what that cost.
-    fn prove(&self, object: &Object<'_, V::Op>, members: &[usize], limits: Limits) -> (Answer, u64) {
-        let (answer, steps) = self.solve(object, Some(members), limits);
-        // Building the problem visits every entry, however short the search.
-        (answer, steps + object.entries.len() as u64)
-    }
-
     /// The part of the denied member's result that is wrong: one that the certificate needs. None if it has no parts, or the
     /// budget runs out.
     fn wrong_part(
@@ -122,7 +118,7 @@ impl<V: Vocabulary> Modelled<V> {
             let untold = (0..parts.len()).filter(|&at| !is_told[at]).map(|at| parts[at]);
             let untold: Vec<Symbol> = untold.collect();
             trial.entries[denied].said.op = self.vocabulary.without(calls[denied], &untold);
-            self.prove(&trial, &certificate.members, limits)
+            self.prove(&trial.entries, &certificate.members, limits)
         };
         let mut search = Minimiser::new(budget.for_next_proof(), prove);
         let core = search.core(&(0..parts.len()).collect::<Vec<_>>());
@@ -133,7 +129,7 @@ impl<V: Vocabulary> Modelled<V> {
 
 impl<V: Vocabulary> ObjectCheck<'_, V> {
     fn solve(&mut self, object: &Object<'_, V::Op>) -> Answer {
-        let (answer, steps) = self.check.solve(object, None, self.budget.for_search());
+        let (answer, steps) = self.check.solve_jobs(object.jobs(), self.budget.for_search());
         self.budget.searched(steps);
         answer
     }
@@ -316,7 +312,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
             cause.proof.iter().filter_map(|&place| object.entry_of(place)).filter(|&at| known.insert(at)),
         );
 
-        let prove = |members: &[usize], limits: Limits| self.check.prove(object, members, limits);
+        let prove = |members: &[usize], limits: Limits| self.check.prove(&object.entries, members, limits);
         let mut search = Minimiser::new(self.budget.for_one_proof(), prove);
         let certificate = certificate::among(&suspects, object.entries.len(), &mut search);
         self.scan_steps += search.steps();
@@ -337,12 +333,11 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
             return true;
         }
         let suspects = unexplained.as_ref().map(Unexplained::suspects).unwrap_or_default();
-        let spans: Vec<(Moment, Moment)> =
-            object.entries.iter().map(|entry| (entry.call, entry.ret)).collect();
-        let prove = |members: &[usize], limits: Limits| check.prove(object, members, limits);
-        let (certificate, steps) =
-            certificate::find(&spans, at, &suspects, self.budget.for_next_proof(), prove);
+        let (certificate, steps) = check.shrink(&object.entries, at, &suspects, self.budget.for_next_proof());
         self.budget.shrank(steps);
+        if const { V::OBJECT_KIND.is_none() } && self.find_ending(object, at, &certificate) {
+            return true;
+        }
         if !certificate.irreducible && !self.listing.findings.is_empty() {
             return false;
         }
@@ -402,6 +397,27 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
             self.listing.count(finding.name(), vec![dropped]);
         } else {
             (finding.anomaly.irreducible, finding.anomaly.dropped) = (certificate.irreducible, vec![dropped]);
+            self.list(finding);
+        }
+        true
+    }
+
+    /// Reports a violation by the end of its proof, if slow steps left the `certificate` long. Returns whether it did.
+    fn find_ending(&mut self, object: &mut Object<'_, V::Op>, at: Moment, certificate: &Core) -> bool {
+        let is_readable = certificate.irreducible || certificate.members.len() <= SHORT_PROOF;
+        if is_readable || !self.check.vocabulary.has_slow_steps() {
+            return false;
+        }
+        let (ending, steps) = self.check.shrink_ending(&object.entries, at, self.budget.for_next_proof());
+        self.budget.shrank(steps);
+        let Some(ending) = ending else { return false };
+
+        let mut finding = object.ending_finding(&ending);
+        let denied = object.denied(&ending.core);
+        finding.anomaly.dropped = vec![self.deny(object, denied, None)];
+        if self.listing.is_full(NONLINEARIZABLE) {
+            self.listing.count(NONLINEARIZABLE, finding.anomaly.dropped);
+        } else {
             self.list(finding);
         }
         true

@@ -117,6 +117,9 @@ impl<'a, M: Model> Candidates<'a, M> {
 
     /// Tries each open write. Of equal ones, only the first to return is tried.
     fn try_open_jobs(&mut self, level: usize, from: &Candidate, reach: Reach) {
+        let open = self.levels.get(level).writes.iter().filter(|write| !from.has(write.slot));
+        self.states.prefetch(self.input, open.map(|write| (from.state, write.job)));
+
         self.extensions += 1;
         for at in 0..self.levels.get(level).writes.len() {
             let OpenJob { job, slot, .. } = self.levels.get(level).writes[at];
@@ -269,6 +272,9 @@ impl<'a, M: Model> Candidates<'a, M> {
         };
         let reads = &self.levels.get(level).reads[first..];
         self.steps += (reads.len() / READS_PER_STEP) as u64;
+        let open = reads.iter().filter(|read| read.call <= now && !candidate.has(read.slot));
+        self.states.prefetch(self.input, open.map(|read| (state, read.job)));
+
         for &OpenJob { job, slot, .. } in reads.iter().take_while(|read| read.call <= now) {
             let (op, name) = (&self.input.jobs[job.index()].op, self.input.timeline.op_of[job]);
             if !candidate.has(slot) && self.states.stays(state, op, name) {

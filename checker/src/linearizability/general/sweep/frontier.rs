@@ -1,0 +1,57 @@
+//! What a sweep tells others about its configurations: their states, and the steps that it will try from them.
+
+use std::collections::BTreeSet;
+
+use super::super::{JobId, configuration};
+use super::{Mode, Sweep};
+use crate::collections::ids::Id;
+use crate::specification::Model;
+
+/// The steps of this many rows are announced together. It bounds the waste if the sweep is never resumed.
+const ROWS: usize = 64;
+
+impl<M: Model> Sweep<'_, M> {
+    /// The distinct states of the configurations.
+    pub(in super::super) fn frontier_states(&self) -> Vec<M::State> {
+        let rows = self.frontier.chunks_exact(self.open_jobs.layout.stride());
+        let states: BTreeSet<u32> = rows.map(configuration::state).collect();
+        states.into_iter().map(|state| self.states.get(state).clone()).collect()
+    }
+
+    /// Announces a job that is tried in every configuration.
+    pub(super) fn prefetch_call(&self, job: JobId) {
+        let rows = self.frontier.chunks_exact(self.open_jobs.layout.stride());
+        self.states.prefetch(self.input, rows.map(|row| (configuration::state(row), job)));
+    }
+
+    /// Announces the open writes in the rows from `first` on, and then the open reads after each. Returns the end of
+    /// those rows.
+    pub(super) fn prefetch_rows(&mut self, first: usize) -> usize {
+        // A greedy sweep skips most of its rows.
+        if self.input.prefetch.is_none() || self.mode == Mode::Greedy {
+            return usize::MAX;
+        }
+
+        let end = self.seen.len().min(first + ROWS);
+        let mut writes = Vec::new();
+        for row in (first..end).filter(|&at| self.seen.is_alive(at)).map(|at| self.seen.row(at)) {
+            let open = self.open_jobs.writes.iter().filter(|write| !configuration::has(row, write.slot));
+            writes.extend(open.map(|write| (row, write)));
+        }
+        self.states
+            .prefetch(self.input, writes.iter().map(|(row, write)| (configuration::state(row), write.job)));
+
+        let free: Vec<_> = self.open_jobs.free().collect();
+        let mut reads = Vec::new();
+        for (row, write) in writes {
+            let next =
+                self.states.next(configuration::state(row), &self.jobs[write.job.index()].op, write.op);
+            for state in (0..u32::MAX).map_while(|at| self.states.choice(next, at)) {
+                let open = free.iter().filter(|&&(slot, _)| !configuration::has(row, slot));
+                reads.extend(open.map(|&(_, job)| (state, job)));
+            }
+        }
+        self.states.prefetch(self.input, reads.into_iter());
+        end
+    }
+}

@@ -1,0 +1,166 @@
+//! Shrinks the proof of a violation within a window of the history, so that an attempt does not cost a pass over all of it.
+//!
+//! A weakened operation is optional, so an order of a window is also one of the whole object. A member that the window
+//! needs is therefore needed. A refutation does not carry over, so the final proof is checked against the whole object.
+//!
+//! That check visits every state that the weakened past can reach, which may be too many requests to a custom model. Then
+//! the past stays in the proof as it was recorded, and only the window is shrunk.
+
+use std::ops::Range;
+
+use super::certificate::{self, Nearby};
+use super::{Entry, Modelled, Vocabulary, Weak};
+use crate::history::Moment;
+use crate::linearizability::counterexample::minimise::{Core, Minimiser};
+use crate::linearizability::general::{Input, Limits};
+
+/// A window is worthwhile after this many entries.
+const LONG: usize = 512;
+/// The entries among which members are sought. As many weakened ones before them stand in for the past.
+const WINDOW: usize = 64;
+/// The window may use the budget divided by this.
+const WINDOW_SHARE: u64 = 4;
+
+/// If the past stays as recorded, successive windows begin this many entries before the stuck one.
+const LEADS: [usize; 3] = [WINDOW, 8, 0];
+/// The most steps for shrinking one of them.
+const ENDING_STEPS: u64 = 200_000;
+
+/// A proof that consists of the first `past` entries and a few later ones.
+pub(super) struct Ending {
+    pub(super) past: usize,
+    pub(super) core: Core,
+}
+
+impl Ending {
+    pub(super) fn certificate(&self) -> Core {
+        let members = (0..self.past).chain(self.core.members.iter().copied()).collect();
+        Core { members, irreducible: self.past == 0 && self.core.irreducible }
+    }
+}
+
+/// Some consecutive entries, followed by all others that are open at some time between `since` and their last response.
+struct Window<O> {
+    range: Range<usize>,
+    entries: Vec<Entry<O>>,
+}
+
+impl<O: Clone> Window<O> {
+    fn new(entries: &[Entry<O>], range: Range<usize>, since: Moment) -> Self {
+        let earlier = entries[..range.start].iter().filter(|entry| entry.ret >= since);
+        let own = &entries[range.clone()];
+        let last = own.iter().filter(|entry| entry.must).map(|entry| entry.ret).max();
+        let later = entries[range.end..].iter().take_while(|entry| Some(entry.call) <= last);
+        Self { entries: own.iter().chain(earlier).chain(later).cloned().collect(), range }
+    }
+
+    fn spans(&self) -> Vec<(Moment, Moment)> {
+        spans(&self.entries[..self.range.len()])
+    }
+
+    fn in_object(&self, mut core: Core) -> Core {
+        core.members.iter_mut().for_each(|member| *member += self.range.start);
+        core
+    }
+}
+
+impl<V: Vocabulary> Modelled<V> {
+    /// A certificate for a search that got stuck `at` this moment, and the steps used. `suspects` may be a proof.
+    pub(super) fn shrink(
+        &self,
+        entries: &[Entry<V::Op>],
+        at: Moment,
+        suspects: &[usize],
+        limits: Limits,
+    ) -> (Core, u64) {
+        let mut search =
+            Minimiser::new(limits, |members: &[usize], limits: Limits| self.prove(entries, members, limits));
+        if let Some(core) = certificate::among(suspects, entries.len(), &mut search) {
+            return (core, search.steps());
+        }
+
+        let (nearby, steps) =
+            self.guess(entries, at, Limits { steps: limits.steps / WINDOW_SHARE, ..limits });
+        let core = match nearby {
+            Nearby::Proof(core) => match search.attempt(&core.members) {
+                Some(true) if core.irreducible => Some(core),
+                Some(true) => Some(search.core(&core.members)),
+                Some(false) => certificate::find(&spans(entries), at, &mut search),
+                None => None,
+            },
+            Nearby::NoProof => certificate::find(&spans(entries), at, &mut search),
+            // The whole object is harder still.
+            Nearby::TooHard => None,
+        };
+        let whole = || Core { members: (0..entries.len()).collect(), irreducible: false };
+        (core.unwrap_or_else(whole), steps + search.steps())
+    }
+
+    /// Shrinks a proof as if the history began shortly before `at`.
+    fn guess(&self, entries: &[Entry<V::Op>], at: Moment, limits: Limits) -> (Nearby, u64) {
+        let end = called_by(entries, at);
+        if end <= LONG {
+            return (Nearby::NoProof, 0);
+        }
+
+        let window = Window::new(entries, end - WINDOW..end, entries[end - 2 * WINDOW].call);
+        let prove = |members: &[usize], limits: Limits| self.prove(&window.entries, members, limits);
+        let mut search = Minimiser::new(limits, prove);
+        match certificate::nearby(&window.spans(), at, &mut search) {
+            Nearby::Proof(core) => (Nearby::Proof(window.in_object(core)), search.steps()),
+            other => (other, search.steps()),
+        }
+    }
+
+    /// Shrinks only the end of a proof, for a model with slow steps. Also returns the steps used.
+    ///
+    /// A window starts from every state that the recorded past can leave. What is open then is weakened, so it may take
+    /// effect on both sides of the cut. That only allows more orders, so a refutation holds.
+    pub(super) fn shrink_ending(
+        &self,
+        entries: &[Entry<V::Op>],
+        at: Moment,
+        limits: Limits,
+    ) -> (Option<Ending>, u64) {
+        let Some(stuck) = entries.iter().position(|entry| entry.ret == at) else { return (None, 0) };
+        // An entry that is weakened to any moment could cross the cut.
+        if entries.iter().any(|entry| matches!(entry.said.weak, Weak::Anytime(_))) {
+            return (None, 0);
+        }
+
+        let mut spent = 0;
+        for past in LEADS.map(|lead| stuck.saturating_sub(lead)) {
+            let cut = entries[past].call;
+            let jobs: Vec<_> = entries[..past].iter().map(Entry::job).collect();
+            let (states, steps) = Input::new(&self.vocabulary, &[self.vocabulary.initial()], &jobs)
+                .with_prefetch(&|steps| self.vocabulary.prefetch(steps))
+                .states_at(cut, limits);
+            spent += steps;
+            let Some(states) = states else { break };
+
+            let window = Window::new(entries, past..called_by(entries, at), cut);
+
+            let prove = |members: &[usize], limits: Limits| {
+                self.solve_by_requests(&states, &self.weakened(&window.entries, members), limits)
+            };
+            let mut search = Minimiser::new(limits, prove);
+            search.afford(ENDING_STEPS);
+            let nearby = certificate::nearby(&window.spans(), at, &mut search);
+            spent += search.steps();
+
+            if let Nearby::Proof(core) = nearby {
+                return (Some(Ending { past, core: window.in_object(core) }), spent);
+            }
+        }
+        (None, spent)
+    }
+}
+
+fn spans<O>(entries: &[Entry<O>]) -> Vec<(Moment, Moment)> {
+    entries.iter().map(|entry| (entry.call, entry.ret)).collect()
+}
+
+/// How many of the first entries were called by this moment.
+fn called_by<O>(entries: &[Entry<O>], at: Moment) -> usize {
+    entries.iter().take_while(|entry| entry.call <= at).count()
+}

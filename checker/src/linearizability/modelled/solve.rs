@@ -1,0 +1,67 @@
+//! Searches for an order of an object's operations, as they were recorded or with most of them weakened.
+
+use super::{Entry, Modelled, Vocabulary, Weak};
+use crate::history::Moment;
+use crate::linearizability::general::{self, Answer, Input, Job, Limits, Outcome, Unguided};
+
+impl<V: Vocabulary> Modelled<V> {
+    /// Whether these members are refuted with the other entries weakened, and what that cost.
+    pub(super) fn prove(&self, entries: &[Entry<V::Op>], members: &[usize], limits: Limits) -> (Answer, u64) {
+        let (answer, steps) = self.solve_jobs(self.weakened(entries, members), limits);
+        // Building the problem visits every entry, however short the search.
+        (answer, steps + entries.len() as u64)
+    }
+
+    /// The jobs of the entries, with all but the `strong` ones weakened.
+    pub(super) fn weakened(&self, entries: &[Entry<V::Op>], strong: &[usize]) -> Vec<Job<V::Op>> {
+        let mut is_strong = vec![false; entries.len()];
+        strong.iter().for_each(|&at| is_strong[at] = true);
+        let calls: Vec<&V::Op> = strong.iter().map(|&at| &entries[at].said.op).collect();
+        let can_help = self.vocabulary.can_help(&calls);
+        let job = |(entry, is_strong): (&Entry<V::Op>, bool)| match &entry.said.weak {
+            _ if is_strong => Some(entry.job()),
+            Weak::Anytime(op) | Weak::InTime(op) if can_help(op) => entry.weak_job(),
+            _ => None,
+        };
+        let jobs = entries.iter().zip(is_strong).filter_map(job);
+
+        // What begins after the last strong response cannot explain it.
+        let responses = strong.iter().map(|&at| &entries[at]).filter(|entry| entry.must);
+        let last = responses.map(|entry| entry.ret).max().unwrap_or(Moment::START);
+        jobs.filter(|job| job.call <= last).collect()
+    }
+
+    pub(super) fn solve_jobs(&self, mut jobs: Vec<Job<V::Op>>, limits: Limits) -> (Answer, u64) {
+        if let Some(found) = self.vocabulary.unexplained(&jobs) {
+            return (Answer::Not { at: jobs[found.job].ret }, jobs.len() as u64);
+        }
+        // The constant spares the built-in models a second copy of the engine.
+        if const { V::OBJECT_KIND.is_none() } && self.vocabulary.has_slow_steps() {
+            return self.solve_by_requests(&[self.vocabulary.initial()], &jobs, limits);
+        }
+
+        let (answer, spent) = self.vocabulary.decide(&jobs, limits);
+        if let Some(answer) = answer {
+            return (answer, spent + jobs.len() as u64);
+        }
+
+        let limits = Limits { steps: limits.steps.saturating_sub(spent), ..limits };
+        self.vocabulary.tighten(&mut jobs);
+        let model = self.vocabulary.narrowed(&jobs);
+        let Outcome { answer, steps, .. } = general::search(&model, &Unguided, &jobs, limits);
+        (answer, spent + steps)
+    }
+
+    /// Searches with a model whose steps are slow, from any of the `initial` states.
+    pub(super) fn solve_by_requests(
+        &self,
+        initial: &[V::State],
+        jobs: &[Job<V::Op>],
+        limits: Limits,
+    ) -> (Answer, u64) {
+        let outcome = Input::new(&self.vocabulary, initial, jobs)
+            .with_prefetch(&|steps| self.vocabulary.prefetch(steps))
+            .search(&Unguided, limits);
+        (outcome.answer, outcome.steps)
+    }
+}
