@@ -4,6 +4,7 @@
 //! A step cannot fail. So after the program has misbehaved, every operation is accepted, which ends the search soon, and the
 //! search's result is discarded.
 
+mod connection;
 mod process;
 mod session;
 
@@ -18,7 +19,8 @@ use growler_checker::model::Model;
 use growler_checker::verdict::{Budget, Check, CheckResult};
 use parking_lot::Mutex;
 
-use self::session::{Call, Session, State};
+use self::connection::{Call, Connection, State};
+use self::session::Session;
 use super::checks::LINEARIZABLE;
 use crate::spec::ClientCommand;
 pub(crate) use process::{Process, START};
@@ -43,7 +45,7 @@ impl ModelCommand {
 
     /// Starts the program, and returns the functions that it declares read-only.
     pub(crate) fn reads(&self) -> Result<BTreeSet<String>, String> {
-        Ok(Session::start(&self.command)?.reads)
+        Ok(Connection::open(&self.command)?.reads)
     }
 
     /// Why a check has no result, if the program is at fault.
@@ -58,11 +60,18 @@ impl ModelCommand {
         interim: &Interim<'_>,
     ) -> Result<Report, String> {
         let session = Session::start(&self.command)?;
-        let (initial, reads) = (session.initial.clone(), session.reads.clone());
+        let initial = session.connection.initial.clone();
+        let reads = session.connection.reads.clone();
         let session = Mutex::new(Ok(session));
         let mut report = Modelled::new(Specification { initial, reads, session: &session })
             .examine_with(history, budget, interim);
-        session.into_inner()?.confirm(&self.command)?;
+        let serial = session.into_inner()?.confirm()?;
+        report.notes.extend(serial.map(|why| {
+            Note::remark(format!(
+                "the model got one request at a time, which is slower. With several at once, {why}"
+            ))
+        }));
+
         let rejected = history.operations().iter().filter(|operation| operation.condition_failed()).count();
         if rejected > 0 {
             report.notes.push(Note::remark(format!(
@@ -139,6 +148,13 @@ impl Vocabulary for Specification<'_> {
 
     fn has_slow_steps(&self) -> bool {
         true
+    }
+
+    fn prefetch(&self, steps: &[(&State, &Call)]) {
+        let mut session = self.session.lock();
+        if let Ok(Err(why)) = session.as_mut().map(|session| session.prefetch(steps)) {
+            *session = Err(why);
+        }
     }
 
     fn say<'h>(

@@ -15,6 +15,7 @@ use crate::support::{
 };
 
 const REGISTER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/register_model.py");
+const BATCHES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/batch_model.py");
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples");
 
 fn text(path: &Path) -> &str {
@@ -156,6 +157,48 @@ fn a_model_that_misbehaves_gives_an_error_and_no_verdict() {
         assert!(!said.contains("nonlinearizable") && !said.contains("hunter2"), "{command}: {said}");
     }
     eventually("the models end", || processes_with(text(place.path())).is_empty());
+}
+
+/// Checks concurrent writes of values with this length, whose steps are asked in batches.
+fn check_concurrent_writes(habit: &str, length: usize) -> (i32, String) {
+    let place = tempdir().unwrap();
+    let event = |process: usize, kind: &str, f: &str| {
+        json!({"process": process, "type": kind, "f": f, "value": process.to_string().repeat(length)})
+            .to_string()
+    };
+    let writes = ["invoke", "ok"]
+        .into_iter()
+        .flat_map(|kind| (0..4).map(move |process| event(process, kind, "write")));
+    let lines = Vec::from_iter(writes.chain([event(0, "invoke", "read"), event(0, "ok", "read")]));
+    let model = format!("python3 -S {BATCHES} {habit}");
+    outcome(&["check", &store(&place, &lines), "--json", "--model-command", &model])
+}
+
+#[test]
+fn a_batch_may_exceed_both_pipes_and_be_answered_in_any_order() {
+    for (habit, length) in [("honest", 70_000), ("reverses", 1)] {
+        let (code, said) = check_concurrent_writes(habit, length);
+        assert!(code == 0 && !said.contains("one request at a time"), "{habit}: {said}");
+    }
+}
+
+#[test]
+fn a_model_that_cannot_take_a_batch_gets_one_request_at_a_time() {
+    let (code, said) = check_concurrent_writes("serial", 1);
+    assert!(code == 0 && said.contains("one request at a time"), "{said}");
+}
+
+#[test]
+fn a_fault_within_a_batch_gives_an_error_and_no_verdict() {
+    for (habit, why) in [
+        ("exits", "exited (exit status: 3) at"),
+        ("chatters", "sent `hello` instead"),
+        ("repeats", "instead of"),
+        ("skips", "did not respond within"),
+    ] {
+        let (code, said) = check_concurrent_writes(habit, 1);
+        assert!(code == 4 && said.contains(why) && !said.contains("nonlinearizable"), "{habit}: {said}");
+    }
 }
 
 #[test]

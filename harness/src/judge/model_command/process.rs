@@ -1,7 +1,8 @@
-//! A user's program that is asked from synchronous code: a line in, a line out, with a deadline and a size limit.
+//! A user's program that is asked from synchronous code: lines in, lines out, with a deadline and a size limit.
 
+use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Write};
-use std::os::fd::{AsFd, BorrowedFd};
+use std::os::fd::AsFd;
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
@@ -30,6 +31,8 @@ pub(crate) struct Process {
     name: &'static str,
     child: Child,
     stdin: ChildStdin,
+    /// What its stdin has not taken yet.
+    unsent: VecDeque<u8>,
     stdout: BufReader<ChildStdout>,
     /// The last lines of its stderr, once that is closed.
     tail: Receiver<String>,
@@ -59,35 +62,39 @@ impl Process {
         let (sender, tail) = channel();
         let known = Arc::clone(&secrets);
         std::thread::Builder::new().spawn(move || sender.send(last_lines(stderr, &known)))?;
-        Ok(Self { name, child, stdin, stdout: BufReader::new(stdout), tail, secrets, supervisor })
+        Ok(Self {
+            name,
+            child,
+            stdin,
+            unsent: VecDeque::new(),
+            stdout: BufReader::new(stdout),
+            tail,
+            secrets,
+            supervisor,
+        })
     }
 
     /// Sends a line and reads one. The error is a predicate for [`Self::fail`].
     pub(crate) fn exchange(&mut self, request: &str, within: Duration) -> Result<Vec<u8>, String> {
+        self.send(request);
+        self.receive(within)
+    }
+
+    /// Queues lines, which are written while [`Self::receive`] waits.
+    pub(super) fn send(&mut self, lines: &str) {
+        self.unsent.extend(lines.as_bytes());
+    }
+
+    /// Reads a line. The error is a predicate for [`Self::fail`].
+    pub(super) fn receive(&mut self, within: Duration) -> Result<Vec<u8>, String> {
         let deadline = Instant::now() + within;
-        let silent = || format!("did not respond within {within:?}");
-        let mut rest = request.as_bytes();
-        while !rest.is_empty() {
-            match self.stdin.write(rest) {
-                Ok(written) => rest = &rest[written..],
-                Err(e) if e.kind() == io::ErrorKind::WouldBlock => {
-                    is_ready(self.stdin.as_fd(), PollFlags::POLLOUT, deadline)
-                        .then_some(())
-                        .ok_or_else(silent)?;
-                }
-                // What it wrote before it went says more.
-                Err(_) => break,
-            }
-        }
         let mut line = Vec::new();
         while !line.ends_with(b"\n") {
             if line.len() > LONGEST_LINE {
                 return Err("sent a line of more than 1 MiB".to_owned());
             }
-            if self.stdout.buffer().is_empty()
-                && !is_ready(self.stdout.get_ref().as_fd(), PollFlags::POLLIN, deadline)
-            {
-                return Err(silent());
+            if self.stdout.buffer().is_empty() && !self.await_output(deadline) {
+                return Err(format!("did not respond within {within:?}"));
             }
             let Ok(read @ [_, ..]) = self.stdout.fill_buf() else { return Err(self.ending()) };
             let length = read.iter().position(|byte| *byte == b'\n').map_or(read.len(), |at| at + 1);
@@ -95,6 +102,39 @@ impl Process {
             self.stdout.consume(length);
         }
         Ok(line)
+    }
+
+    /// Writes until there is output, or stdout is closed. False at the deadline.
+    ///
+    /// It waits for both pipes at once: a program whose stdout is full stops reading its stdin.
+    fn await_output(&mut self, deadline: Instant) -> bool {
+        loop {
+            self.write_unsent();
+
+            let mut pipes = [
+                PollFd::new(self.stdout.get_ref().as_fd(), PollFlags::POLLIN),
+                PollFd::new(self.stdin.as_fd(), PollFlags::POLLOUT),
+            ];
+            let watched = if self.unsent.is_empty() { 1 } else { 2 };
+            let left = deadline.saturating_duration_since(Instant::now());
+            match poll(&mut pipes[..watched], PollTimeout::try_from(left).unwrap_or(PollTimeout::MAX)) {
+                Ok(1..) if pipes[0].any() != Some(false) => return true,
+                Ok(1..) | Err(Errno::EINTR) => {}
+                _ => return false,
+            }
+        }
+    }
+
+    /// Writes what its stdin takes without blocking.
+    fn write_unsent(&mut self) {
+        while !self.unsent.is_empty() {
+            match self.stdin.write(self.unsent.make_contiguous()) {
+                Ok(written) => drop(self.unsent.drain(..written)),
+                Err(e) if e.kind() == io::ErrorKind::WouldBlock => return,
+                // What it wrote before it went says more.
+                Err(_) => self.unsent.clear(),
+            }
+        }
     }
 
     /// What became of a program whose output has ended.
@@ -114,9 +154,13 @@ impl Process {
         format!("`{}`", excerpt(line, &self.secrets))
     }
 
+    pub(super) fn kill(&self) {
+        self.supervisor.kill();
+    }
+
     /// Kills the program, and returns a sentence on what it did, with the end of its stderr.
     pub(crate) fn fail(&self, what: &str) -> String {
-        self.supervisor.kill();
+        self.kill();
         match self.tail.recv_timeout(GRACE).unwrap_or_default() {
             tail if tail.is_empty() => format!("{} {what}", self.name),
             tail => format!("{} {what}; its stderr ended with: {tail}", self.name),
@@ -128,18 +172,6 @@ impl Drop for Process {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
-    }
-}
-
-/// Waits until a pipe can be used, or is closed. False at the deadline.
-fn is_ready(pipe: BorrowedFd<'_>, events: PollFlags, deadline: Instant) -> bool {
-    loop {
-        let left = deadline.saturating_duration_since(Instant::now());
-        match poll(&mut [PollFd::new(pipe, events)], PollTimeout::try_from(left).unwrap_or(PollTimeout::MAX))
-        {
-            Err(Errno::EINTR) => (),
-            ready => return ready.is_ok_and(|ready| ready > 0),
-        }
     }
 }
 

@@ -1,0 +1,213 @@
+//! The protocol of a model's program (`docs/guides/custom-clients.md#the-models-protocol`): pipelined questions, and their answers.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use growler_checker::internal::as_given;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+
+use super::process::{Process, START};
+use crate::judge::time_budget::delegate;
+use crate::spec::{ClientCommand, Secrets};
+
+const PROTOCOL: u64 = 1;
+/// How long an answer may take.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// A state as the program wrote it. Parsing could round its numbers, and so merge different states.
+pub(super) type State = Arc<str>;
+
+/// An operation, as the JSON fields of a question.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct Call {
+    request: Arc<str>,
+    /// None if any result will do.
+    result: Option<Arc<str>>,
+    pub(super) is_read: bool,
+}
+
+impl Call {
+    pub(super) fn new(f: &str, argument: &Value, is_read: bool) -> Self {
+        let request = format!(r#""f":{},"argument":{}"#, json!(f), as_given(&argument.to_string()));
+        Self { request: request.into(), result: None, is_read }
+    }
+
+    pub(super) fn with_result(&self, result: &Value) -> Self {
+        let result = format!(r#","result":{}"#, as_given(&result.to_string()));
+        Self { result: Some(result.into()), ..self.clone() }
+    }
+
+    pub(super) fn without_result(&self) -> Self {
+        Self { result: None, ..self.clone() }
+    }
+
+    pub(super) fn has_result(&self) -> bool {
+        self.result.is_some()
+    }
+
+    fn fields(&self, state: &str) -> String {
+        format!(r#""state":{state},{}{}"#, self.request, self.result.as_deref().unwrap_or_default())
+    }
+}
+
+#[derive(Deserialize)]
+struct Ready<'l> {
+    r#type: String,
+    protocol: u64,
+    #[serde(borrow)]
+    initial: &'l RawValue,
+    #[serde(default)]
+    reads: BTreeSet<String>,
+}
+
+#[derive(Deserialize)]
+struct Answer<'l> {
+    id: u64,
+    #[serde(borrow)]
+    states: Vec<&'l RawValue>,
+}
+
+pub(super) type Question = (State, Call);
+
+/// Whether the program can take several questions at once. The first batch shows that.
+#[derive(Clone, PartialEq, Eq)]
+enum Pipelining {
+    Untried,
+    Works,
+    /// A program that takes each read of its stdin for one line fails, for example.
+    Fails(String),
+}
+
+/// One process of a model. After an error, which is a sentence, it is of no further use.
+pub(super) struct Connection {
+    command: ClientCommand,
+    process: Process,
+    pub(super) initial: State,
+    pub(super) reads: BTreeSet<String>,
+    last_id: u64,
+    pipelining: Pipelining,
+}
+
+impl Connection {
+    pub(super) fn open(command: &ClientCommand) -> Result<Self, String> {
+        let secrets = Secrets::of([command.command.as_str()].into_iter());
+        let mut process = Process::spawn("the model", command, secrets)?;
+        let init = format!("{}\n", json!({"type": "init", "protocol": PROTOCOL}));
+        let line = process
+            .exchange(&init, START)
+            .map_err(|what| process.fail(&format!("{what} before it was ready")))?;
+        let ready = serde_json::from_slice::<Ready<'_>>(&line).ok();
+        let Some(ready) = ready.filter(|ready| ready.r#type == "ready" && ready.protocol == PROTOCOL) else {
+            let expected = format!(r#"{{"type":"ready","protocol":{PROTOCOL},"initial":STATE,"reads":[…]}}"#);
+            return Err(process.fail(&format!("sent {} instead of {expected}", process.quote(&line))));
+        };
+        let (initial, reads) = (ready.initial.get().into(), ready.reads);
+        Ok(Self {
+            command: command.clone(),
+            process,
+            initial,
+            reads,
+            last_id: 0,
+            pipelining: Pipelining::Untried,
+        })
+    }
+
+    /// Continues with a new process.
+    pub(super) fn restart(&mut self) -> Result<(), String> {
+        self.process.kill();
+        let again = Self::open(&self.command)?;
+        if !is_same(&self.initial, &again.initial) || self.reads != again.reads {
+            return Err(again.process.fail("is not deterministic: a second process sent another `ready`"));
+        }
+        self.process = again.process;
+        self.last_id = 0;
+        Ok(())
+    }
+
+    /// Why the program gets one question at a time, if it does.
+    pub(super) fn why_serial(&self) -> Option<&str> {
+        match &self.pipelining {
+            Pipelining::Fails(why) => Some(why),
+            Pipelining::Untried | Pipelining::Works => None,
+        }
+    }
+
+    /// The possible states after each question.
+    pub(super) fn ask(&mut self, questions: &[Question]) -> Result<Vec<Vec<State>>, String> {
+        if self.pipelining == Pipelining::Untried && questions.len() > 1 {
+            match self.exchange(questions) {
+                Ok(answers) => {
+                    self.pipelining = Pipelining::Works;
+                    return Ok(answers);
+                }
+                // Any other fault shows again below.
+                Err(why) => self.pipelining = Pipelining::Fails(why),
+            }
+            self.restart()?;
+        }
+
+        if self.why_serial().is_none() {
+            return self.exchange(questions);
+        }
+        questions.chunks(1).map(|one| Ok(self.exchange(one)?.concat())).collect()
+    }
+
+    /// Sends all questions, and matches the answers to them by id.
+    fn exchange(&mut self, questions: &[Question]) -> Result<Vec<Vec<State>>, String> {
+        let mut waiting = VecDeque::new();
+        for (at, (state, call)) in questions.iter().enumerate() {
+            self.last_id += 1;
+            self.process.send(&format!("{{\"id\":{},{}}}\n", self.last_id, call.fields(state)));
+            waiting.push_back((self.last_id, at));
+        }
+
+        let mut answers = vec![Vec::new(); questions.len()];
+        while let Some(&(id, oldest)) = waiting.front() {
+            let line = delegate(|| self.process.receive(PATIENCE));
+            let line = line.map_err(|what| self.fail(&questions[oldest], &what))?;
+
+            let matched = serde_json::from_slice::<Answer<'_>>(&line).ok().and_then(|answer| {
+                let place = waiting.iter().position(|&(id, _)| id == answer.id)?;
+                Some((waiting.remove(place)?.1, answer.states))
+            });
+            let Some((at, states)) = matched else {
+                let what =
+                    format!(r#"sent {} instead of {{"id":{id},"states":[…]}}"#, self.process.quote(&line));
+                return Err(self.fail(&questions[oldest], &what));
+            };
+            answers[at] = self.successors(&questions[at], &states)?;
+        }
+        Ok(answers)
+    }
+
+    fn successors(&self, question: &Question, states: &[&RawValue]) -> Result<Vec<State>, String> {
+        let (state, call) = question;
+        if !call.is_read {
+            return Ok(states.iter().map(|next| State::from(next.get())).collect());
+        }
+        // The search places a read as early as it can, and would find false violations.
+        if states.iter().any(|next| !is_same(next.get(), state)) {
+            return Err(self.fail(question, "changed the state in one of its `reads`"));
+        }
+        Ok(states.first().map(|_| state.clone()).into_iter().collect())
+    }
+
+    pub(super) fn quote(&self, states: &[State]) -> String {
+        self.process.quote(format!("[{}]", states.join(",")).as_bytes())
+    }
+
+    /// Kills the program, and returns a sentence on what it did at a question.
+    pub(super) fn fail(&self, (state, call): &Question, what: &str) -> String {
+        let question = self.process.quote(format!("{{{}}}", call.fields(state)).as_bytes());
+        self.process.fail(&format!("{what} at {question}"))
+    }
+}
+
+/// Whether two states differ at most in spacing and in the order of fields.
+pub(super) fn is_same(one: &str, other: &str) -> bool {
+    let parse = |text| serde_json::from_str::<Value>(text).ok();
+    one == other || parse(one).is_some_and(|one| Some(one) == parse(other))
+}
