@@ -3,8 +3,10 @@
 
     grid.py --peer Porcupine=DRIVER [--growler BINARY] [--operations N ...] [--keep DIR] [--write]
 
+With --generator and --shape, the histories are those of other models.
+
 Both are whole processes on one core. Exits with 1 if the verdicts differ, if a valid history is refuted, or if growler does
-not decide a history that the peer decides. README.md describes the driver.
+not decide a history that the peer decides. README.md describes the driver and the generator.
 """
 
 from __future__ import annotations
@@ -15,6 +17,7 @@ import itertools
 import json
 import os
 import random
+import shlex
 import signal
 import statistics
 import subprocess
@@ -22,7 +25,7 @@ import sys
 import tempfile
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TextIO
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench"))
 import programs  # noqa: E402
@@ -32,6 +35,12 @@ CLIENTS = (5, 10, 20, 50)
 # 0 stands for unique values.
 VALUES = (5, 20, 0)
 INDETERMINATE = (0.0, 0.01, 0.05)
+# The grid of each shape.
+SHAPE_OPERATIONS = (2_000,)
+SHAPE_CLIENTS = (5, 10, 15)
+SHAPE_INDETERMINATE = (0.0, 0.02)
+# Growler aims at this share of the peer's CPU time, at most.
+TARGET_RATIO = 0.5
 VERDICTS = {0: "valid", 1: "invalid"}
 # Unknown, or killed at the CPU limit.
 UNDECIDED = (2, 128 + signal.SIGKILL, 128 + signal.SIGXCPU)
@@ -54,6 +63,43 @@ class Cell(NamedTuple):
             f"{self.indeterminate * 100:g} % indeterminate" + ", one stale read" * self.has_stale_read
         )
 
+    def row(self) -> str:
+        return f"{self.operations:,}" + ", one stale read" * self.has_stale_read
+
+    def record(self, options: argparse.Namespace, file: TextIO) -> None:
+        record_register(self, options.seed, file)
+
+    def commands(self, options: argparse.Namespace) -> list[list[str]]:
+        return [[str(options.growler), "check", "--model", "cas-register"], [options.driver]]
+
+
+class ShapeCell(NamedTuple):
+    """A history that the generator writes."""
+
+    shape: str
+    operations: int
+    clients: int
+    indeterminate: float
+    has_stale_read: bool
+
+    def __str__(self) -> str:
+        return (
+            f"{self.operations:,} operations of {self.row()}, {self.clients} clients, "
+            f"{self.indeterminate * 100:g} % indeterminate" + ", one stale response" * self.has_stale_read
+        )
+
+    def row(self) -> str:
+        return f"`{self.shape}`"
+
+    def record(self, options: argparse.Namespace, file: TextIO) -> None:
+        settings = {"clients": self.clients, "timeouts": self.indeterminate, "stale": int(self.has_stale_read), "seed": options.seed}
+        command = [*options.generator, self.shape, str(self.operations), *(f"{name}={value}" for name, value in settings.items())]
+        subprocess.run(command, stdout=file, check=True)
+
+    def commands(self, options: argparse.Namespace) -> list[list[str]]:
+        model, *flags = options.shapes[self.shape]
+        return [[str(options.growler), "check", "--model", model, *flags], [options.driver, model]]
+
 
 class Measurement(NamedTuple):
     verdict: str | None
@@ -62,7 +108,7 @@ class Measurement(NamedTuple):
 
 
 class Result(NamedTuple):
-    cell: Cell
+    cell: Cell | ShapeCell
     ours: Measurement
     theirs: Measurement
 
@@ -132,19 +178,16 @@ def make_one_read_stale(operations: list[Operation], dice: random.Random) -> Non
     read.value = value
 
 
-def record(cell: Cell, seed: int, path: Path) -> None:
+def record_register(cell: Cell, seed: int, file: TextIO) -> None:
     dice = random.Random(f"{cell._replace(has_stale_read=False)} {seed}")
     operations = simulate(cell, dice)
     if cell.has_stale_read:
         make_one_read_stale(operations, dice)
     events = [(op.call, "invoke", op) for op in operations] + [(op.ret, op.outcome, op) for op in operations]
-    partial = path.with_suffix(".tmp")
-    with partial.open("w") as file:
-        for _, kind, op in sorted(events, key=lambda event: event[0]):
-            value = None if op.f == "read" and kind == "invoke" else op.value
-            event = {"process": op.process, "type": kind, "f": op.f, "value": value}
-            print(json.dumps(event, separators=(",", ":")), file=file)
-    partial.rename(path)
+    for _, kind, op in sorted(events, key=lambda event: event[0]):
+        value = None if op.f == "read" and kind == "invoke" else op.value
+        event = {"process": op.process, "type": kind, "f": op.f, "value": value}
+        print(json.dumps(event, separators=(",", ":")), file=file)
 
 
 def measure(command: list[str], seconds: int) -> Measurement:
@@ -161,11 +204,15 @@ def measure(command: list[str], seconds: int) -> Measurement:
     return Measurement(VERDICTS.get(process.returncode), usage.ru_utime + usage.ru_stime, int(peak) / 1000)
 
 
-def compare(cell: Cell, options: argparse.Namespace) -> Result:
+def compare(cell: Cell | ShapeCell, options: argparse.Namespace) -> Result:
     path = options.keep / f"{'-'.join(map(str, cell))}-{options.seed}.jsonl"
     if not path.exists():
-        record(cell, options.seed, path)
-    commands = [str(options.growler), "check", "--model", "cas-register", str(path)], [options.driver, str(path)]
+        partial = path.with_suffix(".tmp")
+        with partial.open("w") as file:
+            cell.record(options, file)
+        partial.rename(path)
+
+    commands = [[*command, str(path)] for command in cell.commands(options)]
     pairs = [[measure(command, options.seconds) for command in commands]]
     if sum(run.cpu_s for run in pairs[0]) < REPEAT_BELOW_S:
         pairs += [[measure(command, options.seconds) for command in commands] for _ in range(2)]
@@ -195,21 +242,24 @@ def comparable(results: list[Result]) -> list[Result]:
     return [result for result in results if result.theirs.verdict and result.theirs.cpu_s > TRIVIAL_S]
 
 
-def summary(results: list[Result], name: str) -> str:
+def summary(results: list[Result], name: str, heading: str) -> str:
     lines = [
-        f"| operations | histories | invalid | growler decides | {name} decides | CPU ratio, median | worst | memory ratio, worst |",
+        f"| {heading} | histories | invalid | growler decides | {name} decides | CPU ratio, median | worst | memory ratio, worst |",
         "|---|---|---|---|---|---|---|---|",
     ]
-    for (operations, is_stale), group in itertools.groupby(results, lambda r: (r.cell.operations, r.cell.has_stale_read)):
+    for label, group in itertools.groupby(results, lambda result: result.cell.row()):
         row = list(group)
         ratios = [cpu_ratio(result) for result in comparable(row)]
         decided = [sum(result.ours.verdict is not None for result in row), sum(r.theirs.verdict is not None for r in row)]
         figures = [statistics.median(ratios), max(ratios), max(map(memory_ratio, comparable(row)))] if ratios else []
         invalid = sum(result.ours.verdict == "invalid" for result in row)
-        cells = [f"{operations:,}" + ", one stale read" * is_stale, len(row), invalid, *decided, *(f"{x:.2f}" for x in figures)]
+        cells = [label, len(row), invalid, *decided, *(f"{x:.2f}" for x in figures)]
         lines.append(f"| {' | '.join(map(str, cells))} |")
     if worst := max(comparable(results), key=cpu_ratio, default=None):
         lines += ["", f"The worst cell has {worst.cell}: {worst.ours.cpu_s * 1e3:.0f} ms against {worst.theirs.cpu_s * 1e3:.0f} ms."]
+    if misses := [result for result in comparable(results) if cpu_ratio(result) > TARGET_RATIO]:
+        lines += ["", f"The CPU ratio is above {TARGET_RATIO} in {len(misses)} of {len(comparable(results))} cells:", ""]
+        lines += [f"- {result.cell}: {cpu_ratio(result):.2f}" for result in misses]
     return "\n".join(lines)
 
 
@@ -217,7 +267,9 @@ def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--peer", required=True, metavar="NAME=DRIVER", help="the other checker")
     parser.add_argument("--growler", type=Path, help="the binary (default: a release build of this checkout)")
-    parser.add_argument("--operations", type=int, nargs="+", default=OPERATIONS, metavar="N", help="only these sizes")
+    parser.add_argument("--operations", type=int, nargs="+", metavar="N", help="only these sizes")
+    parser.add_argument("--generator", type=shlex.split, metavar="COMMAND", help="writes the histories of the shapes")
+    parser.add_argument("--shape", action="append", default=[], metavar="NAME=MODEL", help="more flags of `growler check` may follow MODEL")
     parser.add_argument("--seconds", type=int, default=10, help="CPU limit of a check (default 10)")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the histories here, and reuse them")
@@ -226,28 +278,39 @@ def arguments() -> argparse.Namespace:
     options.name, _, options.driver = options.peer.partition("=")
     if not options.driver:
         parser.error("--peer takes NAME=DRIVER")
-    if options.write and tuple(options.operations) != OPERATIONS:
+    options.shapes = {name: shlex.split(model) for name, _, model in (shape.partition("=") for shape in options.shape)}
+    if bool(options.generator) != bool(options.shapes) or not all(options.shapes.values()):
+        parser.error("--generator and --shape NAME=MODEL need each other")
+    if options.write and options.operations:
         parser.error("--write needs the whole grid")
     return options
+
+
+def grid(options: argparse.Namespace) -> list[Cell | ShapeCell]:
+    if options.shapes:
+        sizes = options.operations or SHAPE_OPERATIONS
+        return [ShapeCell(*cell) for cell in itertools.product(options.shapes, sizes, SHAPE_CLIENTS, SHAPE_INDETERMINATE, (False, True))]
+
+    axes = itertools.product(options.operations or OPERATIONS, (False, True), CLIENTS, VALUES, INDETERMINATE)
+    return [Cell(size, clients, values, share, is_stale) for size, is_stale, clients, values, share in axes]
 
 
 def main() -> int:
     options = arguments()
     options.growler = options.growler or programs.build("growler") / "growler"
-    axes = itertools.product(options.operations, (False, True), CLIENTS, VALUES, INDETERMINATE)
-    cells = [Cell(size, clients, values, share, is_stale) for size, is_stale, clients, values, share in axes]
+    cells = grid(options)
     with tempfile.TemporaryDirectory() as directory:
         options.keep = options.keep or Path(directory)
         options.keep.mkdir(parents=True, exist_ok=True)
         results = [compare(cell, options) for cell in cells]
-    text = summary(results, options.name)
+    text = summary(results, options.name, "shape" if options.shapes else "operations")
     print(text)
     for result in filter(is_wrong, results):
         print(f"wrong or undecided: {result.cell}", file=sys.stderr)
     if any(map(is_wrong, results)):
         return 1
     if options.write:
-        programs.write("grid", text)
+        programs.write("shapes" if options.shapes else "grid", text)
     return 0
 
 
