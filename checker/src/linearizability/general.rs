@@ -174,7 +174,8 @@ impl<'a, M: Model> Input<'a, M> {
         self.timeline.moments.retain(|&(moment, _)| moment < cut);
 
         let mut steps = 0;
-        let states = [Mode::Exact, Mode::Relaxed].into_iter().find_map(|mode| {
+        let relaxed = (!self.timeline.classes.is_empty()).then_some(Mode::Relaxed);
+        let states = std::iter::once(Mode::Exact).chain(relaxed).find_map(|mode| {
             let mut sweep = Sweep::new(mode, &self, &Unguided);
             let outcome = sweep.run(Limits { steps: limits.steps / 2, ..limits });
             steps += outcome.steps;

@@ -169,7 +169,8 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
         None
     }
 
-    /// Whether a step may ask another process. Then the work after an object's first search gets only a small budget.
+    /// Whether a step may ask another process. Then the work after an object's first search gets only a small budget,
+    /// and `decide`, `tighten` and `narrowed` are not used.
     #[doc(hidden)]
     fn has_slow_steps(&self) -> bool {
         false

@@ -28,6 +28,8 @@ const NODES: u64 = 64;
 
 /// Steps without progress after which the search for a strict order gives up.
 const STRICT_STALLED: u64 = 2_000_000;
+/// It may use the budget divided by this.
+const STRICT_SHARE: u64 = 8;
 
 /// The result of a search. The read is the earliest to complete that no order got past.
 #[derive(Debug)]
@@ -85,7 +87,7 @@ pub(super) fn finds_strict_order(problem: &Problem<'_>, budget: &mut Budget) -> 
     strict.real_time = RealTime::Global;
 
     let limits = Limits { until: usize::MAX, stalled: STRICT_STALLED };
-    let mut share = Budget { steps: budget.steps / 2, ..*budget };
+    let mut share = Budget { steps: budget.steps / STRICT_SHARE, ..*budget };
     budget.steps -= share.steps;
     let (order, _) = search(&strict, vec![State::start(&strict)], limits, &mut share);
     budget.steps += share.steps;

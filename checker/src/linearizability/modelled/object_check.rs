@@ -410,7 +410,9 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         }
         let (ending, steps) = self.check.shrink_ending(&object.entries, at, self.budget.for_next_proof());
         self.budget.shrank(steps);
-        let Some(ending) = ending else { return false };
+        let Some(ending) = ending.filter(|ending| ending.past < certificate.members.len()) else {
+            return false;
+        };
 
         let mut finding = object.ending_finding(&ending);
         let denied = object.denied(&ending.core);

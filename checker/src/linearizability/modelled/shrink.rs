@@ -89,7 +89,7 @@ impl<V: Vocabulary> Modelled<V> {
                 None => None,
             },
             Nearby::NoProof => certificate::find(&spans(entries), at, &mut search),
-            // The whole object is harder still.
+            // The whole object has at least four times as many weakened entries, so it is rarely easier.
             Nearby::TooHard => None,
         };
         let whole = || Core { members: (0..entries.len()).collect(), irreducible: false };
@@ -112,7 +112,7 @@ impl<V: Vocabulary> Modelled<V> {
         }
     }
 
-    /// Shrinks only the end of a proof, for a model with slow steps. Also returns the steps used.
+    /// Shrinks only the end of a proof, for a model with slow steps. Each window gets the limits.
     ///
     /// A window starts from every state that the recorded past can leave. What is open then is weakened, so it may take
     /// effect on both sides of the cut. That only allows more orders, so a refutation holds.
@@ -128,8 +128,11 @@ impl<V: Vocabulary> Modelled<V> {
             return (None, 0);
         }
 
+        let mut pasts = LEADS.map(|lead| stuck.saturating_sub(lead)).to_vec();
+        pasts.dedup();
+
         let mut spent = 0;
-        for past in LEADS.map(|lead| stuck.saturating_sub(lead)) {
+        for past in pasts {
             let cut = entries[past].call;
             let jobs: Vec<_> = entries[..past].iter().map(Entry::job).collect();
             let (states, steps) = Input::new(&self.vocabulary, &[self.vocabulary.initial()], &jobs)

@@ -14,6 +14,8 @@ use crate::judge::time_budget::delegate;
 use crate::spec::{ClientCommand, Secrets};
 
 const PROTOCOL: u64 = 1;
+/// The approximate bytes of a question besides its state and call.
+const FRAMING: usize = 24;
 /// How long an answer may take.
 const PATIENCE: Duration = Duration::from_secs(5);
 
@@ -48,6 +50,11 @@ impl Call {
         self.result.is_some()
     }
 
+    /// The approximate size of its question, without the state.
+    fn bytes(&self) -> usize {
+        FRAMING + self.request.len() + self.result.as_deref().map_or(0, str::len)
+    }
+
     fn fields(&self, state: &str) -> String {
         format!(r#""state":{state},{}{}"#, self.request, self.result.as_deref().unwrap_or_default())
     }
@@ -72,11 +79,10 @@ struct Answer<'l> {
 
 pub(super) type Question = (State, Call);
 
-/// Whether the program can take several questions at once. The first batch shows that.
-#[derive(Clone, PartialEq, Eq)]
+/// Whether the program can take several questions at once.
 enum Pipelining {
-    Untried,
-    Works,
+    /// It has answered batches of up to this many bytes.
+    UpTo(usize),
     /// A program that takes each read of its stdin for one line fails, for example.
     Fails(String),
 }
@@ -111,7 +117,7 @@ impl Connection {
             initial,
             reads,
             last_id: 0,
-            pipelining: Pipelining::Untried,
+            pipelining: Pipelining::UpTo(0),
         })
     }
 
@@ -131,19 +137,26 @@ impl Connection {
     pub(super) fn why_serial(&self) -> Option<&str> {
         match &self.pipelining {
             Pipelining::Fails(why) => Some(why),
-            Pipelining::Untried | Pipelining::Works => None,
+            Pipelining::UpTo(_) => None,
         }
     }
 
     /// The possible states after each question.
     pub(super) fn ask(&mut self, questions: &[Question]) -> Result<Vec<Vec<State>>, String> {
-        if self.pipelining == Pipelining::Untried && questions.len() > 1 {
+        let answers = self.pipeline(questions)?;
+        questions.iter().zip(answers).map(|(question, states)| self.successors(question, states)).collect()
+    }
+
+    /// Asks all questions at once, unless the program fails on a batch that is its largest so far.
+    fn pipeline(&mut self, questions: &[Question]) -> Result<Vec<Vec<State>>, String> {
+        let bytes: usize = questions.iter().map(|(state, call)| state.len() + call.bytes()).sum();
+        if questions.len() > 1 && matches!(self.pipelining, Pipelining::UpTo(most) if bytes > most) {
             match self.exchange(questions) {
                 Ok(answers) => {
-                    self.pipelining = Pipelining::Works;
+                    self.pipelining = Pipelining::UpTo(bytes);
                     return Ok(answers);
                 }
-                // Any other fault shows again below.
+                // If a question is the cause, it fails again below.
                 Err(why) => self.pipelining = Pipelining::Fails(why),
             }
             self.restart()?;
@@ -178,18 +191,18 @@ impl Connection {
                     format!(r#"sent {} instead of {{"id":{id},"states":[…]}}"#, self.process.quote(&line));
                 return Err(self.fail(&questions[oldest], &what));
             };
-            answers[at] = self.successors(&questions[at], &states)?;
+            answers[at] = states.iter().map(|next| State::from(next.get())).collect();
         }
         Ok(answers)
     }
 
-    fn successors(&self, question: &Question, states: &[&RawValue]) -> Result<Vec<State>, String> {
+    fn successors(&self, question: &Question, states: Vec<State>) -> Result<Vec<State>, String> {
         let (state, call) = question;
         if !call.is_read {
-            return Ok(states.iter().map(|next| State::from(next.get())).collect());
+            return Ok(states);
         }
         // The search places a read as early as it can, and would find false violations.
-        if states.iter().any(|next| !is_same(next.get(), state)) {
+        if states.iter().any(|next| !is_same(next, state)) {
             return Err(self.fail(question, "changed the state in one of its `reads`"));
         }
         Ok(states.first().map(|_| state.clone()).into_iter().collect())

@@ -60,7 +60,7 @@ impl Session {
     /// Puts the answers to these questions into the memo.
     fn learn(&mut self, questions: &[Question]) -> Result<(), String> {
         if self.memo_bytes > LARGEST_MEMO {
-            self.unaudited.truncate(AUDITED);
+            self.memo.clear();
             self.audit()?;
             self.memo = HashMap::new();
             self.memo_bytes = 0;

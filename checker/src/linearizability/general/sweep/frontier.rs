@@ -10,6 +10,9 @@ use crate::specification::Model;
 /// The steps of this many rows are announced together. It bounds the waste if the sweep is never resumed.
 const ROWS: usize = 64;
 
+/// The states that those steps lead to should take no more bytes than this.
+const BYTES: usize = 1 << 20;
+
 impl<M: Model> Sweep<'_, M> {
     /// The distinct states of the configurations.
     pub(in super::super) fn frontier_states(&self) -> Vec<M::State> {
@@ -32,7 +35,10 @@ impl<M: Model> Sweep<'_, M> {
             return usize::MAX;
         }
 
-        let end = self.seen.len().min(first + ROWS);
+        let state = self.states.get(configuration::state(self.seen.row(first)));
+        let bytes_each = self.input.model.bytes(state) * self.open_jobs.writes.len();
+        let end = self.seen.len().min(first + (BYTES / bytes_each.max(1)).clamp(1, ROWS));
+
         let mut writes = Vec::new();
         for row in (first..end).filter(|&at| self.seen.is_alive(at)).map(|at| self.seen.row(at)) {
             let open = self.open_jobs.writes.iter().filter(|write| !configuration::has(row, write.slot));

@@ -171,10 +171,6 @@ impl<M: Model> DepthFirst<'_, M> {
         let first = self.tasks.len();
         let open = self.levels.get(level).writes.iter().filter(|write| !candidate.has(write.slot));
         self.tasks.extend(open.map(|&write| Task { level, candidate: index, write }));
-        latest_first(&mut self.tasks[first..]);
+        self.tasks[first..].sort_by_key(|task| std::cmp::Reverse(middle(&task.write)));
     }
-}
-
-fn latest_first(tasks: &mut [Task]) {
-    tasks.sort_by_key(|task| std::cmp::Reverse(middle(&task.write)));
 }
