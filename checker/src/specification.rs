@@ -53,6 +53,10 @@ pub trait Model {
     }
 }
 
+/// The states and operations that a search is about to pass to [`Model::step`].
+#[derive(Debug)]
+pub struct NextSteps<'a, S, O>(pub &'a [(&'a S, &'a O)]);
+
 /// The moment after the last event, at which indeterminate operations end.
 pub const END: Moment = Moment::END;
 

@@ -32,8 +32,8 @@ use timeline::Timeline;
 
 use crate::collections::ids::numbered;
 use crate::history::Moment;
-use crate::specification::Model;
 pub use crate::specification::{END, Job, JobId};
+use crate::specification::{Model, NextSteps};
 
 /// What an engine may spend on one object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -135,7 +135,7 @@ pub struct Unguided;
 impl<M: Model> Guide<M> for Unguided {}
 
 /// Announces steps that a search is about to take, so that a model in another process can be asked for all at once.
-pub(crate) type Prefetch<'a, M> = &'a dyn Fn(&[(&<M as Model>::State, &<M as Model>::Op)]);
+pub(crate) type Prefetch<'a, M> = &'a dyn Fn(NextSteps<'_, <M as Model>::State, <M as Model>::Op>);
 
 /// The problem that all searches share.
 pub(crate) struct Input<'a, M: Model> {

@@ -110,8 +110,8 @@ use super::{HistoryError, in_parallel, share};
 use crate::history::{self, Event, History, Key, Moment, Operation};
 use crate::provenance::ObjectKind;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
-use crate::specification::Model;
 use crate::specification::register::Symbol;
+use crate::specification::{Model, NextSteps};
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, Usage, judge_by_examining};
 
@@ -178,7 +178,7 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
 
     /// Announces [slow steps](Self::has_slow_steps) that the search is about to take.
     #[doc(hidden)]
-    fn prefetch(&self, _steps: &[(&Self::State, &Self::Op)]) {}
+    fn prefetch(&self, _steps: NextSteps<'_, Self::State, Self::Op>) {}
 
     /// The jobs at fault in violations of this kind, as far as one pass finds them. They are counted without proofs.
     #[doc(hidden)]

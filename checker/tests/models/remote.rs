@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::sync::Mutex;
 
 use growler_checker::history::{Operation, Outcome};
+use growler_checker::internal::NextSteps;
 use growler_checker::linearizability::modelled::{Names, Said, Vocabulary, VocabularyError, Weak};
 use growler_checker::model::Model;
 
@@ -33,7 +34,7 @@ impl Model for Remote<'_> {
     }
 
     fn step(&self, state: &Vec<u64>, call: &Call) -> impl Iterator<Item = Vec<u64>> {
-        self.prefetch(&[(state, call)]);
+        self.prefetch(NextSteps(&[(state, call)]));
         let (&top, rest) = state.split_last().unwrap_or((&0, &[]));
         let next = match *call {
             Call::Push(value) => Some([&state[..], &[value]].concat()),
@@ -58,7 +59,7 @@ impl Vocabulary for Remote<'_> {
         true
     }
 
-    fn prefetch(&self, steps: &[(&Vec<u64>, &Call)]) {
+    fn prefetch(&self, NextSteps(steps): NextSteps<'_, Vec<u64>, Call>) {
         let mut traffic = self.0.lock().unwrap();
         let known = traffic.questions.len();
         traffic.questions.extend(steps.iter().map(|&(state, &call)| (state.clone(), call)));

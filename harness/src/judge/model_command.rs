@@ -13,7 +13,7 @@ use std::sync::{Arc, OnceLock};
 
 use growler_checker::finding::Note;
 use growler_checker::history::{History, Operation, Outcome};
-use growler_checker::internal::{CustomCall, Interim, Report};
+use growler_checker::internal::{CustomCall, Interim, NextSteps, Report};
 use growler_checker::linearizability::modelled::{Modelled, Names, Said, Vocabulary, VocabularyError, Weak};
 use growler_checker::model::Model;
 use growler_checker::verdict::{Budget, Check, CheckResult};
@@ -150,7 +150,7 @@ impl Vocabulary for Specification<'_> {
         true
     }
 
-    fn prefetch(&self, steps: &[(&State, &Call)]) {
+    fn prefetch(&self, NextSteps(steps): NextSteps<'_, State, Call>) {
         let mut session = self.session.lock();
         if let Ok(Err(why)) = session.as_mut().map(|session| session.prefetch(steps)) {
             *session = Err(why);

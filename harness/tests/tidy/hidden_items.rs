@@ -10,7 +10,7 @@ use syn::{Attribute, Ident, UseTree, Visibility};
 const RELEASED: &str = include_str!("hidden_items.txt");
 
 /// Trait methods with a parameter whose type is only in `internal`. The contract excludes them with that type.
-const INTERNAL_METHODS: [&str; 1] = ["examine_with"];
+const INTERNAL_METHODS: [&str; 2] = ["examine_with", "prefetch"];
 
 type Sources = BTreeMap<PathBuf, String>;
 

@@ -10,7 +10,7 @@ use rustc_hash::FxBuildHasher;
 use super::hash::{Index, finish, mix};
 use super::{Input, JobId};
 use crate::collections::ids::Id;
-use crate::specification::Model;
+use crate::specification::{Model, NextSteps};
 
 /// Where an operation leads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,7 +76,7 @@ impl<'a, M: Model> States<'a, M> {
         let steps: Vec<_> =
             steps.map(|(state, job)| (self.get(state), &input.jobs[job.index()].op)).collect();
         if steps.len() > 1 {
-            prefetch(&steps);
+            prefetch(NextSteps(&steps));
         }
     }
 

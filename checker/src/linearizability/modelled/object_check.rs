@@ -402,10 +402,12 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         true
     }
 
-    /// Reports a violation by the end of its proof, if slow steps left the `certificate` long. Returns whether it did.
+    /// Reports the first violation by the end of its proof, if slow steps left the `certificate` long. Returns whether it did.
     fn find_ending(&mut self, object: &mut Object<'_, V::Op>, at: Moment, certificate: &Core) -> bool {
         let is_readable = certificate.irreducible || certificate.members.len() <= SHORT_PROOF;
-        if is_readable || !self.check.vocabulary.has_slow_steps() {
+        // Each such proof costs a sweep of the past, and lists it.
+        let is_first = self.listing.findings.is_empty();
+        if is_readable || !is_first || !self.check.vocabulary.has_slow_steps() {
             return false;
         }
         let (ending, steps) = self.check.shrink_ending(&object.entries, at, self.budget.for_next_proof());
@@ -417,11 +419,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         let mut finding = object.ending_finding(&ending);
         let denied = object.denied(&ending.core);
         finding.anomaly.dropped = vec![self.deny(object, denied, None)];
-        if self.listing.is_full(NONLINEARIZABLE) {
-            self.listing.count(NONLINEARIZABLE, finding.anomaly.dropped);
-        } else {
-            self.list(finding);
-        }
+        self.list(finding);
         true
     }
 
