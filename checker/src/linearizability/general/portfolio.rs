@@ -34,7 +34,7 @@ pub(super) fn solve<M: Model>(
     let Answer::Unknown { from, to, why } = outcome.answer else { return outcome };
 
     let share = Limits { steps: limits.steps / 2, bytes: limits.bytes.saturating_sub(exact.bytes()) };
-    let (order, steps) = depth_first::find(input, share);
+    let (order, steps) = if depth_first::suits(input) { depth_first::find(input, share) } else { (None, 0) };
     let steps = outcome.steps + steps;
     if order.is_some() {
         return Outcome { answer: Answer::Linearizable, steps, stuck: None, order };

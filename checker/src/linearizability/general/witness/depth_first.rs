@@ -4,8 +4,14 @@
 //! at the bottom of a stack. This one revises the latest guess first, and so tries far fewer different steps while few jobs
 //! are open. With many open jobs it gets lost, so it runs only while it is cheap.
 
+mod repair;
+
+use std::cmp::Reverse;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
 use super::super::paths::{PathArena, START};
-use super::super::states::States;
+use super::super::states::{Next, States};
 use super::super::{Input, JobId, Limits, Moment};
 use super::candidate::Candidate;
 use super::levels::{Levels, OpenJob};
@@ -20,14 +26,28 @@ const HEAD_START: usize = 2_048;
 const JOBS_PER_OPTIONAL: usize = 16;
 
 /// A search that is stuck will need most of its tasks. So it takes one more at a time for this many steps without progress.
-const STEPS_PER_WIDTH: u64 = 32;
+const STEPS_PER_WIDTH: u64 = 256;
 const WIDEST: u64 = 16;
 
-/// A write to try after a level's candidate.
-struct Task {
+/// It backjumps after this many steps without progress.
+const BACKJUMP_AFTER: u64 = 24;
+/// After each further period of this many, it tries longer runs of indeterminate jobs, up to `LONGEST_RUN`.
+const RUN_AFTER: u64 = 128;
+const LONGEST_RUN: usize = 4;
+
+/// A candidate that waits for the return of `target`.
+struct Node {
     level: usize,
-    candidate: u32,
-    write: OpenJob,
+    target: OpenJob,
+    candidate: Candidate,
+    /// The parent node, and the job that led from there.
+    origin: Option<(usize, JobId)>,
+}
+
+/// A job to try after a node.
+struct Task {
+    node: usize,
+    open: OpenJob,
 }
 
 struct DepthFirst<'a, M: Model> {
@@ -35,47 +55,67 @@ struct DepthFirst<'a, M: Model> {
     states: States<'a, M>,
     paths: PathArena<JobId>,
     levels: Levels,
+    nodes: Vec<Node>,
+    /// The fewest indeterminate jobs with which each level and fingerprint was reached.
+    seen: FxHashMap<(usize, u64), u32>,
+    /// The memory of `nodes` and `seen`.
+    bytes: usize,
     /// The most promising task is last.
     tasks: Vec<Task>,
+    /// What backjumps have learnt: the writes to try before each write, and the states that no indeterminate job may leave.
+    predecessors: FxHashMap<JobId, Vec<JobId>>,
+    needed_states: FxHashSet<u32>,
+    /// The furthest node of all, and the furthest since the last backjump.
+    front: Option<usize>,
+    lead: Option<usize>,
+    /// The steps at which the lead last changed, and the number of repairs since.
+    advanced: u64,
+    repairs: usize,
     order: Option<Vec<JobId>>,
     steps: u64,
-    /// The steps at which the last level was reached.
-    advanced: u64,
 }
 
-/// An order, if the problem suits this search and it finds one soon, and the steps used.
+/// An order, if it finds one soon, and the steps used.
 pub(in super::super) fn find<M: Model>(input: &Input<'_, M>, limits: Limits) -> (Option<Vec<JobId>>, u64) {
-    if !suits(input) {
-        return (None, 0);
-    }
-
     let mut search = DepthFirst {
         input,
         states: States::new(input.model, input.jobs.len()),
         paths: PathArena::new(),
         levels: Levels::new(usize::MAX),
+        nodes: Vec::new(),
+        seen: FxHashMap::default(),
+        bytes: 0,
         tasks: Vec::new(),
+        predecessors: FxHashMap::default(),
+        needed_states: FxHashSet::default(),
+        front: None,
+        lead: None,
+        advanced: 0,
+        repairs: 0,
         order: None,
         steps: 0,
-        advanced: 0,
     };
     search.levels.advance(input);
     for state in input.initial {
         let first = Candidate::new(search.states.number(state.clone()), START);
-        search.add(0, first);
+        search.add(0, first, None);
     }
 
-    while search.order.is_none() && !search.tasks.is_empty() && search.is_within(limits) {
-        search.take_tasks();
+    while search.order.is_none() && search.is_within(limits) {
+        if search.is_repair_due() {
+            search.repair();
+        } else if search.tasks.is_empty() {
+            break;
+        } else {
+            search.take_tasks();
+        }
     }
     (search.order, search.steps)
 }
 
-fn suits<M: Model>(input: &Input<'_, M>) -> bool {
-    let optional = input.jobs.iter().filter(|job| !job.must).count();
-    input.prefetch.is_some()
-        && input.timeline.classes.is_empty()
-        && optional <= input.jobs.len().div_ceil(JOBS_PER_OPTIONAL)
+pub(in super::super) fn suits<M: Model>(input: &Input<'_, M>) -> bool {
+    let optional = input.jobs.iter().filter(|job| !job.must);
+    input.prefetch.is_some() && optional.count() <= input.jobs.len().div_ceil(JOBS_PER_OPTIONAL)
 }
 
 /// Twice the middle of a job's interval: the likeliest moment of its effect.
@@ -89,44 +129,67 @@ impl<M: Model> DepthFirst<'_, M> {
         let bytes = self.levels.bytes()
             + self.paths.bytes()
             + self.states.bytes()
-            + size_of_val(&self.tasks[..]) as u64;
+            + (self.bytes + size_of_val(&self.tasks[..])) as u64;
         self.steps <= CHEAP * returns as u64 && limits.exceeded_by(self.steps, bytes).is_none()
     }
 
-    fn candidate(&self, task: &Task) -> &Candidate {
-        &self.levels.get(task.level).candidates[task.candidate as usize]
+    fn is_repair_due(&self) -> bool {
+        let patience = BACKJUMP_AFTER + RUN_AFTER * self.repairs as u64;
+        self.repairs <= LONGEST_RUN && (self.tasks.is_empty() || self.steps - self.advanced > patience)
+    }
+
+    fn repair(&mut self) {
+        if self.repairs == 0 {
+            if self.lead.is_some_and(|lead| self.backjump(lead)) {
+                self.lead = None;
+                self.advanced = self.steps;
+            }
+        } else if let Some(front) = self.front {
+            self.try_indeterminate_jobs(front, self.repairs);
+        }
+        self.repairs += 1;
+    }
+
+    fn state(&self, node: usize) -> u32 {
+        self.nodes[node].candidate.state
+    }
+
+    fn step(&mut self, state: u32, job: JobId) -> Next {
+        self.steps += 1;
+        self.states.next(state, &self.input.jobs[job.index()].op, self.input.timeline.op_of[job])
+    }
+
+    fn prefetch(&self, tasks: &[Task]) {
+        self.states.prefetch(self.input, tasks.iter().map(|task| (self.state(task.node), task.open.job)));
+    }
+
+    /// A node's candidate after a job that leads to this state.
+    fn extended(&mut self, node: usize, job: JobId, state: u32) -> Candidate {
+        let mut candidate = self.nodes[node].candidate.clone();
+        candidate.state = state;
+        candidate.path = self.paths.extend(candidate.path, job);
+        candidate
     }
 
     fn take_tasks(&mut self) {
         let width = WIDEST.min(1 + (self.steps - self.advanced) / STEPS_PER_WIDTH);
         let tasks: Vec<Task> = (0..width).map_while(|_| self.tasks.pop()).collect();
-        self.states
-            .prefetch(self.input, tasks.iter().map(|task| (self.candidate(task).state, task.write.job)));
+        self.prefetch(&tasks);
 
-        for task in tasks.iter().rev() {
-            self.steps += 1;
-            let from = self.candidate(task).clone();
-            let job = task.write.job;
-            let next = self.states.next(
-                from.state,
-                &self.input.jobs[job.index()].op,
-                self.input.timeline.op_of[job],
-            );
-
+        for &Task { node, open } in tasks.iter().rev() {
+            let next = self.step(self.state(node), open.job);
             let mut choice = 0;
             while let Some(state) = self.states.choice(next, choice) {
                 choice += 1;
-                let mut extended = from.clone();
-                extended.state = state;
-                extended.path = self.paths.extend(from.path, job);
-                extended.toggle(task.write.slot);
-                self.add(task.level, extended);
+                let mut extended = self.extended(node, open.job, state);
+                extended.toggle(open.slot);
+                self.add(self.nodes[node].level, extended, Some((node, open.job)));
             }
         }
     }
 
     /// Moves a candidate past the returns of the jobs that it has applied or may omit, and schedules its writes.
-    fn add(&mut self, mut level: usize, mut candidate: Candidate) {
+    fn add(&mut self, mut level: usize, mut candidate: Candidate, origin: Option<(usize, JobId)>) {
         loop {
             self.apply_reads(level, &mut candidate);
             let Some(target) = self.levels.get(level).target else {
@@ -137,7 +200,7 @@ impl<M: Model> DepthFirst<'_, M> {
             if candidate.has(target.slot) {
                 candidate.toggle(target.slot);
             } else {
-                self.schedule(level, &candidate);
+                self.visit(Node { level, target, candidate: candidate.clone(), origin });
                 if self.input.jobs[target.job.index()].must {
                     return;
                 }
@@ -146,7 +209,6 @@ impl<M: Model> DepthFirst<'_, M> {
             level += 1;
             if level == self.levels.kept().end {
                 self.levels.advance(self.input);
-                self.advanced = self.steps;
             }
         }
     }
@@ -166,11 +228,44 @@ impl<M: Model> DepthFirst<'_, M> {
         }
     }
 
-    fn schedule(&mut self, level: usize, candidate: &Candidate) {
-        let Some(index) = self.levels.insert(level, candidate.clone()) else { return };
+    /// Schedules a node, unless it is a duplicate.
+    fn visit(&mut self, node: Node) {
+        let level = node.level;
+        let least = self.seen.entry((level, node.candidate.fingerprint())).or_insert(u32::MAX);
+        if *least <= node.candidate.spent.total {
+            return;
+        }
+        *least = node.candidate.spent.total;
+
+        let node = self.store(node);
+        self.schedule(node);
+
+        if self.lead.is_none_or(|lead| self.nodes[lead].level < level) {
+            self.lead = Some(node);
+            self.front = self.front.filter(|&front| self.nodes[front].level > level).or(self.lead);
+            self.advanced = self.steps;
+            self.repairs = 0;
+        }
+    }
+
+    fn store(&mut self, node: Node) -> usize {
+        self.bytes += size_of::<Node>() + node.candidate.bytes();
+        self.nodes.push(node);
+        self.nodes.len() - 1
+    }
+
+    /// Puts a node's open writes before all other tasks.
+    fn schedule(&mut self, node: usize) {
+        let Node { level, target, candidate, .. } = &self.nodes[node];
+        let open = self.levels.get(*level).writes.iter().filter(|write| !candidate.has(write.slot));
+        let is_pending = |&job: &JobId| {
+            self.input.jobs[job.index()].call > target.ret || open.clone().any(|write| write.job == job)
+        };
+        let should_wait =
+            |job| self.predecessors.get(&job).is_some_and(|others| others.iter().any(is_pending));
+
         let first = self.tasks.len();
-        let open = self.levels.get(level).writes.iter().filter(|write| !candidate.has(write.slot));
-        self.tasks.extend(open.map(|&write| Task { level, candidate: index, write }));
-        self.tasks[first..].sort_by_key(|task| std::cmp::Reverse(middle(&task.write)));
+        self.tasks.extend(open.clone().map(|&open| Task { node, open }));
+        self.tasks[first..].sort_by_key(|task| Reverse((should_wait(task.open.job), middle(&task.open))));
     }
 }

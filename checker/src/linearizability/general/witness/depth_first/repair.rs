@@ -1,0 +1,148 @@
+//! What the depth-first search tries when it is stuck, before it revises every later guess.
+//!
+//! *Backjumping.* The model is asked in which earlier state the rejected job was last accepted. The write that left that
+//! state is the likely mistake. For example, if pushes of 1 and 2 overlap, and much later a pop of 1 is rejected, it was last
+//! accepted between those pushes. So the search returns there and pushes 2 first.
+//!
+//! *Indeterminate jobs* are tried only after that, and only where they enable a rejected job.
+
+use std::cmp::Reverse;
+
+use super::super::super::JobId;
+use super::super::super::states::Next;
+use super::super::super::timeline::{is_endless, number};
+use super::super::levels::OpenJob;
+use super::{DepthFirst, Node, Task};
+use crate::collections::ids::Id;
+use crate::specification::Model;
+
+/// The longest backjump, in writes.
+const FURTHEST: usize = 256;
+/// How many earlier states are tried at once.
+const PROBES: usize = 8;
+/// Only this many classes of indeterminate jobs are tried: those with the latest calls.
+const CLASSES: usize = 12;
+
+impl<M: Model> DepthFirst<'_, M> {
+    /// Revises the guess that keeps a node from passing its level. Returns whether it found a new one to revise.
+    pub(super) fn backjump(&mut self, stuck: usize) -> bool {
+        let path: Vec<usize> = self.ancestors(stuck).take(FURTHEST).collect();
+        let Some(accepting @ 1..) = self.first_accepting(&path, self.nodes[stuck].target.job) else {
+            return false;
+        };
+        let Some((_, culprit)) = self.nodes[path[accepting - 1]].origin else { return false };
+        let state = self.state(path[accepting]);
+
+        if is_endless(&self.input.jobs[culprit.index()]) {
+            return self.retract(path[accepting - 1], state);
+        }
+
+        let call = self.input.jobs[culprit.index()].call;
+        let visits = path[accepting..].iter().filter(|&&node| self.state(node) == state);
+        let mut origins = visits.filter_map(|&node| self.nodes[node].origin);
+        let Some((node, enabler)) = origins.rfind(|(_, job)| self.input.jobs[job.index()].ret >= call) else {
+            return false;
+        };
+
+        let predecessors = self.predecessors.entry(enabler).or_default();
+        if predecessors.contains(&culprit) {
+            return false;
+        }
+        predecessors.push(culprit);
+        self.schedule(node);
+        true
+    }
+
+    /// Abandons a node that an indeterminate job reached from this state, and all later nodes. Once for each state.
+    fn retract(&mut self, node: usize, state: u32) -> bool {
+        let is_new = self.needed_states.insert(state);
+        if is_new {
+            self.tasks.retain(|task| task.node < node);
+            self.front = None;
+        }
+        is_new
+    }
+
+    /// The place of the first of these nodes whose state accepts a job.
+    fn first_accepting(&mut self, nodes: &[usize], job: JobId) -> Option<usize> {
+        (0..nodes.len()).find(|&at| {
+            if at % PROBES == 0 {
+                let next = nodes[at..].iter().take(PROBES);
+                self.states.prefetch(self.input, next.map(|&node| (self.state(node), job)));
+            }
+            self.step(self.state(nodes[at]), job) != Next::Nowhere
+        })
+    }
+
+    /// Tries runs of `length` equal indeterminate jobs, wherever the job that a node waits for was open.
+    pub(super) fn try_indeterminate_jobs(&mut self, stuck: usize, length: usize) {
+        let call = self.nodes[stuck].target.call;
+        let recent = self.ancestors(stuck).take_while(|&node| self.nodes[node].target.ret >= call);
+        for node in recent.take(FURTHEST).collect::<Vec<_>>() {
+            let runs = self.runs(node, length);
+            if runs.is_empty() {
+                continue;
+            }
+
+            let Node { level, candidate, .. } = &self.nodes[node];
+            let level = self.levels.get(*level);
+            let open = level.writes.iter().chain(&level.reads).filter(|open| !candidate.has(open.slot));
+            let mut rejected: Vec<OpenJob> = open.copied().collect();
+            rejected.retain(|open| self.step(self.state(node), open.job) == Next::Nowhere);
+            if !rejected.is_empty() {
+                self.enable(node, &runs, &rejected);
+            }
+        }
+    }
+
+    /// The next `length` members of each recent class that has so many left at a node.
+    fn runs(&self, node: usize, length: usize) -> Vec<Vec<JobId>> {
+        let Node { target, candidate, .. } = &self.nodes[node];
+        let call = |job: &JobId| self.input.jobs[job.index()].call;
+        let counts = candidate.spent.counts();
+
+        let classes = self.input.timeline.classes.iter().enumerate();
+        let unused = classes.filter_map(|(class, members)| {
+            let used = counts.get(class).map_or(0, |&used| used as usize);
+            members.get(used..members.partition_point(|job| call(job) <= target.ret))
+        });
+        let mut unused: Vec<&[JobId]> = unused.filter(|members| members.len() >= length).collect();
+        unused.sort_by_key(|members| Reverse(members.last().map(call)));
+        unused.iter().take(CLASSES).map(|members| members[..length].to_vec()).collect()
+    }
+
+    /// Schedules the jobs that a node rejects after each run that enables them.
+    fn enable(&mut self, node: usize, runs: &[Vec<JobId>], rejected: &[OpenJob]) {
+        self.states.prefetch(self.input, runs.iter().map(|run| (self.state(node), run[0])));
+        let ends =
+            runs.iter().filter_map(|run| run.iter().try_fold(node, |node, &job| self.spend(node, job)));
+        let mut tasks: Vec<Task> =
+            ends.flat_map(|node| rejected.iter().map(move |&open| Task { node, open })).collect();
+
+        self.prefetch(&tasks);
+        tasks.retain(|task| self.step(self.state(task.node), task.open.job) != Next::Nowhere);
+        self.tasks.extend(tasks);
+    }
+
+    /// The node after an indeterminate job. Of several possible states it takes the first that is new.
+    fn spend(&mut self, node: usize, job: JobId) -> Option<usize> {
+        let from = self.state(node);
+        if self.needed_states.contains(&from) {
+            return None;
+        }
+
+        let next = self.step(from, job);
+        let state = (0..2).filter_map(|at| self.states.choice(next, at)).find(|&state| state != from)?;
+        let class = self.input.timeline.class_of(job, self.input.jobs)?;
+        let mut candidate = self.extended(node, job, state);
+        let counts = candidate.spent.counts();
+        self.bytes += size_of_val(&counts[..]);
+        candidate.spent = candidate.spent.and(&counts, number(class));
+        Some(self.store(Node { candidate, origin: Some((node, job)), ..self.nodes[node] }))
+    }
+
+    /// A node, its parent, and so on.
+    fn ancestors(&self, node: usize) -> impl Iterator<Item = usize> {
+        std::iter::successors(Some(node), |&node| self.nodes[node].origin.map(|(parent, _)| parent))
+    }
+}
