@@ -19,6 +19,8 @@ use crate::specification::register::Symbol;
 const GROWTH: usize = 16;
 /// Up to this many reads can be open from the start without slowing the search.
 const FEW_READS: usize = 16;
+/// Up to this many reads at which the search gets stuck are tried alone. Each costs a search.
+const STUCK_READS: usize = 3;
 
 pub(super) struct LagTrial<'a, 'h, V: Vocabulary> {
     check: &'a Modelled<V>,
@@ -63,7 +65,13 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
     }
 
     /// Whether there is an order in which the lag is not permanent: one of the last reads must be current.
-    pub(super) fn with_passing_lag(&self, budget: &mut ObjectBudget) -> Answer {
+    ///
+    /// `without_lag` is the answer for the object as it is.
+    pub(super) fn with_passing_lag(&self, without_lag: Answer, budget: &mut ObjectBudget) -> Answer {
+        if self.is_explained_by_stuck_reads(without_lag, budget) {
+            return Answer::Linearizable;
+        }
+
         let mut result = Answer::Not { at: Moment::END };
         for from_end in 0..Persistence::RESPONSES {
             let current = self.last_reads(from_end);
@@ -76,6 +84,23 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
             }
         }
         result
+    }
+
+    /// Whether there is an order if only the few reads lag at which the search gets stuck, none of them a last one. That
+    /// search is much easier than one in which all reads lag.
+    fn is_explained_by_stuck_reads(&self, mut answer: Answer, budget: &mut ObjectBudget) -> bool {
+        let current = self.last_reads(0);
+        let mut lagging = Vec::new();
+        while let Answer::Not { at } = answer
+            && lagging.len() < STUCK_READS
+            && let Some(&read) = self.reads.iter().find(|&&read| self.object.entries[read].ret == at)
+            && !current.contains(&read)
+            && !lagging.contains(&read)
+        {
+            lagging.push(read);
+            answer = self.solve(&lagging, usize::MAX, budget);
+        }
+        answer == Answer::Linearizable
     }
 
     /// The read that this many others follow. If reads cover different registers, that of each register.

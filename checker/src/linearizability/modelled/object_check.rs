@@ -163,8 +163,9 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         LagTrial::new(self.check, object).is_some_and(|trial| trial.is_explained_by(&reads, &mut self.budget))
     }
 
-    fn try_lag(&mut self, object: &Object<'_, V::Op>) {
-        self.lag = LagTrial::new(self.check, object).map(|trial| trial.with_passing_lag(&mut self.budget));
+    fn try_lag(&mut self, object: &Object<'_, V::Op>, answer: Answer) {
+        self.lag =
+            LagTrial::new(self.check, object).map(|trial| trial.with_passing_lag(answer, &mut self.budget));
     }
 
     fn lags(&self) -> bool {
@@ -215,7 +216,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         if is_scan_complete {
             self.lag = Some(Answer::Linearizable);
         } else {
-            self.try_lag(object);
+            self.try_lag(object, answer);
         }
         let only_lags = self.lags();
         if only_lags {
@@ -244,7 +245,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         if unproved.len() < causes.len() {
             answer = self.solve(left);
             if !only_lags && matches!(answer, Answer::Not { .. }) {
-                self.try_lag(left);
+                self.try_lag(left, answer);
             }
         }
         answer = self.search_rest(left, answer, &origins);
