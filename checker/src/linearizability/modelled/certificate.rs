@@ -20,40 +20,49 @@ const ATTEMPTS: u64 = 200;
 /// If this many evenly spaced suspects are all needed, most of the others are too.
 const SAMPLE: usize = 4;
 
-/// After this many undecided attempts in search of a first proof, the weakened history counts as too hard.
-const UNDECIDED: usize = 3;
+/// Fewer suspects than this are reduced without a sample.
+const FEW: usize = 64;
 
 /// How many members of a long proof are tried to estimate how many are needed.
 const ESTIMATE: usize = 8;
 
-/// What some entries prove.
-pub(super) enum Nearby {
-    Proof(Core),
-    NoProof,
-    TooHard,
+/// Finds a certificate among entries with these intervals, which are a proof. The engine got stuck `at` this moment.
+/// None if `patience` attempts are undecided before the first proof.
+pub(super) fn find(
+    spans: &[(Moment, Moment)],
+    at: Moment,
+    mut patience: usize,
+    search: &mut Minimiser<impl Prove>,
+) -> Option<Core> {
+    let order = nearest_first(spans, at);
+    let mut count = 1;
+    while count < order.len() {
+        match search.attempt(&order[..count]) {
+            Some(true) => break,
+            Some(false) => {}
+            None if patience > 1 => patience -= 1,
+            None => return None,
+        }
+        count *= 2;
+    }
+    Some(reduce(spans, order, count, search))
 }
 
-/// Finds a certificate among entries with these intervals, which are a proof. The engine got stuck `at` this moment.
-pub(super) fn find(
+/// Like [`find`], for entries that may prove nothing. An undecided attempt ends the search for a first proof.
+pub(super) fn nearby(
     spans: &[(Moment, Moment)],
     at: Moment,
     search: &mut Minimiser<impl Prove>,
 ) -> Option<Core> {
     let order = nearest_first(spans, at);
-    let count = sufficient(&order, UNDECIDED, search)?;
-    Some(reduce(spans, order, count, search))
-}
-
-/// Like [`find`], for entries that may prove nothing. It gives up sooner.
-pub(super) fn nearby(spans: &[(Moment, Moment)], at: Moment, search: &mut Minimiser<impl Prove>) -> Nearby {
-    let order = nearest_first(spans, at);
-    let Some(count) = sufficient(&order, 1, search) else { return Nearby::TooHard };
-    let is_proof = if count < order.len() { Some(true) } else { search.attempt(&order) };
-    match is_proof {
-        Some(true) => Nearby::Proof(reduce(spans, order, count, search)),
-        Some(false) => Nearby::NoProof,
-        None => Nearby::TooHard,
+    let mut count = 1;
+    while !search.attempt(&order[..count.min(order.len())])? {
+        if count >= order.len() {
+            return None;
+        }
+        count *= 2;
     }
+    Some(reduce(spans, order, count, search))
 }
 
 /// Finds a certificate among these suspects alone. `entries` is the object's size.
@@ -62,32 +71,32 @@ pub(super) fn among(suspects: &[usize], entries: usize, search: &mut Minimiser<i
         return None;
     }
     if suspects.len() > MANY {
-        let steps = ATTEMPTS * entries.max(10_000) as u64;
-        search.afford(steps);
-        // Showing that a suspect is needed takes at least two passes. A reduction that cannot finish removes nothing.
-        let is_too_long = 2 * suspects.len() as u64 * entries as u64 > steps;
-        let mut sample = (1..=SAMPLE).map(|part| part * suspects.len() / (SAMPLE + 1));
-        if is_too_long && sample.all(|at| !search.proves(&[&suspects[..at], &suspects[at + 1..]].concat())) {
-            let mut members = suspects.to_vec();
-            members.sort_unstable();
-            return Some(Core { members, irreducible: false });
-        }
+        search.afford(ATTEMPTS * entries.max(10_000) as u64);
+    }
+    if suspects.len() >= FEW && is_too_long(suspects, entries, search) {
+        let mut members = suspects.to_vec();
+        members.sort_unstable();
+        return Some(Core { members, irreducible: false });
     }
     Some(search.core(&suspects.iter().rev().copied().collect::<Vec<_>>()))
 }
 
-/// Doubles the number of entries until they are a proof, or all. None after `patience` undecided attempts.
-fn sufficient(order: &[usize], mut patience: usize, search: &mut Minimiser<impl Prove>) -> Option<usize> {
-    let mut count = 1;
-    while count < order.len() && patience > 0 {
-        match search.attempt(&order[..count]) {
-            Some(true) => break,
-            Some(false) => {}
-            None => patience -= 1,
-        }
-        count *= 2;
+/// Whether most suspects seem needed, and the budget cannot show that. A reduction that cannot finish removes nothing.
+fn is_too_long(suspects: &[usize], entries: usize, search: &mut Minimiser<impl Prove>) -> bool {
+    let before = search.steps();
+    if samples(suspects, SAMPLE).any(|rest| search.proves(&rest)) {
+        return false;
     }
-    (patience > 0).then_some(count)
+
+    // Showing that a suspect is needed takes such an attempt, and at least two passes.
+    let steps_each = ((search.steps() - before) / SAMPLE as u64).max(2 * entries as u64);
+    suspects.len() as u64 * steps_each > search.steps_left()
+}
+
+/// A proof without each of `count` evenly spaced members in turn.
+fn samples(proof: &[usize], count: usize) -> impl Iterator<Item = Vec<usize>> {
+    let places = (1..=count).map(move |part| part * proof.len() / (count + 1));
+    places.map(|at| [&proof[..at], &proof[at + 1..]].concat())
 }
 
 /// Minimises the earliest proof near the first `count` entries, which are one.
@@ -114,8 +123,7 @@ fn reduce(
 /// Whether a sample suggests that the budget cannot pay two attempts for each needed member. One hit may be chance.
 fn needs_too_many(proof: &[usize], search: &mut Minimiser<impl Prove>) -> bool {
     let before = search.steps();
-    let sample = (1..=ESTIMATE).map(|part| part * proof.len() / (ESTIMATE + 1));
-    let hits = sample.filter(|&at| !search.proves(&[&proof[..at], &proof[at + 1..]].concat())).count();
+    let hits = samples(proof, ESTIMATE).filter(|rest| search.attempt(rest) == Some(false)).count();
 
     let needed = (proof.len() * hits / ESTIMATE) as u64;
     let steps_each = (search.steps() - before) / ESTIMATE as u64;

@@ -6,9 +6,10 @@
 //! That check visits every state that the weakened past can reach, which may be too many requests to a custom model. Then
 //! the past stays in the proof as it was recorded, and only the window is shrunk.
 
+use std::cmp::Reverse;
 use std::ops::Range;
 
-use super::certificate::{self, Nearby};
+use super::certificate;
 use super::{Entry, Modelled, Vocabulary, Weak};
 use crate::history::Moment;
 use crate::linearizability::counterexample::minimise::{Core, Minimiser};
@@ -20,6 +21,9 @@ const LONG: usize = 512;
 const WINDOW: usize = 64;
 /// The window may use the budget divided by this.
 const WINDOW_SHARE: u64 = 4;
+
+/// After this many undecided attempts in search of a first proof, the weakened past of a long object counts as too hard.
+const PATIENCE: usize = 3;
 
 /// If the past stays as recorded, successive windows begin this many entries before the stuck one.
 const LEADS: [usize; 3] = [WINDOW, 8, 0];
@@ -81,38 +85,36 @@ impl<V: Vocabulary> Modelled<V> {
 
         let (nearby, steps) =
             self.guess(entries, at, Limits { steps: limits.steps / WINDOW_SHARE, ..limits });
-        let core = match nearby {
-            Nearby::Proof(core) => match search.attempt(&core.members) {
-                Some(true) if core.irreducible => Some(core),
-                Some(true) => Some(search.core(&core.members)),
-                Some(false) => certificate::find(&spans(entries), at, &mut search),
-                None => None,
-            },
-            Nearby::NoProof => certificate::find(&spans(entries), at, &mut search),
-            // The whole object has at least four times as many weakened entries, so it is rarely easier.
-            Nearby::TooHard => None,
+        let patience = if called_by(entries, at) > LONG { PATIENCE } else { usize::MAX };
+        let core = match nearby.map(|core| (search.attempt(&core.members), core)) {
+            Some((Some(true), core)) if core.irreducible => Some(core),
+            Some((Some(true), Core { mut members, .. })) => {
+                members.sort_by_key(|&member| Reverse(entries[member].ret));
+                Some(search.core(&members))
+            }
+            // The weakened past takes too many requests. `shrink_ending` avoids it.
+            Some((None, _)) if self.vocabulary.has_slow_steps() => None,
+            _ => certificate::find(&spans(entries), at, patience, &mut search),
         };
         let whole = || Core { members: (0..entries.len()).collect(), irreducible: false };
         (core.unwrap_or_else(whole), steps + search.steps())
     }
 
     /// Shrinks a proof as if the history began shortly before `at`.
-    fn guess(&self, entries: &[Entry<V::Op>], at: Moment, limits: Limits) -> (Nearby, u64) {
+    fn guess(&self, entries: &[Entry<V::Op>], at: Moment, limits: Limits) -> (Option<Core>, u64) {
         let end = called_by(entries, at);
         if end <= LONG {
-            return (Nearby::NoProof, 0);
+            return (None, 0);
         }
 
         let window = Window::new(entries, end - WINDOW..end, entries[end - 2 * WINDOW].call);
         let prove = |members: &[usize], limits: Limits| self.prove(&window.entries, members, limits);
         let mut search = Minimiser::new(limits, prove);
-        match certificate::nearby(&window.spans(), at, &mut search) {
-            Nearby::Proof(core) => (Nearby::Proof(window.in_object(core)), search.steps()),
-            other => (other, search.steps()),
-        }
+        let core = certificate::nearby(&window.spans(), at, &mut search);
+        (core.map(|core| window.in_object(core)), search.steps())
     }
 
-    /// Shrinks only the end of a proof, for a model with slow steps. Each window gets the limits.
+    /// Shrinks only the end of a proof, for a model with slow steps.
     ///
     /// A window starts from every state that the recorded past can leave. What is open then is weakened, so it may take
     /// effect on both sides of the cut. That only allows more orders, so a refutation holds.
@@ -131,13 +133,14 @@ impl<V: Vocabulary> Modelled<V> {
         let mut pasts = LEADS.map(|lead| stuck.saturating_sub(lead)).to_vec();
         pasts.dedup();
 
+        let left = |spent| Limits { steps: limits.steps.saturating_sub(spent), ..limits };
         let mut spent = 0;
         for past in pasts {
             let cut = entries[past].call;
             let jobs: Vec<_> = entries[..past].iter().map(Entry::job).collect();
             let (states, steps) = Input::new(&self.vocabulary, &[self.vocabulary.initial()], &jobs)
                 .with_prefetch(&|steps| self.vocabulary.prefetch(steps))
-                .states_at(cut, limits);
+                .states_at(cut, left(spent));
             spent += steps;
             let Some(states) = states else { break };
 
@@ -146,12 +149,12 @@ impl<V: Vocabulary> Modelled<V> {
             let prove = |members: &[usize], limits: Limits| {
                 self.solve_by_requests(&states, &self.weakened(&window.entries, members), limits)
             };
-            let mut search = Minimiser::new(limits, prove);
+            let mut search = Minimiser::new(left(spent), prove);
             search.afford(ENDING_STEPS);
             let nearby = certificate::nearby(&window.spans(), at, &mut search);
             spent += search.steps();
 
-            if let Nearby::Proof(core) = nearby {
+            if let Some(core) = nearby {
                 return (Some(Ending { past, core: window.in_object(core) }), spent);
             }
         }
