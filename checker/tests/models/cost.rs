@@ -5,14 +5,15 @@ use std::sync::Mutex;
 
 use growler_checker::checks_for;
 use growler_checker::evidence::certificate::verify_all;
-use growler_checker::history::{Event, EventType, HistoryBuilder, Process};
+use growler_checker::history::{Event, EventType, HistoryBuilder, Outcome, Process, pair};
+use growler_checker::linearizability::general::{Answer, END, Job, Limits, Unguided, search};
 use growler_checker::linearizability::modelled::Modelled;
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use super::remote::{Remote, Traffic};
+use super::remote::{self, Remote, Traffic};
 
 const OPERATIONS: u64 = 1_000;
 /// The operation at which a history goes wrong.
@@ -75,29 +76,96 @@ fn register(lag: u64) -> Vec<Event> {
 
 #[test]
 fn a_valid_custom_register_or_stack_takes_few_questions() {
-    let (result, traffic) = check_remote(&register(0));
-    assert!(
-        result.valid == Validity::Valid && traffic.questions.len() < 4_000,
-        "{}",
-        traffic.questions.len()
-    );
+    assert_few_questions(&register(0), 4_000);
 
     for seed in 0..3 {
-        let mut stack = Vec::new();
-        let events = history(4, seed, |nth, rng| {
-            if rng.random_bool(if stack.len() < 3 { 0.5 } else { 0.7 }) {
-                return ("pop", Value::Null, Some(json!(stack.pop())));
-            }
+        assert_few_questions(&stack(seed, &[]), 8_000);
+    }
+}
+
+/// Pushes and pops, of which these are applied and time out.
+fn stack(seed: u64, timeouts: &[u64]) -> Vec<Event> {
+    let mut stack = Vec::new();
+    history(4, seed, |nth, rng| {
+        let (f, argument, result) = if rng.random_bool(if stack.len() < 3 { 0.5 } else { 0.7 }) {
+            ("pop", Value::Null, Some(json!(stack.pop())))
+        } else {
             stack.push(nth);
             write("push", json!(nth))
-        });
-        let (result, traffic) = check_remote(&events);
-        assert!(
-            result.valid == Validity::Valid && traffic.questions.len() < 20_000,
-            "{}",
-            traffic.questions.len()
-        );
+        };
+        (f, argument, result.filter(|_| !timeouts.contains(&nth)))
+    })
+}
+
+#[track_caller]
+fn assert_few_questions(events: &[Event], most: usize) {
+    let (result, traffic) = check_remote(events);
+    assert!(result.valid == Validity::Valid && traffic.questions.len() < most, "{}", traffic.questions.len());
+}
+
+#[test]
+fn a_few_timeouts_add_few_questions_to_a_custom_stack() {
+    for seed in 0..3 {
+        assert_few_questions(&stack(seed, &[100, 400, 700]), 10_000);
     }
+}
+
+/// Searches the whole history of a register, with all operations but the `members` weakened.
+fn search_weakened(events: &[Event], members: &[u64]) -> Answer {
+    let mut jobs = Vec::new();
+    for operation in pair(events).unwrap() {
+        let op = match operation.argument().as_u64() {
+            Some(value) => remote::Call::Store(value),
+            None => remote::Call::Load(operation.result().unwrap().as_u64().unwrap()),
+        };
+        let is_ok = operation.outcome() == Outcome::Ok;
+        let call = u32::try_from(operation.call + 1).unwrap().into();
+        let ret = if is_ok { u32::try_from(operation.ret.unwrap() + 1).unwrap().into() } else { END };
+        jobs.push(Job { op, call, ret, must: is_ok && members.contains(&operation.index) });
+    }
+    search(&Remote(&Mutex::default()), &Unguided, &jobs, Limits { steps: 1 << 22, bytes: 1 << 26 }).answer
+}
+
+/// The load of the late store would look like the first violation to a window that forgot that store.
+#[test]
+fn the_end_of_a_proof_holds_with_a_timed_out_write_open_across_the_cut() {
+    for (seed, late) in [(1, 601), (2, 735), (3, 789)] {
+        let events = history(3, seed, |nth, _| match nth {
+            WRONG => ("load", Value::Null, Some(json!(nth - 21))),
+            _ if nth == late => ("store", json!(nth), None),
+            _ if nth == late + 1 => ("load", Value::Null, Some(json!(nth - 3))),
+            _ if nth == WRONG - 4 => ("load", Value::Null, Some(json!(late))),
+            _ if nth % 2 == 0 => ("load", Value::Null, Some(json!(nth - 1))),
+            _ => write("store", json!(nth)),
+        });
+        let (result, _) = check_remote(&events);
+        let found = &result.anomalies[0];
+        assert!(found.explanation.starts_with("After "), "{}", found.explanation);
+        assert!(matches!(search_weakened(&events, &found.ops), Answer::Not { .. }), "{late}");
+    }
+}
+
+#[test]
+fn one_stale_read_of_a_string_with_repeated_pieces_is_named_in_few_steps() {
+    let mut text = String::new();
+    let events = history(5, 1, |nth, rng| {
+        let letter = ["a", "b", "c"][rng.random_range(0..3)];
+        let (f, piece) = match nth {
+            WRONG => return ("get", Value::Null, Some(json!("dd"))),
+            100 | 700 => ("put", "d"),
+            101 | 701 => ("append", "d"),
+            _ if rng.random_bool(0.5) => return ("get", Value::Null, Some(json!(text))),
+            _ => (if rng.random_bool(0.5) { "put" } else { "append" }, letter),
+        };
+        if f == "put" {
+            text.clear();
+        }
+        text += piece;
+        write(f, json!(piece))
+    });
+    let result = check("kv", "linearizable", &events);
+    assert_cost(&result, Validity::Invalid, "steps", 200_000);
+    assert_eq!(result.anomalies[0].kind, "stale-read");
 }
 
 #[test]

@@ -188,6 +188,23 @@ fn a_model_that_cannot_take_a_batch_gets_one_request_at_a_time() {
     assert!(code == 0 && said.contains("one request at a time"), "{said}");
 }
 
+/// The first batch, of four writes, fits into one read of 4,096 bytes. Later ones do not.
+#[test]
+fn a_model_that_takes_only_small_batches_gets_one_request_at_a_time() {
+    let (code, said) = check_concurrent_writes("short-reads", 300);
+    assert!(code == 0 && said.contains("one request at a time"), "{said}");
+}
+
+#[test]
+fn a_wrong_answer_in_the_largest_batch_is_not_retried() {
+    let place = tempdir().unwrap();
+    // Only the repetition at the end asks for this read in a batch.
+    let history = writes_then_reads(&place, &["1"], "1");
+    let model = format!("python3 -S {BATCHES} mutates-in-batch");
+    let (code, said) = outcome(&["check", &history, "--model-command", &model]);
+    assert!(code == 4 && said.contains("changed the state in one of its `reads`"), "{said}");
+}
+
 #[test]
 fn a_fault_within_a_batch_gives_an_error_and_no_verdict() {
     for (habit, why) in [

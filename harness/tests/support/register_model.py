@@ -30,6 +30,6 @@ for question in map(json.loads, sys.stdin):
         states.append(os.getpid())
     if f == "read" and habit == "mutates":
         states = ["other"]
-    if habit == "needs-results" and "result" not in question:
+    if habit in ("needs-results", f"needs-{f}-results") and "result" not in question:
         states = []
     print(json.dumps({"id": question["id"], "states": states}), flush=True)

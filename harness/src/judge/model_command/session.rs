@@ -129,3 +129,35 @@ fn includes(all: &[State], some: &[State]) -> bool {
     let texts: BTreeSet<_> = all.iter().collect();
     some.iter().all(|state| texts.contains(state) || all.iter().any(|known| is_same(known, state)))
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// A session in which a `cas` was accepted after more writes than are always audited. The model needs its result.
+    fn session_with_late_fault() -> (Session, State, Call) {
+        let model = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/register_model.py");
+        let command =
+            ClientCommand { command: format!("python3 -S {model} needs-cas-results"), folder: ".".into() };
+        let mut session = Session::start(&command).unwrap();
+        let state = session.connection.initial.clone();
+
+        let write = |value| Call::new("write", &json!(value), false).with_result(&json!(value));
+        let cas = Call::new("cas", &json!([null, 1]), false);
+        let calls: Vec<Call> = (0..=AUDITED).map(write).chain([cas.with_result(&json!(true))]).collect();
+        session.prefetch(&calls.iter().map(|call| (&state, call)).collect::<Vec<_>>()).unwrap();
+        (session, state, cas)
+    }
+
+    #[test]
+    fn a_rejection_without_a_result_audits_all_writes_even_if_the_memo_is_full() {
+        for memo_bytes in [0, LARGEST_MEMO + 1] {
+            let (mut session, state, cas) = session_with_late_fault();
+            session.memo_bytes = memo_bytes;
+            let error = session.step(&state, &cas).unwrap_err();
+            assert!(error.contains("rejected an operation without its result"), "{error}");
+        }
+    }
+}
