@@ -4,7 +4,6 @@
 //! moment where the search got stuck until they suffice, takes the shortest sufficient prefix by end time, and minimises
 //! that.
 
-use super::super::general::Limits;
 use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
 use crate::linearizability::counterexample::minimise::{Core, Minimiser, Prove};
@@ -21,23 +20,49 @@ const ATTEMPTS: u64 = 200;
 /// If this many evenly spaced suspects are all needed, most of the others are too.
 const SAMPLE: usize = 4;
 
-/// Finds a certificate among entries with these intervals, and returns it with the steps used. The engine got stuck `at`
-/// this moment. `suspects` are entries known to be a proof, if any.
+/// Fewer suspects than this are reduced without a sample.
+const FEW: usize = 64;
+
+/// How many members of a long proof are tried to estimate how many are needed.
+const ESTIMATE: usize = 8;
+
+/// Finds a certificate among entries with these intervals, which are a proof. The engine got stuck `at` this moment.
+/// None if `patience` attempts are undecided before the first proof.
 pub(super) fn find(
     spans: &[(Moment, Moment)],
     at: Moment,
-    suspects: &[usize],
-    limits: Limits,
-    prove: impl Prove,
-) -> (Core, u64) {
-    let mut search = Minimiser::new(limits, prove);
-    let core = among(suspects, spans.len(), &mut search).unwrap_or_else(|| {
-        let mut order = around(spans, at, &mut search);
-        // The proof depends on those that ended last, so they are removed last.
-        order.reverse();
-        search.core(&order)
-    });
-    (core, search.steps())
+    mut patience: usize,
+    search: &mut Minimiser<impl Prove>,
+) -> Option<Core> {
+    let order = nearest_first(spans, at);
+    let mut count = 1;
+    while count < order.len() {
+        match search.attempt(&order[..count]) {
+            Some(true) => break,
+            Some(false) => {}
+            None if patience > 1 => patience -= 1,
+            None => return None,
+        }
+        count *= 2;
+    }
+    Some(reduce(spans, order, count, search))
+}
+
+/// Like [`find`], for entries that may prove nothing. An undecided attempt ends the search for a first proof.
+pub(super) fn nearby(
+    spans: &[(Moment, Moment)],
+    at: Moment,
+    search: &mut Minimiser<impl Prove>,
+) -> Option<Core> {
+    let order = nearest_first(spans, at);
+    let mut count = 1;
+    while !search.attempt(&order[..count.min(order.len())])? {
+        if count >= order.len() {
+            return None;
+        }
+        count *= 2;
+    }
+    Some(reduce(spans, order, count, search))
 }
 
 /// Finds a certificate among these suspects alone. `entries` is the object's size.
@@ -46,31 +71,63 @@ pub(super) fn among(suspects: &[usize], entries: usize, search: &mut Minimiser<i
         return None;
     }
     if suspects.len() > MANY {
-        let steps = ATTEMPTS * entries.max(10_000) as u64;
-        search.afford(steps);
-        // Showing that a suspect is needed takes at least two passes. A reduction that cannot finish removes nothing.
-        let is_too_long = 2 * suspects.len() as u64 * entries as u64 > steps;
-        let mut sample = (1..=SAMPLE).map(|part| part * suspects.len() / (SAMPLE + 1));
-        if is_too_long && sample.all(|at| !search.proves(&[&suspects[..at], &suspects[at + 1..]].concat())) {
-            let mut members = suspects.to_vec();
-            members.sort_unstable();
-            return Some(Core { members, irreducible: false });
-        }
+        search.afford(ATTEMPTS * entries.max(10_000) as u64);
+    }
+    if suspects.len() >= FEW && is_too_long(suspects, entries, search) {
+        let mut members = suspects.to_vec();
+        members.sort_unstable();
+        return Some(Core { members, irreducible: false });
     }
     Some(search.core(&suspects.iter().rev().copied().collect::<Vec<_>>()))
 }
 
-/// Entries near `at` that are a proof, sorted by end time.
-fn around(spans: &[(Moment, Moment)], at: Moment, search: &mut Minimiser<impl Prove>) -> Vec<usize> {
-    let mut order = nearest_first(spans, at);
-    let mut count = 1;
-    while count < order.len() && !search.proves(&order[..count]) {
-        count *= 2;
+/// Whether most suspects seem needed, and the budget cannot show that. A reduction that cannot finish removes nothing.
+fn is_too_long(suspects: &[usize], entries: usize, search: &mut Minimiser<impl Prove>) -> bool {
+    let before = search.steps();
+    if samples(suspects, SAMPLE).any(|rest| search.proves(&rest)) {
+        return false;
     }
+
+    // Showing that a suspect is needed takes such an attempt, and at least two passes.
+    let steps_each = ((search.steps() - before) / SAMPLE as u64).max(2 * entries as u64);
+    suspects.len() as u64 * steps_each > search.steps_left()
+}
+
+/// A proof without each of `count` evenly spaced members in turn.
+fn samples(proof: &[usize], count: usize) -> impl Iterator<Item = Vec<usize>> {
+    let places = (1..=count).map(move |part| part * proof.len() / (count + 1));
+    places.map(|at| [&proof[..at], &proof[at + 1..]].concat())
+}
+
+/// Minimises the earliest proof near the first `count` entries, which are one.
+fn reduce(
+    spans: &[(Moment, Moment)],
+    mut order: Vec<usize>,
+    count: usize,
+    search: &mut Minimiser<impl Prove>,
+) -> Core {
     order.truncate(count.saturating_mul(NEIGHBOURHOOD));
     order.index_sort_by_key(|&entry| spans[entry].1);
     search.until_refuted(&mut order);
-    order
+
+    if count > MANY && order.len() > MANY && needs_too_many(&order, search) {
+        order.sort_unstable();
+        return Core { members: order, irreducible: false };
+    }
+
+    // The proof depends on those that ended last, so they are removed last.
+    order.reverse();
+    search.core(&order)
+}
+
+/// Whether a sample suggests that the budget cannot pay two attempts for each needed member. One hit may be chance.
+fn needs_too_many(proof: &[usize], search: &mut Minimiser<impl Prove>) -> bool {
+    let before = search.steps();
+    let hits = samples(proof, ESTIMATE).filter(|rest| search.attempt(rest) == Some(false)).count();
+
+    let needed = (proof.len() * hits / ESTIMATE) as u64;
+    let steps_each = (search.steps() - before) / ESTIMATE as u64;
+    hits > 1 && 2 * needed * steps_each > search.steps_left()
 }
 
 /// All entries by distance from `at`. An entry that is open then has distance 0.
