@@ -102,8 +102,10 @@ impl Standing {
     }
 
     fn describe(&self, checked: u64) -> String {
-        let more = if self.extent.is_cut { "more than " } else { "" };
-        format!("{checked} of {more}{} operations were checked", self.extent.operations)
+        if self.extent.is_cut {
+            return format!("only {checked} operations were checked");
+        }
+        format!("{checked} of {} operations were checked", self.extent.operations)
     }
 
     /// The evaluation, in which unfinished checks are undecided for this reason.

@@ -18,7 +18,7 @@ use growler_checker::history::Operation;
 
 pub(crate) use self::failures::failed_requests;
 pub(crate) use self::interference::{BusyTime, Interference};
-pub(crate) use self::latencies::samples;
+pub(crate) use self::latencies::for_each_sample;
 use self::requests::Load;
 pub(crate) use self::surge::SurgeOutcome;
 use crate::files::contents::{Contents, ReportError, open};

@@ -1,7 +1,7 @@
 //! What objectives are decided from, and how many requests are beyond a limit.
 
 use super::Objective;
-use crate::analysis::performance::samples;
+use crate::analysis::performance::for_each_sample;
 use crate::files::test_file::TestFile;
 use crate::history::long::Operations;
 use crate::plan::PlanFile;
@@ -24,6 +24,22 @@ pub(super) struct Beyond {
     pub(super) certain: u64,
 }
 
+/// A percentile of growler's own delay.
+struct DelayBound {
+    permille: u64,
+    delay_ns: u64,
+    /// The requests that are too slow even without this delay.
+    slow: u64,
+}
+
+impl DelayBound {
+    /// A lower bound: only the requests above the percentile were delayed for longer.
+    fn certainly_slow(&self, requests: u64) -> u64 {
+        let delayed_longer = (requests * (1000 - self.permille)).div_ceil(1000);
+        self.slow.saturating_sub(delayed_longer)
+    }
+}
+
 impl Observations<'_, '_> {
     /// Whether processes outside the run took much of the CPU at some time.
     pub(super) fn was_busy(&self) -> bool {
@@ -37,28 +53,45 @@ impl Observations<'_, '_> {
 
     /// For an objective on latency or availability.
     pub(super) fn beyond(&self, objective: &Objective, measured: Measurement) -> Beyond {
-        let all = samples(self.operations, self.test, self.plan, objective.figure());
-        if objective.figure().metric == Metric::Availability {
-            let observed = ((1.0 - measured.value) * measured.samples as f64).round() as u64;
-            let excused = all.iter().filter(|sample| sample.was_busy && sample.latency_ns.is_infinite());
-            return Beyond { observed, certain: observed.saturating_sub(excused.count() as u64) };
+        let figure = objective.figure();
+        if figure.metric != Metric::Availability {
+            return self.too_slow(objective);
         }
-        let observed = all.iter().filter(|sample| !objective.is_met_by(sample.latency_ns)).count() as u64;
-        // Each percentile of growler's delay gives a lower bound: only the requests above it were delayed for longer.
-        let (mut certain, mut delay_ns) = (0, 0);
-        // Those bounds hold on average, which is not enough where a single request proves a miss.
-        let is_usable =
-            |metric: &&Metric| objective.figure().metric != Metric::Max || **metric == Metric::Max;
-        let ranks =
-            Metric::ALL.iter().filter(is_usable).filter_map(|&metric| Some((metric, metric.permille()?)));
-        for (metric, rank) in ranks {
-            delay_ns = self.delay_ns(metric).max(delay_ns);
-            let slow = all.iter().filter(|sample| {
-                !sample.was_busy && !objective.is_met_by(sample.latency_ns - delay_ns as f64)
-            });
-            let delayed_longer = (all.len() as u64 * (1000 - rank)).div_ceil(1000);
-            certain = (slow.count() as u64).saturating_sub(delayed_longer).max(certain);
-        }
+
+        let mut excused = 0;
+        for_each_sample(self.operations, self.test, self.plan, figure, &mut |sample| {
+            excused += u64::from(sample.was_busy && sample.latency_ns.is_infinite());
+        });
+        let observed = ((1.0 - measured.value) * measured.samples as f64).round() as u64;
+        Beyond { observed, certain: observed.saturating_sub(excused) }
+    }
+
+    fn too_slow(&self, objective: &Objective) -> Beyond {
+        let mut bounds = self.delay_bounds(objective.figure().metric);
+        let mut requests = 0;
+        let mut observed = 0;
+        for_each_sample(self.operations, self.test, self.plan, objective.figure(), &mut |sample| {
+            requests += 1;
+            observed += u64::from(!objective.is_met_by(sample.latency_ns));
+            for bound in &mut bounds {
+                let is_slow = !objective.is_met_by(sample.latency_ns - bound.delay_ns as f64);
+                bound.slow += u64::from(is_slow && !sample.was_busy);
+            }
+        });
+
+        let certain = bounds.iter().map(|bound| bound.certainly_slow(requests)).max().unwrap_or(0);
         Beyond { observed, certain }
+    }
+
+    fn delay_bounds(&self, limited: Metric) -> Vec<DelayBound> {
+        let mut bounds = Vec::new();
+        let mut delay_ns = 0;
+        // The bounds hold on average, which is not enough where a single request proves a miss.
+        for &metric in Metric::ALL.iter().filter(|metric| limited != Metric::Max || **metric == Metric::Max) {
+            let Some(permille) = metric.permille() else { continue };
+            delay_ns = self.delay_ns(metric).max(delay_ns);
+            bounds.push(DelayBound { permille, delay_ns, slow: 0 });
+        }
+        bounds
     }
 }

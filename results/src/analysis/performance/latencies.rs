@@ -15,13 +15,14 @@ pub(crate) struct Sample {
     pub(crate) was_busy: bool,
 }
 
-pub(crate) fn samples(
+pub(crate) fn for_each_sample(
     operations: Operations<'_>,
     test: Option<&TestFile>,
     plan: Option<&PlanFile>,
     figure: &Figure,
-) -> Vec<Sample> {
-    let Some(load) = Load::of(operations, test, plan) else { return Vec::new() };
+    visit: &mut dyn FnMut(Sample),
+) {
+    let Some(load) = Load::of(operations, test, plan) else { return };
     let is_named = |kind: &String| {
         figure.operation.is_none() || Figure::new(Some(kind), figure.scope, figure.metric) == *figure
     };
@@ -48,5 +49,5 @@ pub(crate) fn samples(
         let latency_ns = if has_latency { (request.end_ns - request.due_ns) as f64 } else { f64::INFINITY };
         Sample { latency_ns, was_busy: busy.affects(&request) }
     };
-    load.requests().filter(is_member).map(sample).collect()
+    load.requests().filter(is_member).map(sample).for_each(visit);
 }
