@@ -199,7 +199,8 @@ fn a_queue_with_three_values_is_not_shrunk_in_vain() {
         queue.push_back(if is_filling { nth / 4 % 3 } else { rng.random_range(0..3) });
         write("enqueue", json!(queue.back()))
     });
-    assert_cost(&check("queue", "linearizable", &events), Validity::Invalid, "certificate_steps", 600_000);
+    // Half of the budget of its two proofs.
+    assert_cost(&check("queue", "linearizable", &events), Validity::Invalid, "certificate_steps", 1_200_000);
 }
 
 #[test]
