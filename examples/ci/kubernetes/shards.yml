@@ -41,6 +41,9 @@ spec:
             - |
               shard=$((JOB_COMPLETION_INDEX + 1))
               exec growler suite /suite/suite.toml --shard "$shard/3" --resume --out "/results/RUN_NAME/shards/$shard"
+          # A server outside the pod needs credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+          envFrom:
+            - secretRef: { name: growler-credentials, optional: true }
           resources:
             requests: { cpu: "2", memory: 4Gi }
             limits: { memory: 4Gi }
