@@ -455,9 +455,13 @@ fn a_test_warns_only_if_its_history_will_not_fit() {
         assert_eq!(code(output.status), 0, "{}", stderr(&output));
         stderr(&output)
     };
-    let warning = said("--time 1h --rate 1000");
-    assert!(warning.contains("about 2.5 GB") && warning.contains("`growler watch`"), "{warning}");
-    assert!(said("--time 1h").contains("assuming a latency of 5ms"));
-    assert_eq!(said("--time 1h --rate 10"), "");
-    assert_eq!(said("--time 1h --max-requests 10000"), "");
+    let warning = said("--workload bank --time 1h --rate 200");
+    assert!(warning.contains("about 3.4 GB") && warning.contains("`growler watch`"), "{warning}");
+    assert!(said("--workload bank --time 1h").contains("assuming a latency of 5ms"));
+    assert_eq!(said("--workload bank --time 1h --rate 10"), "");
+    assert_eq!(said("--workload bank --time 1h --max-requests 10000"), "");
+
+    // Registers are checked in batches.
+    let warning = said("--time 20000h --rate 100000");
+    assert!(warning.contains("fit on the disk") && !warning.contains("fit in memory"), "{warning}");
 }
