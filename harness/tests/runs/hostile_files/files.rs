@@ -162,7 +162,8 @@ pub(crate) const HISTORIES: &[Case] = &[
     judged(
         "many nested lists",
         &[3],
-        &[("h", || many(20_000, |n| line(n, "invoke", "write", &("[".repeat(100) + &"]".repeat(100)))))],
+        // Just within what a single parser allows.
+        &[("h", || many(17_000, |n| line(n, "invoke", "write", &("[".repeat(100) + &"]".repeat(100)))))],
     ),
     refused(
         "many contexts",
