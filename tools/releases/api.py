@@ -123,6 +123,8 @@ def signature(item: str) -> str:
     item = re.sub(r"#\[.*?\] ", "", item)
     # Serde's derives call their type parameters `__D` and `__S`.
     item = re.sub(r"\b__(?=[A-Z]\b)", "", item)
+    # They also put the bound into a `where` clause.
+    item = re.sub(r"<([A-Z])>(\(.*) where \1: (\S+)$", r"<\1: \3>\2", item)
     if method := re.match(r"pub fn (\S+)::\w+\(", item):
         # A derived method spells out the type that a written one calls `Self`.
         item = re.sub(r"\bSelf$", method[1], item)
