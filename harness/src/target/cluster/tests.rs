@@ -177,6 +177,25 @@ async fn only_what_set_up_created_is_torn_down() {
 }
 
 #[tokio::test]
+async fn volumes_are_spared_and_what_set_up_started_is_stopped() {
+    let [_, prints, _] = STATUSES;
+    let file = ClusterFile {
+        set_up: Some("up n1".to_owned()),
+        tear_down: Some("compose down -v".to_owned()),
+        ..Arc::unwrap_or_clone(file(prints))
+    };
+    let hosts = Hosts::new([Host::ABSENT; 3], 0, 0.0);
+    let nodes = nodes(&Arc::new(file), &hosts, Journal::default());
+
+    nodes.begin().await.unwrap();
+    assert!(nodes.leave_as_found().await.is_empty());
+
+    assert_eq!(hosts.now(), [Host::DEAD; 3]);
+    assert!(!hosts.log().contains("compose"));
+    assert!(nodes.runner.spared().concat().contains("deletes volumes"));
+}
+
+#[tokio::test]
 async fn inherited_faults_are_healed_independently_and_their_nodes_keep_running() {
     let journal = Journal::default();
     journal.breaks("fault cut on n1", "misspelt n1").unwrap();

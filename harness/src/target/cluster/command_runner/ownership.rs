@@ -60,9 +60,18 @@ impl CommandRunner {
                 self.journal.record_start(node, &self.kill_command(node)?);
             }
             self.verify(node, &command, ProcessState::Running).await?;
+        } else if self.outlives_set_up(node) {
+            self.note_start(node, true);
+            self.journal.record_start(node, &self.kill_command(node)?);
         }
         self.end_outage(node);
         Ok(())
+    }
+
+    /// Whether `set-up` started this running node, and no `tear-down` will stop it.
+    fn outlives_set_up(&self, node: &str) -> bool {
+        let was_down = self.file.set_up.is_some() && self.record(node).origin == Origin::Unknown;
+        was_down && self.skipped_tear_down().is_some()
     }
 
     fn note_start(&self, node: &str, is_certain: bool) {

@@ -11,6 +11,9 @@ use crate::target::cluster::transport::FailureKind;
 const UNKNOWN: &str = "growler cannot tell whether the nodes were absent or only stopped before set-up (to tell it, set \
                        `exists` to a command that succeeds if their data is there)";
 
+const VOLUMES: &str = "it deletes volumes, which may be older than their containers (remove `-v`, or set `exists` to a \
+                       command that succeeds if they are there)";
+
 impl CommandRunner {
     /// The node ran before `set-up`. No other evidence overrides that.
     pub(in crate::target::cluster) fn note_running(&self, node: &str) {
@@ -57,9 +60,11 @@ impl CommandRunner {
 
     /// A note with the reason and the command, if `tear-down` must not run.
     pub(super) fn skipped_tear_down(&self) -> Option<String> {
+        let command = self.places.values().next()?.fill(self.file.tear_down.as_ref()?).unwrap_or_default();
         let existence = self.existence.lock().clone();
         let reason = match existence {
             Existence::Absent => return None,
+            Existence::Unlisted(_) if deletes_volumes(&command) => VOLUMES.to_owned(),
             Existence::Unlisted(nodes) if nodes.iter().all(|node| self.is_listed_when_down(node)) => {
                 return None;
             }
@@ -67,7 +72,6 @@ impl CommandRunner {
             Existence::Present(reason) => reason,
         };
 
-        let command = self.places.values().next()?.fill(self.file.tear_down.as_ref()?).unwrap_or_default();
         Some(format!("skipped tear-down, because {reason}: `{command}`"))
     }
 
@@ -89,6 +93,9 @@ fn existed(node: &str) -> Existence {
 }
 
 fn infer_existence(observations: &[(&NodeName, Observation)]) -> Existence {
+    if observations.is_empty() {
+        return Existence::Absent;
+    }
     if let Some((node, _)) = observations.iter().find(|(_, seen)| matches!(seen, Observation::Status(_))) {
         return existed(node);
     }
@@ -106,9 +113,43 @@ fn inspects_container(status: &str) -> bool {
     is_inspect && rest.contains("{{.State.Status}}") && !rest.contains(['(', '`', '|', '&', ';'])
 }
 
+/// Whether a command deletes the volumes of containers or pods. An absent node does not show that they are absent.
+fn deletes_volumes(command: &str) -> bool {
+    let words: Vec<_> = command.split(|c: char| c != '-' && !c.is_alphanumeric()).collect();
+    let mut after_down = words.iter().skip_while(|word| **word != "down");
+
+    words.iter().any(|word| names_volumes(word)) || after_down.any(|word| has_short_volumes_flag(word))
+}
+
+fn names_volumes(word: &str) -> bool {
+    let word = word.trim_start_matches('-');
+    word == "pvc" || word.starts_with("volume") || word.starts_with("persistentvolume")
+}
+
+fn has_short_volumes_flag(word: &str) -> bool {
+    word.starts_with('-') && !word.starts_with("--") && word.contains('v')
+}
+
 #[cfg(test)]
 mod tests {
-    use super::inspects_container;
+    use super::{deletes_volumes, inspects_container};
+
+    #[test]
+    fn the_deletion_of_volumes_is_recognised() {
+        let cases = [
+            ("docker compose down -v", true),
+            ("ssh host 'docker-compose -f a.yml down -vt 5'", true),
+            ("podman compose down --volumes=true", true),
+            ("docker compose down; docker volume rm data", true),
+            ("kubectl delete sts,pvc -l app=db", true),
+            ("docker compose down --remove-orphans", false),
+            ("ssh -v host docker compose down", false),
+        ];
+
+        for (command, deletes) in cases {
+            assert_eq!(deletes_volumes(command), deletes, "{command}");
+        }
+    }
 
     #[test]
     fn only_a_plain_inspect_is_known_to_find_stopped_containers() {

@@ -74,6 +74,9 @@ impl World {
         if action == "start" && self.is_corrupt {
             return Some("");
         }
+        if action == "up" {
+            self.hosts = [Host::RUNNING; 3];
+        }
         if action == "set-up" {
             self.hosts = self.hosts.map(|host| Host { exists: true, ..host });
         }
