@@ -348,6 +348,11 @@ fn untested(spec: &TestSpec) -> Vec<String> {
     if let Some(remedy) = spec.faults.kinds.iter().find_map(|kind| lacks_peer_links(spec, kind)) {
         notes.push(format!("network faults affected only client links: {remedy}"));
     }
+    if !spec.faults.kinds.is_empty() && spec.target.cluster().is_some_and(|file| file.has_gateways()) {
+        notes.push(
+            "growler assumed that each gateway leads to the process on its node's `listen-port`".to_owned(),
+        );
+    }
     if let Some(model) =
         spec.linked().and_then(|linked| linked.model.as_ref()).filter(|_| spec.custom_model().is_none())
     {

@@ -40,6 +40,11 @@ impl ClusterFile {
         lacking.map(|why| format!("{}: {why}", self.path.display()))
     }
 
+    /// Whether an endpoint hides the process that an agent controls.
+    pub(crate) fn has_gateways(&self) -> bool {
+        self.nodes.values().any(|node| node.agent().is_some_and(|keys| keys.listen_port.is_some()))
+    }
+
     /// What links between nodes would need, if this kind of fault affects only client links.
     pub(crate) fn lacks_peer_links(&self, kind: &str) -> Option<&'static str> {
         if !needs(kind).contains(&Capability::Network) || self.nodes.len() < 2 {

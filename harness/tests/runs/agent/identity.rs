@@ -3,6 +3,7 @@
 use std::fs;
 use std::net::TcpStream;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use growler_nemesis::internal::{Effect, RemoteNode};
 use nix::sys::signal::{Signal, kill};
@@ -87,8 +88,40 @@ fn pid_must_name_the_server_behind_a_tcp_endpoint() {
         let text = stderr(&output) + &stdout(&output);
         assert_eq!(code(output.status), 4, "{text}");
         assert_eq!(text.contains("correct `pid`"), !is_accepted, "{text}");
+        assert_eq!(text.contains("assumed that each gateway"), !key.is_empty(), "{text}");
         assert_eq!(fs::remove_file(server.host.path("accepted")).is_ok(), is_accepted, "{text}");
     }
+}
+
+/// What a run with pauses prints. It must end before it starts its client.
+fn refusal(server: &Server, port: u16, keys: &str) -> String {
+    let file = server.file(port, "lease = '90s'\nclient = 'touch accepted'", keys);
+    let test = TestRun::new(server.host.path("out")).option("--cluster", file);
+    let output = test.options("--faults pause --time 10s --recovery 1s").output();
+
+    assert!(!server.host.path("accepted").exists());
+    stderr(&output) + &stdout(&output)
+}
+
+#[test]
+fn the_clients_of_a_busy_server_do_not_pass_for_forwarded_connections() {
+    let busy = Server::running("");
+    let other = Server::running("");
+
+    let text = std::thread::scope(|scope| {
+        let run = scope.spawn(|| refusal(&busy, other.port, &agent_keys()));
+
+        // Each connection lasts about as long as those of the check.
+        let mut clients = Vec::new();
+        while !run.is_finished() {
+            clients.push((Instant::now(), TcpStream::connect(("127.0.0.1", busy.port))));
+            clients.retain(|(opened, _)| opened.elapsed() < Duration::from_millis(420));
+            std::thread::sleep(Duration::from_millis(8));
+        }
+        run.join().unwrap()
+    });
+
+    assert!(text.contains("correct `pid`"), "{text}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use futures_util::future::try_join_all;
 use growler_nemesis::cluster::NodeName;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
@@ -14,6 +15,9 @@ use super::{AgentNode, Agents};
 use crate::target::endpoints::resolve;
 
 const CONNECTIONS: usize = 4;
+/// Behind a forwarder, growler adds this many for each that other clients open and close in the same time.
+const CONNECTIONS_PER_STRANGER: usize = 3;
+const CONNECTIONS_MAX: usize = 64;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a forwarder gets to pass on the opening or closing of a connection. It doubles with each attempt.
 const FIRST_DELAY: Duration = Duration::from_millis(100);
@@ -23,13 +27,17 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// How often in a row forwarded connections must arrive, since other clients come and go too.
 const FORWARDED_ROUNDS: usize = 3;
 
+const NOT_REACHED: &str = "connections to the endpoint do not reach the process that `pid` names; correct `pid`, or \
+                           set `listen-port` if the endpoint is a gateway";
+const TOO_BUSY: &str = "the process that `pid` names has too many new clients to tell whether the endpoint leads to it; \
+                        correct `pid`, or set `listen-port`";
+
 /// How test connections reached the processes that `pid` names.
 enum Arrival {
     /// With their own source addresses.
     Direct,
-    /// As many connections came, stayed and went with them.
-    Forwarded,
-    Missing,
+    /// This many others came, stayed and went with them.
+    Coincident(usize),
 }
 
 impl Agents {
@@ -81,28 +89,42 @@ impl AgentNode {
     }
 
     async fn check_arrival(&self, delay: Duration) -> Result<(), String> {
+        if matches!(self.trace_connections(CONNECTIONS, delay).await?, Arrival::Direct) {
+            return Ok(());
+        }
+
+        let mut strangers = 0;
         for _ in 0..FORWARDED_ROUNDS {
-            match self.trace_connections(delay).await? {
-                Arrival::Direct => break,
-                Arrival::Forwarded => (),
-                Arrival::Missing => {
-                    return Err(
-                        "connections to the endpoint do not reach the process that `pid` names; correct \
-                                `pid`, or set `listen-port` if the endpoint is a gateway"
-                            .to_owned(),
-                    );
-                }
+            strangers = strangers.max(self.count_arrivals(0, delay).await?);
+
+            let count = CONNECTIONS + CONNECTIONS_PER_STRANGER * strangers;
+            if count > CONNECTIONS_MAX {
+                return Err(TOO_BUSY.to_owned());
+            }
+            if self.count_arrivals(count, delay).await? < count {
+                return Err(NOT_REACHED.to_owned());
             }
         }
         Ok(())
     }
 
-    async fn trace_connections(&self, delay: Duration) -> Result<Arrival, String> {
+    /// How many connections come and go while growler opens and closes `count`.
+    async fn count_arrivals(&self, count: usize, delay: Duration) -> Result<usize, String> {
+        Ok(match self.trace_connections(count, delay).await? {
+            Arrival::Direct => count,
+            Arrival::Coincident(arrived) => arrived,
+        })
+    }
+
+    async fn trace_connections(&self, count: usize, delay: Duration) -> Result<Arrival, String> {
         let before = self.clients_after(Duration::ZERO).await?;
-        let streams = self.connect().await.map_err(|e| format!("cannot connect to its endpoint: {e:#}"))?;
+        let streams =
+            self.connect(count).await.map_err(|e| format!("cannot connect to its endpoint: {e:#}"))?;
 
         let came = &self.clients_after(delay).await? - &before;
-        if streams.iter().all(|stream| stream.local_addr().is_ok_and(|source| came.contains(&source))) {
+        if count > 0
+            && streams.iter().all(|stream| stream.local_addr().is_ok_and(|source| came.contains(&source)))
+        {
             return Ok(Arrival::Direct);
         }
 
@@ -110,17 +132,15 @@ impl AgentNode {
         drop(streams);
         let went = &stayed - &self.clients_after(delay).await?;
 
-        Ok(if went.len() >= CONNECTIONS { Arrival::Forwarded } else { Arrival::Missing })
+        Ok(Arrival::Coincident(went.len()))
     }
 
-    async fn connect(&self) -> anyhow::Result<Vec<TcpStream>> {
+    async fn connect(&self, count: usize) -> anyhow::Result<Vec<TcpStream>> {
         let address = resolve(&self.endpoint).await?;
 
-        let mut streams = Vec::new();
-        for _ in 0..CONNECTIONS {
-            streams.push(timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await??);
-        }
-        Ok(streams)
+        // At once, so that other clients get no more time to connect than while they were counted.
+        let connections = try_join_all((0..count).map(|_| TcpStream::connect(address)));
+        Ok(timeout(CONNECT_TIMEOUT, connections).await??)
     }
 
     async fn clients_after(&self, delay: Duration) -> Result<BTreeSet<SocketAddr>, String> {
