@@ -77,8 +77,6 @@ struct NodeRecord {
     has_failed_to_start: bool,
     /// The same happened although `start` had worked before, so the node is to blame.
     has_crashed_at_start: bool,
-    /// `status` has succeeded while it was down.
-    was_listed_down: bool,
     origin: Origin,
     /// The length of its log when it was last started.
     log_offset: u64,
@@ -104,8 +102,6 @@ enum Origin {
 enum Existence {
     #[default]
     Absent,
-    /// `status` failed for all these nodes. They were absent if it succeeds for a stopped one.
-    Unlisted(Vec<NodeName>),
     Unknown,
     /// With the reason to assume so.
     Present(String),
@@ -303,12 +299,10 @@ impl CommandRunner {
             return Observation::Endpoint(self.contact(node).await);
         };
 
-        let seen = match self.execute("status", &status).await {
+        match self.execute("status", &status).await {
             Ok(output) => Observation::Status(output.stdout),
-            Err(failure) => return Observation::StatusFailed(failure, self.contact(node).await),
-        };
-        self.record(node).was_listed_down |= seen.shows(ProcessState::Dead);
-        seen
+            Err(failure) => Observation::StatusFailed(failure, self.contact(node).await),
+        }
     }
 
     /// Waits for the effect of a command that succeeded.

@@ -65,11 +65,6 @@ impl Observation {
             Self::Endpoint(contact) => *contact == Contact::Refuses,
         }
     }
-
-    /// Whether it is down, and `status` answered by failing.
-    pub(super) fn is_unlisted(&self) -> bool {
-        matches!(self, Self::StatusFailed(..)) && self.is_surely_down()
-    }
 }
 
 fn confirms_death(status: &Failure, contact: Contact) -> bool {

@@ -153,10 +153,10 @@ async fn only_what_set_up_created_is_torn_down() {
         (Host::DEAD, prints, None, false),
         (Host::DEAD, fails, None, false),
         (Host::DEAD, fails, Some("status n1"), false),
-        // Absent nodes, if they can be told from stopped ones.
+        // Absent nodes, whose data may have outlived them.
         (Host::ABSENT, none, None, false),
         (Host::ABSENT, fails, None, false),
-        (Host::ABSENT, prints, None, true),
+        (Host::ABSENT, prints, None, false),
         (Host::ABSENT, none, Some("status n1"), true),
         // Running nodes, even if `exists` fails.
         (Host::RUNNING, none, Some("is-cut n1"), false),
@@ -192,7 +192,7 @@ async fn volumes_are_spared_and_what_set_up_started_is_stopped() {
 
     assert_eq!(hosts.now(), [Host::DEAD; 3]);
     assert!(!hosts.log().contains("compose"));
-    assert!(nodes.runner.spared().concat().contains("deletes volumes"));
+    assert!(nodes.runner.spared().concat().contains("`compose down -v`"));
 }
 
 #[tokio::test]

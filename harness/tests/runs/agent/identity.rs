@@ -59,6 +59,18 @@ impl Server {
         fs::write(self.host.path("cluster.toml"), text).unwrap();
         self.host.path("cluster.toml").display().to_string()
     }
+
+    /// What a run with pauses prints. Its client is started only after the check of `pid`, and ends the run.
+    fn test_pauses(&self, port: u16, key: &str) -> String {
+        let top = "lease = '90s'\nclient = 'touch accepted'";
+        let file = self.file(port, top, &format!("{}\n{key}", agent_keys()));
+        let test = TestRun::new(self.host.path("out")).option("--cluster", file);
+        let output = test.options("--faults pause --time 10s --recovery 1s").output();
+
+        let text = stderr(&output) + &stdout(&output);
+        assert_eq!(code(output.status), 4, "{text}");
+        text
+    }
 }
 
 fn agent_keys() -> String {
@@ -79,28 +91,12 @@ fn pid_must_name_the_server_behind_a_tcp_endpoint() {
     ];
 
     for (port, key, is_accepted) in cases {
-        // The client is started only after the check, and ends the run.
-        let top = "lease = '90s'\nclient = 'touch accepted'";
-        let file = server.file(port, top, &format!("{}\n{key}", agent_keys()));
-        let test = TestRun::new(server.host.path("out")).option("--cluster", file);
-        let output = test.options("--faults pause --time 10s --recovery 1s").output();
+        let text = server.test_pauses(port, &key);
 
-        let text = stderr(&output) + &stdout(&output);
-        assert_eq!(code(output.status), 4, "{text}");
         assert_eq!(text.contains("correct `pid`"), !is_accepted, "{text}");
         assert_eq!(text.contains("assumed that each gateway"), !key.is_empty(), "{text}");
         assert_eq!(fs::remove_file(server.host.path("accepted")).is_ok(), is_accepted, "{text}");
     }
-}
-
-/// What a run with pauses prints. It must end before it starts its client.
-fn refusal(server: &Server, port: u16, keys: &str) -> String {
-    let file = server.file(port, "lease = '90s'\nclient = 'touch accepted'", keys);
-    let test = TestRun::new(server.host.path("out")).option("--cluster", file);
-    let output = test.options("--faults pause --time 10s --recovery 1s").output();
-
-    assert!(!server.host.path("accepted").exists());
-    stderr(&output) + &stdout(&output)
 }
 
 #[test]
@@ -109,7 +105,7 @@ fn the_clients_of_a_busy_server_do_not_pass_for_forwarded_connections() {
     let other = Server::running("");
 
     let text = std::thread::scope(|scope| {
-        let run = scope.spawn(|| refusal(&busy, other.port, &agent_keys()));
+        let run = scope.spawn(|| busy.test_pauses(other.port, ""));
 
         // Each connection lasts about as long as those of the check.
         let mut clients = Vec::new();

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use futures_util::future::try_join_all;
 use growler_nemesis::cluster::NodeName;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
@@ -18,6 +17,7 @@ const CONNECTIONS: usize = 4;
 /// Behind a forwarder, growler adds this many for each that other clients open and close in the same time.
 const CONNECTIONS_PER_STRANGER: usize = 3;
 const CONNECTIONS_MAX: usize = 64;
+const CONNECT_INTERVAL: Duration = Duration::from_millis(1);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a forwarder gets to pass on the opening or closing of a connection. It doubles with each attempt.
 const FIRST_DELAY: Duration = Duration::from_millis(100);
@@ -63,10 +63,11 @@ impl Agents {
 
         let began = Instant::now();
         let mut delay = FIRST_DELAY;
+        let mut strangers = 0;
         loop {
             let checked = match listen_port {
                 Some(port) => node.check_listener(port).await,
-                None => node.check_arrival(delay).await,
+                None => node.check_arrival(delay, &mut strangers).await,
             };
             if checked.is_ok() || began.elapsed() >= patience {
                 return checked;
@@ -88,16 +89,16 @@ impl AgentNode {
         ))
     }
 
-    async fn check_arrival(&self, delay: Duration) -> Result<(), String> {
+    /// `strangers` is the most connections of other clients that came and went in one round, in any attempt.
+    async fn check_arrival(&self, delay: Duration, strangers: &mut usize) -> Result<(), String> {
         if matches!(self.trace_connections(CONNECTIONS, delay).await?, Arrival::Direct) {
             return Ok(());
         }
 
-        let mut strangers = 0;
         for _ in 0..FORWARDED_ROUNDS {
-            strangers = strangers.max(self.count_arrivals(0, delay).await?);
+            *strangers = self.count_arrivals(0, delay).await?.max(*strangers);
 
-            let count = CONNECTIONS + CONNECTIONS_PER_STRANGER * strangers;
+            let count = CONNECTIONS + CONNECTIONS_PER_STRANGER * *strangers;
             if count > CONNECTIONS_MAX {
                 return Err(TOO_BUSY.to_owned());
             }
@@ -138,9 +139,13 @@ impl AgentNode {
     async fn connect(&self, count: usize) -> anyhow::Result<Vec<TcpStream>> {
         let address = resolve(&self.endpoint).await?;
 
-        // At once, so that other clients get no more time to connect than while they were counted.
-        let connections = try_join_all((0..count).map(|_| TcpStream::connect(address)));
-        Ok(timeout(CONNECT_TIMEOUT, connections).await??)
+        let mut streams = Vec::new();
+        for _ in 0..count {
+            streams.push(timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await??);
+            // A forwarder may have a short backlog.
+            sleep(CONNECT_INTERVAL).await;
+        }
+        Ok(streams)
     }
 
     async fn clients_after(&self, delay: Duration) -> Result<BTreeSet<SocketAddr>, String> {

@@ -34,7 +34,7 @@ impl CommandRunner {
         let observations: Vec<_> = external.into_iter().zip(observations).collect();
         self.note_existence(&observations).await;
 
-        for (node, seen) in observations {
+        for (node, seen) in &observations {
             if seen.is_available() {
                 self.record(node).origin = Origin::Found;
             } else if !seen.is_surely_down() {
@@ -42,7 +42,24 @@ impl CommandRunner {
             }
         }
 
-        self.run("set-up", place, command).await.map(drop)
+        let outcome = self.run("set-up", place, command).await;
+
+        // In a live cluster, a supervisor may have started a node meanwhile.
+        let was_down = observations.iter().all(|(node, _)| self.record(node).origin == Origin::Unknown);
+        if was_down && self.skipped_tear_down().is_some() {
+            join_all(observations.iter().map(|(node, _)| self.adopt(node))).await;
+        }
+        outcome.map(drop)
+    }
+
+    /// Undertakes to stop a node if `set-up` has started it, since `tear-down` will not.
+    async fn adopt(&self, node: &str) {
+        if let Ok(kill) = self.kill_command(node)
+            && self.observe(node).await.is_available()
+        {
+            self.note_start(node, true);
+            self.journal.record_start(node, &kill);
+        }
     }
 
     pub(super) async fn start_first(&self, place: &Variables) -> Result<(), String> {
@@ -60,18 +77,9 @@ impl CommandRunner {
                 self.journal.record_start(node, &self.kill_command(node)?);
             }
             self.verify(node, &command, ProcessState::Running).await?;
-        } else if self.outlives_set_up(node) {
-            self.note_start(node, true);
-            self.journal.record_start(node, &self.kill_command(node)?);
         }
         self.end_outage(node);
         Ok(())
-    }
-
-    /// Whether `set-up` started this running node, and no `tear-down` will stop it.
-    fn outlives_set_up(&self, node: &str) -> bool {
-        let was_down = self.file.set_up.is_some() && self.record(node).origin == Origin::Unknown;
-        was_down && self.skipped_tear_down().is_some()
     }
 
     fn note_start(&self, node: &str, is_certain: bool) {
