@@ -86,10 +86,18 @@ impl Tables {
         if entry.serves_items() { Ok(entry.id) } else { Err(BackendError::TableNotFound(name.to_owned())) }
     }
 
-    pub(crate) async fn create(&self, mut table: TableDefinition) -> Result<Table, BackendError> {
+    pub(crate) async fn create(&self, table: TableDefinition) -> Result<Table, BackendError> {
+        self.create_at(table, self.router.clock.wall()).await
+    }
+
+    /// The same, with the time that the table is to have.
+    pub(crate) async fn create_at(
+        &self,
+        mut table: TableDefinition,
+        created_ns: i64,
+    ) -> Result<Table, BackendError> {
         table.schema.extras.date(self.router.wall_ms());
         let name = table.schema.name.clone();
-        let created_ns = self.router.clock.wall();
         let command = Command::CreateTable { schema: table.into_stored(), created_ns };
         let entry = table_of(self.router.propose(CATALOGUE, command).await?, &name)?;
         match self.open_everywhere(&entry).await {

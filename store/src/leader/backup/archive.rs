@@ -4,6 +4,8 @@
 //! SERIES.manifest                    one backup, or one table's continuous backup
 //! SERIES.origin                      an early manifest, which names the table if the current one is damaged
 //! SERIES.lock, SERIES.restore.lock   empty files to lock
+//! SERIES.TIME.pin                    empty; a restore reads the series
+//! SERIES.deleted                     the manifest of a deleted series whose data is still there
 //! data/SERIES.NUMBER.log             a segment: the changes between two cuts
 //! data/SERIES.NUMBER.NONCE.PART      a part of a snapshot that precedes the segment NUMBER
 //! ```
@@ -12,6 +14,7 @@
 //! compare-and-set under a lock. A file's checksum covers its name, so a renamed file is a damaged one.
 
 pub(crate) mod manifest;
+pub(crate) mod pin;
 pub(crate) mod selection;
 
 use std::io;
@@ -33,6 +36,7 @@ const FORMAT_1: &[u8] = b"growler-archive 1\n";
 
 const DATA: &str = "data";
 const MANIFEST: &str = ".manifest";
+const DELETED: &str = "deleted";
 const ORIGIN: &str = "origin";
 
 /// No file that the store writes is larger.
@@ -239,14 +243,14 @@ impl Archive {
     pub(crate) async fn remove(&self, series: &str) -> Result<(), ArchiveError> {
         let path = manifest_path(series);
         let removed = self.locked(series, move |disk| {
-            remove(disk, &path)?;
+            if_present(disk.rename(&path, &path.with_extension(DELETED)).map_err(failed(&path)))?;
             remove(disk, &path.with_extension(ORIGIN))?;
             remove(disk, &path.with_extension("lock"))?;
             remove(disk, &path.with_extension(RESTORE_LOCK))?;
             disk.sync_dir(Path::new("")).map_err(failed(&path))
         });
         if_present(removed.await)?;
-        self.remove_data(series, |_| true).await
+        self.purge(series).await
     }
 }
 

@@ -12,6 +12,7 @@ use crate::item::archiving::{Archiving, Restored, Restoring, Selection};
 use crate::item::definition::TableDefinition;
 use crate::leader::backup::archive::ArchiveError;
 use crate::leader::backup::archive::manifest::{Kind, Manifest, is_series};
+use crate::leader::backup::archive::pin::Pin;
 use crate::leader::backup::archive::selection::{Point, gap_around, select};
 use crate::leader::protocol::table::Table;
 use crate::leader::route::unavailable;
@@ -71,7 +72,7 @@ impl Archiver {
         })
     }
 
-    /// Creates the table of a restore, if the selected files are still there. From then on the table protects them.
+    /// Creates the table of a restore, if the selected files are still there. From then on the table and a pin protect them.
     async fn start_restore(
         &self,
         source: Source<'_>,
@@ -84,8 +85,16 @@ impl Archiver {
             return Err(unavailable("the snapshot to restore has just expired").into());
         }
 
+        let pin = Pin { series: selection.series.clone(), created_ns: self.router.clock.wall() };
+        self.archive.pin(&pin).await?;
+
         table.settings.restoring = Some(Restoring { selection, attempt: 0 });
-        match self.tables.create(table).await {
+        let created = self.tables.create_at(table, pin.created_ns).await;
+        if created.as_ref().is_err_and(|error| !matches!(error, BackendError::Unknown(_))) {
+            self.archive.unpin(&pin).await;
+        }
+
+        match created {
             Err(BackendError::TableInUse(name)) => {
                 Err(Exception::TableAlreadyExists.error(format!("Table already exists: {name}")))
             }

@@ -14,6 +14,7 @@ use crate::item::archiving::{Restoring, Selection};
 use crate::item::definition::TableDefinition;
 use crate::leader::background::jobs::{POLL, supervise};
 use crate::leader::backup::archive::manifest::{Items, Segment, part_name, segment_name};
+use crate::leader::backup::archive::pin::Pin;
 use crate::leader::backup::archive::selection::Window;
 use crate::leader::backup::archive::{Archive, ArchiveError};
 use crate::leader::protocol::command::TableId;
@@ -50,16 +51,26 @@ impl Restorer {
 
     async fn restore(&self, table: TableId) -> Result<(), BackendError> {
         let Some(entry) = self.tables.copy().get(&table).cloned() else { return Ok(()) };
+        self.attempt_until_ended(&entry).await?;
+
+        if let Some(restoring) = &entry.settings().restoring {
+            let pin = Pin { series: restoring.selection.series.clone(), created_ns: entry.created_ns };
+            self.archive.unpin(&pin).await;
+        }
+        Ok(())
+    }
+
+    async fn attempt_until_ended(&self, entry: &Table) -> Result<(), BackendError> {
         // The last attempt, and how many files it is known to have loaded.
         let mut progress = (0, 0);
         loop {
-            match self.attempt(&entry, &mut progress).await {
+            match self.attempt(entry, &mut progress).await {
                 Ok(()) | Err(BackendError::TableNotFound(_)) => return Ok(()),
                 Err(BackendError::Validation(why)) => {
                     tracing::error!("table {} cannot be restored, and is deleted: {why}", entry.schema.name);
-                    return self.tables.remove(&entry).await;
+                    return self.tables.remove(entry).await;
                 }
-                Err(error) => tracing::debug!(table, %error, "a restore begins another attempt"),
+                Err(error) => tracing::debug!(table = entry.id, %error, "a restore begins another attempt"),
             }
             self.router.clock.sleep(POLL).await;
         }

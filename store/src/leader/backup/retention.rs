@@ -41,6 +41,10 @@ impl Archiver {
         }
 
         let Some(lock) = self.exclude_restores(&manifest.series).await? else { return Ok(()) };
+        if self.archive.is_pinned(&manifest.series).await? {
+            return Ok(());
+        }
+
         manifest.snapshots.drain(..expired);
         let kept = format!("{:010}", manifest.snapshots[0].first);
         if let Some(manifest) = lock.archive.commit(manifest, None).await? {
@@ -63,7 +67,7 @@ impl Archiver {
                 self.remove_if_unused(&manifest.series).await?;
             }
         }
-        Ok(())
+        Ok(self.archive.sweep_pins(self.router.wall_ms()).await?)
     }
 
     /// Deletes a table's continuous series, and those that it replaced.

@@ -27,7 +27,7 @@ pub enum Command {
     OpenTable { table: TableId, version: u64, schema: TableSchema },
     /// Partitions: deletes a table and its items.
     DropTable { table: TableId },
-    /// Catalogue: reserves a name and assigns an id. `created_ns` is the proposer's Unix time, and is only displayed.
+    /// Catalogue: reserves a name and assigns an id. `created_ns` is the proposer's Unix time, and orders nothing.
     CreateTable { schema: TableSchema, created_ns: i64 },
     /// Catalogue: every partition has this version of the table. A version that is not the latest has no effect.
     ActivateTable { table: TableId, version: u64 },

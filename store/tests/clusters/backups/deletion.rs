@@ -201,3 +201,25 @@ async fn a_deletion_whose_client_has_disconnected_still_excludes_restores() {
     };
     join(store.rejects("a1", "RestoreTableFromBackup", request, "BackupNotFound"), resume).await;
 }
+
+#[tokio::test]
+async fn a_backup_that_another_cluster_deletes_keeps_its_data_until_it_is_restored() {
+    let owner = with_recovery(1, 1).await;
+    let arn = backup(&owner).await;
+    available(&owner, &arn).await;
+    let archive = owner.archives["a"].clone();
+    let series = arn.as_str().unwrap().rsplit('/').next().unwrap();
+
+    let mut other = Regions::on(owner.archives.clone(), 1).await;
+    other.ok("a1", "RestoreTableFromBackup", json!({"BackupArn": arn, "TargetTableName": "copy"})).await;
+    other.kill("a");
+    owner.ok("a1", "DeleteBackup", json!({"BackupArn": arn})).await;
+    owner.rejects("a1", "DescribeBackup", json!({"BackupArn": arn}), "BackupNotFound").await;
+
+    let has_files = |directory: &str| archive.list(directory.as_ref()).unwrap().concat().contains(series);
+    assert!(has_files("data"));
+    other.heal().await;
+    assert_eq!(restored(&other, "copy").await, values(&[("old", 0)]));
+    other.sleep(500).await;
+    assert!(!has_files("data") && !has_files(""));
+}
