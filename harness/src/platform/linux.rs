@@ -7,8 +7,10 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 /// A shell command that kills the processes whose variable `$1` has the value `$2`. It fails if there are none.
+/// Their descendants and the groups that they lead go too, since those may have cleared their environment.
 pub(crate) const KILL_MARKED: &str = r#"files=$(grep -lsF "$1=$2" /proc/[0-9]*/environ)
-  for file in $files; do file=${file%/*}; kill -s KILL "${file##*/}"; done; test -n "$files""#;
+  tree() { echo "$1 -$1"; for child in $(cat /proc/$1/task/*/children); do tree "$child"; done; }
+  for file in $files; do file=${file%/*}; kill -s KILL -- $(tree "${file##*/}"); done; test -n "$files""#;
 
 /// This link still works after an upgrade has replaced the file.
 pub(crate) fn own_executable() -> io::Result<PathBuf> {

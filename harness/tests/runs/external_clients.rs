@@ -239,6 +239,7 @@ fn clients_end_with_growler() {
         (Signal::SIGINT, ""),
         (Signal::SIGKILL, "timeout 600"),
         (Signal::SIGINT, "setsid"),
+        (Signal::SIGKILL, "timeout 600 env -i \"PATH=$PATH\""),
     ];
     for (signal, wrapper) in cases {
         let place = Place::new();
