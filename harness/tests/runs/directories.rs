@@ -60,7 +60,9 @@ fn no_output_replaces_a_file_of_any_kind_of_directory() {
     write_suite(home, "violation", "violation");
     let run = format!("suite/runs/{RUN}");
 
-    for file in ["results/app.json", "suite/suite.json", &format!("{run}/results.json")] {
+    fs::write(home.join("baseline.json"), r#"{"schema": 1, "workloads": {}}"#).unwrap();
+
+    for file in ["baseline.json", "results/app.json", "suite/suite.json", &format!("{run}/results.json")] {
         let before = fs::read(home.join(file)).unwrap();
         expect(home, &format!("export {run} --format perfetto --out {file}"), 254);
         expect(home, &format!("check {run} --page {file}"), 254);

@@ -1,16 +1,24 @@
-//! Keeps a command's output file from replacing a file of a result directory.
+//! Keeps a command's output file from replacing a baseline, or a file of a result directory.
 
 use std::path::Path;
 
 use anyhow::bail;
-use growler_results::internal::ResultDirectory;
+use growler_results::internal::{BaselineFile, ResultDirectory};
+use growler_results::run::RunError;
 
 /// Rejects the path of such a file.
 pub(super) fn check(option: &str, path: &Path) -> anyhow::Result<()> {
     if ResultDirectory::owns(path) {
         bail!("{option} {}: that is one of a run's own files; choose another name", path.display());
     }
+    if is_baseline(path) {
+        bail!("{option} {}: that is a baseline; choose another name", path.display());
+    }
     Ok(())
+}
+
+fn is_baseline(path: &Path) -> bool {
+    path.is_file() && matches!(BaselineFile::read(path), Ok(Some(_)) | Err(RunError::Newer { .. }))
 }
 
 /// The same, but a page may replace a page: `growler report` writes that again.
