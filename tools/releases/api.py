@@ -146,14 +146,27 @@ def subject(item: str) -> str:
     return path[0] if path else ""
 
 
+def is_internal(path: str) -> bool:
+    """Whether a path leads through an `internal` module."""
+    return "internal" in path.split("::")
+
+
+def is_listed(path: str, names: list[str], public: set[str]) -> bool:
+    """Whether a type and all its named members are public. An internal type may have a public namesake."""
+    short = unqualified(path)
+    return short in public and all(f"{short}::{name}" in public for name in names if name.isidentifier())
+
+
 def promised(api: Api) -> Api:
     """An API without what only its `internal` module exports."""
-    paths = [subject(item) for item in api["items"]]
-    public = {owner(path) for path in paths if "internal" not in path.split("::")}
-    internal = {owner(path) for path in paths} - public
+    items = [item for item in api["items"] if not is_internal(subject(item))]
+    paths = {unqualified(subject(item)) for item in items}
+    internal = {owner(path) for path in map(subject, api["items"]) if is_internal(path)}
     return Api(
-        items=[item for item in api["items"] if owner(subject(item)) not in internal],
-        members={path: names for path, names in api["members"].items() if owner(path) not in internal},
+        items=items,
+        members={
+            path: names for path, names in api["members"].items() if owner(path) not in internal or is_listed(path, names, paths)
+        },
     )
 
 

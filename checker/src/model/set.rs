@@ -156,7 +156,7 @@ impl Vocabulary for Set {
     }
 
     /// An add helps only if a read shows its element, and a remove only if the element must be both present and absent.
-    fn can_help(&self, strong: &[&SetOp]) -> impl Fn(&SetOp) -> bool {
+    fn can_help(&self, strong: &[&Self::Op]) -> impl Fn(&Self::Op) -> bool {
         let mut reads = 0;
         let mut shown_by: FxHashMap<Symbol, usize> = FxHashMap::default();
         let mut added = Elements::default();
