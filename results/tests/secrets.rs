@@ -396,6 +396,10 @@ fn a_secret_that_is_a_plain_word_stays_only_in_paths_and_names() {
     }
     assert_eq!(masked("-pcockroach, x=cockroach or cockroach."), "-pREDACTED, x=REDACTED or REDACTED.");
     assert_eq!(masked_output("login me/cockroach"), "login me/REDACTED");
+    assert_eq!(
+        redacted("cockroach.py me/cockroach --x-cockroach cockroach://h/cockroach.py"),
+        "cockroach.py me/REDACTED --x-REDACTED cockroach://h/REDACTED.py"
+    );
 
     let stored = json_file(&json!({"cockroach": ["cockroach", "as cockroach"]})).unwrap();
     assert_eq!(stored.parse::<Value>().unwrap(), json!({"cockroach": ["cockroach", "as REDACTED"]}));
@@ -411,7 +415,7 @@ fn a_rebuilt_report_quotes_no_log_that_may_hold_a_forgotten_secret() {
 
     let original = fs::read(run.test_json()).unwrap();
     for field in [
-        ("/options/var", json!({"password": "REDACTED"})),
+        ("/options/cluster", json!("of-an-earlier-release.toml")),
         ("/logs_may_hold_secrets", json!(true)),
         ("/seed", json!("damaged")),
     ] {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use growler_results::internal::SecretSet;
+use growler_results::internal::{SecretSet, masked_output};
 use growler_results::secrets::is_secret;
 
 /// The secrets that a program knows, and may repeat in its errors and log.
@@ -66,6 +66,11 @@ impl Secrets {
     /// Whether any is long enough to be redacted by its value.
     pub(crate) fn has_long(&self) -> bool {
         self.set.has_long()
+    }
+
+    /// What a command has printed. It may also repeat a secret that it inherited.
+    pub(crate) fn redact_output(&self, text: &str) -> String {
+        masked_output(&self.redact(text))
     }
 
     pub(crate) fn redact(&self, text: &str) -> String {

@@ -268,7 +268,7 @@ impl OwnCluster {
                 if let Ok(said) = nodes.runner.holds("halt-when", &place, &when).await {
                     return format!(
                         "{when} (halt-when) succeeded: {}",
-                        nodes.file.vars.secrets().redact(&said)
+                        nodes.file.vars.secrets().redact_output(&said)
                     );
                 }
                 tokio::time::sleep(HALTS_WITHIN).await;

@@ -22,7 +22,6 @@ use crate::history::ReadError;
 use crate::history::long::{Excerpt, LongHistory, Operations};
 use crate::plan::{FaultEntry, PlanFile};
 use crate::proof::shown_proof;
-use crate::text::secrets::REDACTED;
 use crate::verdict::{Crash, OpCounts, Results, RunEnd};
 
 /// Why a report cannot be written.
@@ -260,7 +259,7 @@ pub(crate) fn open_with<T>(
 
     with_shown(&recording, run.path(), results.as_ref(), |history, abridged, notes| {
         let mut contents = Contents { abridged, ..Contents::read(run, history, notes)? };
-        if contents.test.as_ref().is_none_or(|test| test.logs_may_hold_secrets || had_secret_variable(test)) {
+        if contents.test.as_ref().is_none_or(logs_may_hold_secrets) {
             contents.logs.nodes.iter_mut().for_each(|log| log.is_withheld = true);
         }
         show(&contents)
@@ -295,11 +294,10 @@ fn unreadable(file: &Path, reason: String) -> ReportError {
     ReadError { file: file.to_owned(), line: None, reason }.into()
 }
 
-/// Whether a cluster file's variable was a secret. Runs of earlier releases tell only this.
-fn had_secret_variable(test: &TestFile) -> bool {
-    let is_marked = test.options.get("var").is_some_and(|vars| vars.to_string().contains(REDACTED));
-    // A URL shows no trace of its password.
-    is_marked || test.values_of("redacted").iter().any(|name| name.starts_with("var."))
+/// Runs of earlier releases do not tell. The nodes of their cluster files may have inherited any secret.
+fn logs_may_hold_secrets(test: &TestFile) -> bool {
+    let had_cluster_file = test.options.get("cluster").is_some_and(|file| !file.is_null());
+    test.logs_may_hold_secrets.unwrap_or(had_cluster_file)
 }
 
 /// The results of a run, which must exist.

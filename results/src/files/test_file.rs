@@ -85,8 +85,9 @@ pub struct TestFile {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub baseline: Option<Gate>,
     /// Whether the nodes could learn a secret that is not stored. A rebuilt report then does not quote their logs.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub logs_may_hold_secrets: bool,
+    /// Earlier releases did not record it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub logs_may_hold_secrets: Option<bool>,
 }
 
 /// A time in which all or most requests to an endpoint, or to all endpoints, failed.

@@ -13,7 +13,7 @@ pub const REDACTED: &str = supplied::MARK;
 #[must_use]
 pub fn redacted(text: &str) -> String {
     // Known values come first, because only they tell for certain where a secret ends.
-    let text = known::masked(text);
+    let text = known::masked_command(text);
     without_secrets(&supplied::replaced(&text, values(&text)))
 }
 

@@ -34,7 +34,7 @@ pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
         nodes: spec.target.nodes(),
         host: host(spec),
         baseline: spec.baseline.clone(),
-        logs_may_hold_secrets: logs_may_hold_secrets(spec),
+        logs_may_hold_secrets: Some(logs_may_hold_secrets(spec)),
         program: spec.linked().map(|linked| Program::new(linked.command.clone())),
         timings: Timings { started: started.to_string(), ..Timings::default() },
         ..TestFile::default()

@@ -191,7 +191,7 @@ impl Agents {
 
     /// Messages quote commands, and are stored with the run.
     fn redact(&self, text: &str) -> String {
-        self.file.vars.secrets().redact(text)
+        self.file.vars.secrets().redact_output(text)
     }
 
     fn error(&self, action: &'static str, node: &str, why: &str) -> ClusterError {

@@ -176,7 +176,7 @@ impl Transport for Shell {
             return Ok(output);
         }
 
-        let quoted: String = secrets.redact(&output.both()).chars().take(QUOTED_MAX).collect();
+        let quoted: String = secrets.redact_output(&output.both()).chars().take(QUOTED_MAX).collect();
         Err(Failure {
             kind: FailureKind::of_exit(status.code()),
             reason: format!("`{shown}` failed ({status}): {quoted}"),

@@ -6,17 +6,20 @@
 use std::borrow::Cow;
 use std::fmt;
 use std::ops::Range;
+use std::path::Path;
 
 use parking_lot::RwLock;
 
 use super::spelling::{CHARS_MIN, Pattern, percent_decoded, shell_decoded};
-use super::supplied::{named_values, replaced, start_in_argument, url_passwords};
+use super::supplied::{is_secret_name, named_values, replaced, start_in_argument, url_passwords};
 
 /// The length of `linearizable`.
 const WORD_CHARS_MAX: usize = 12;
 
 /// What joins the words of a path or a name.
 const SEPARATORS: [char; 5] = ['/', '.', '-', '_', '+'];
+
+const SCRIPT_EXTENSIONS: [&str; 8] = ["py", "js", "mjs", "ts", "sh", "rb", "go", "jar"];
 
 static REGISTERED: RwLock<SecretSet> = RwLock::new(SecretSet { long: Vec::new(), short: Vec::new() });
 
@@ -169,18 +172,45 @@ fn is_in_name(text: &str, place: &Range<usize>) -> bool {
         || rest.starts_with("://")
 }
 
-/// Any text without the registered secrets, except for short ones, and for plain ones in paths and names.
+/// Whether a part of a command belongs to the name of a script, an option or a URL's scheme. Any other word may supply the
+/// secret, as `user/secret` and a URL's path do.
+fn is_in_syntax(command: &str, place: &Range<usize>) -> bool {
+    let start = command[..place.start].trim_end_matches(is_path_character).len();
+    let rest = command[place.end..].trim_start_matches(is_path_character);
+    let word = &command[start..command.len() - rest.len()];
+
+    let extension = word.rsplit_once('.').map(|(_, extension)| extension);
+    let is_script = extension.is_some_and(|extension| SCRIPT_EXTENSIONS.contains(&extension));
+    let is_file = !command[..start].ends_with(':')
+        && (is_script || (word.contains(['/', '.']) && Path::new(word).exists()));
+    let names_secret = (word.starts_with("--") || rest.starts_with('=')) && is_secret_name(word);
+
+    is_file || names_secret || rest.starts_with("://")
+}
+
+/// Growler's own text without the registered secrets, except for short ones, and for plain ones in paths and names.
 #[must_use]
 pub fn masked(text: &str) -> Cow<'_, str> {
+    masked_unless(text, is_in_name)
+}
+
+/// The same for a user's command or URL, where far fewer names are a coincidence.
+pub(crate) fn masked_command(text: &str) -> Cow<'_, str> {
+    masked_unless(text, is_in_syntax)
+}
+
+fn masked_unless(text: &str, is_coincidence: fn(&str, &Range<usize>) -> bool) -> Cow<'_, str> {
     let mut places = Vec::new();
     for pattern in &REGISTERED.read().long {
         let is_plain = is_plain_word(&pattern.secret) || is_plain_number(&pattern.secret);
-        places.extend(pattern.find(text).into_iter().filter(|place| !(is_plain && is_in_name(text, place))));
+        places.extend(
+            pattern.find(text).into_iter().filter(|place| !(is_plain && is_coincidence(text, place))),
+        );
     }
     replaced(text, places)
 }
 
-/// The same for a field that growler reads back. There a single word is a name, such as `violation` or `register`.
+/// [`masked`] for a field that growler reads back. There a single word is a name, such as `violation` or `register`.
 #[must_use]
 pub fn masked_field(text: &str) -> Cow<'_, str> {
     if is_plain_word(text) { Cow::Borrowed(text) } else { masked(text) }
