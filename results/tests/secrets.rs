@@ -396,6 +396,7 @@ fn a_secret_that_is_a_plain_word_stays_only_in_paths_and_names() {
     }
     assert_eq!(masked("-pcockroach, x=cockroach or cockroach."), "-pREDACTED, x=REDACTED or REDACTED.");
     assert_eq!(masked_output("login me/cockroach"), "login me/REDACTED");
+    assert_eq!(SecretSet::default().redact_filled("login me/cockroach"), "login me/REDACTED");
     assert_eq!(
         redacted("cockroach.py me/cockroach --x-cockroach cockroach://h/cockroach.py"),
         "cockroach.py me/REDACTED --x-REDACTED cockroach://h/REDACTED.py"

@@ -116,7 +116,9 @@ impl SecretSet {
             let found = command.match_indices(secret.as_str()).map(|(at, _)| at..at + secret.len());
             places.extend(found.filter(|place| is_whole_value(command, place)));
         }
-        replaced(command, places).into_owned()
+
+        // It may also spell out a secret of the environment.
+        masked_command(&replaced(command, places)).into_owned()
     }
 
     fn values(&self) -> impl Iterator<Item = &str> {
