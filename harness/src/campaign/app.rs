@@ -38,7 +38,7 @@ pub(crate) use replay::Replay;
 pub(crate) use runner::Application;
 
 use self::runner::{Run, Runner, Stop};
-use self::schedule::Schedule;
+use self::schedule::{SAMPLING_ROUNDS, Schedule};
 use self::search::{Finding, Search};
 use self::verdict::conclude;
 use crate::error::{Blame, CommandError};
@@ -226,6 +226,12 @@ impl AppTest {
             .collect();
         file.coverage = self.kinds.iter().map(|kind| search.schedule.coverage(kind)).collect();
 
+        if let Some((rounds, case)) = search.schedule.least_sampled() {
+            file.notes.push(format!(
+                "calls of {} look alike and change their order, so they were sampled for {rounds} of {SAMPLING_ROUNDS} rounds",
+                case.shape
+            ));
+        }
         if search.overloads > 0 {
             let failures = counted(search.overloads, "failure");
             file.notes

@@ -42,6 +42,8 @@ pub struct Survey {
     pub sporadic: HashSet<Arc<Shape>>,
     /// Whether the calls came in the same order.
     pub is_ordered: bool,
+    /// The writes that an item gets repeatedly, on a table whose calls change their order. By shape and digest.
+    shared_writes: HashSet<(Arc<Shape>, u16)>,
 }
 
 /// Some calls of each run.
@@ -70,13 +72,23 @@ impl Survey {
 
         let is_ordered = orders[0] == orders[1] && by_shape.values().all(has_same_order);
         let mut survey = Self { names: Arc::new(names), is_ordered, ..Self::default() };
+        let shuffled =
+            if is_ordered { HashSet::new() } else { shuffled_tables(runs, &survey.names, &by_shape) };
         for (shape, calls) in by_shape {
-            survey.add(&Arc::new(shape), &calls);
+            survey.add(&Arc::new(shape), &calls, &shuffled);
         }
         survey
     }
 
-    fn add(&mut self, shape: &Arc<Shape>, calls: &Calls<'_>) {
+    /// Whether a rule for all its twins may still hit another test in each run, because tests repeat its write on one item.
+    #[must_use]
+    pub fn is_shared_write(&self, rule: &Rule) -> bool {
+        rule.filter
+            .as_ref()
+            .is_some_and(|filter| self.shared_writes.contains(&(Arc::clone(&rule.shape), filter.digest)))
+    }
+
+    fn add(&mut self, shape: &Arc<Shape>, calls: &Calls<'_>, shuffled: &HashSet<u64>) {
         self.calls.insert(Arc::clone(shape), count(calls));
         if calls.iter().any(Vec::is_empty) {
             self.sporadic.insert(Arc::clone(shape));
@@ -85,6 +97,12 @@ impl Survey {
         let mut fields = fixed_fields(calls, self.is_ordered);
         fields.names.retain(|name| name == TABLE_FIELD || self.names.attributes.contains(name));
         let twins = twins(calls, &Arc::new(fields));
+        for (filter, [first, _]) in &twins {
+            if filter.repeats > 0 && first.iter().any(|call| shuffled.contains(&call.table)) {
+                self.shared_writes.insert((Arc::clone(shape), filter.digest));
+            }
+        }
+
         let effects: BTreeSet<_> = calls.iter().flatten().flat_map(|call| &call.effects).collect();
 
         for &effect in effects {
@@ -142,6 +160,28 @@ fn has_same_order(calls: &Calls<'_>) -> bool {
     first.dedup();
     second.dedup();
     first == second
+}
+
+/// The tables of the first run whose sequence of calls no table of the second has.
+fn shuffled_tables(
+    runs: [&[CallRecord]; 2],
+    names: &Names,
+    by_shape: &BTreeMap<Shape, Calls<'_>>,
+) -> HashSet<u64> {
+    let fields: HashMap<_, _> =
+        by_shape.iter().map(|(shape, calls)| (shape, fixed_fields(calls, false))).collect();
+
+    let mut sequences: [HashMap<u64, Vec<(Shape, u16)>>; 2] = Default::default();
+    for (run, calls) in runs.into_iter().enumerate() {
+        for call in calls {
+            let shape = call.outline.shape(Some(names));
+            let digest = call.values.digest(&fields[&shape]);
+            sequences[run].entry(call.table).or_default().push((shape, digest));
+        }
+    }
+
+    let second: HashSet<_> = sequences[1].values().collect();
+    sequences[0].iter().filter(|(_, calls)| !second.contains(calls)).map(|(table, _)| *table).collect()
 }
 
 /// Fields that have the same combinations of values in both runs.

@@ -1,7 +1,8 @@
 //! The order in which rules are tried, and what became of each.
 //!
 //! Every shape first gets each kind once, so a short test still covers the whole program. Then every call gets each kind,
-//! and then each effect.
+//! and then each effect. If the order of the tests decides which call a rule hits, the calls are *sampled*: their rules are
+//! repeated for several rounds.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -24,6 +25,9 @@ const RETRY_RATIO: usize = 3;
 const RETRIES_MIN: usize = 8;
 const RETRIES_MAX: usize = 128;
 
+/// In random order, a round misses a call with a chance of at most 1/e. That makes less than 1 in 1,000 for all rounds.
+pub(super) const SAMPLING_ROUNDS: usize = 7;
+
 /// How many untested shapes are listed for a kind.
 const LISTED: usize = 50;
 
@@ -35,6 +39,11 @@ struct Entry {
     left: Vec<u32>,
     passed: usize,
     misses: u8,
+    /// Whether its twins had the effect in different runs.
+    is_split: bool,
+    /// How often all twins have had the effect before those that are `left` now.
+    rounds: usize,
+    has_failed: bool,
 }
 
 impl Entry {
@@ -46,6 +55,9 @@ impl Entry {
             standing,
             passed: 0,
             misses: 0,
+            is_split: false,
+            rounds: 0,
+            has_failed: false,
         }
     }
 
@@ -55,7 +67,27 @@ impl Entry {
     }
 
     fn is_untouched(&self) -> bool {
-        self.left.len() == self.target.possible.len()
+        self.rounds == 0 && self.left.len() == self.target.possible.len()
+    }
+
+    fn is_sampled(&self, survey: &Survey) -> bool {
+        (self.is_split && !survey.is_ordered) || survey.is_shared_write(&self.target.rule)
+    }
+
+    /// Begins another round, if this one is complete and may have missed a new finding.
+    fn renew(&mut self, survey: &Survey, is_update: bool) {
+        let is_due = self.left.is_empty() && self.rounds + 1 < SAMPLING_ROUNDS;
+        let matters = is_update || self.standing <= Standing::KnownByTests;
+        if is_due && matters && self.is_sampled(survey) {
+            self.rounds += 1;
+            self.left.clone_from(&self.target.possible);
+            self.misses = 0;
+        }
+    }
+
+    /// Lower ones go first.
+    fn priority(&self) -> (bool, Standing) {
+        (self.rounds > 0, self.standing)
     }
 
     /// All twins go together if they can, since their numbers depend on the order of the tests.
@@ -63,7 +95,7 @@ impl Entry {
         let mut rule = self.target.rule.clone();
         let size = if limit.is_some() { rule.numbers.len() } else { self.target.load };
         let limit = if rule.effect == Effect::PersistentError { 1 } else { limit.unwrap_or(RETRIES_MAX) };
-        if !self.is_untouched() || size > limit {
+        if self.left.len() < self.target.possible.len() || size > limit {
             rule.numbers = self.left.iter().take(limit).copied().collect();
         }
         rule
@@ -78,6 +110,7 @@ impl Entry {
         let before = self.left.len();
         let is_whole = *rule == self.target.rule && numbers.len() >= self.target.possible.len();
         self.left.retain(|number| !is_whole && !numbers.contains(number));
+        self.is_split |= (1..before).contains(&self.left.len());
         before - self.left.len()
     }
 }
@@ -91,6 +124,8 @@ pub(super) struct Schedule<'s> {
     budget: usize,
     /// Whether a run has had too many.
     is_cautious: bool,
+    /// Whether the baseline is being updated, so that known findings must be found again.
+    is_update: bool,
     /// The most twins in a run, for the shapes whose retries were too many.
     limits: HashMap<Arc<Shape>, usize>,
 }
@@ -124,6 +159,7 @@ impl<'s> Schedule<'s> {
             set_aside: HashSet::new(),
             budget: (calls / RETRY_RATIO).clamp(RETRIES_MIN, RETRIES_MAX),
             is_cautious: false,
+            is_update: gate.is_update,
             limits: HashMap::new(),
         }
     }
@@ -135,8 +171,8 @@ impl<'s> Schedule<'s> {
 
     /// The next rules, which have the same standing.
     pub(super) fn batch(&self) -> Vec<Rule> {
-        let standing = self.waiting().map(|entry| entry.standing).min();
-        let mut entries: Vec<_> = self.waiting().filter(|entry| Some(entry.standing) == standing).collect();
+        let priority = self.waiting().map(Entry::priority).min();
+        let mut entries: Vec<_> = self.waiting().filter(|entry| Some(entry.priority()) == priority).collect();
 
         // A handler that mistakes every cancellation is reported for conflicts, so those go first.
         let conflicts = entries.iter().filter(|entry| entry.target.rule.effect == Effect::Conflict);
@@ -172,9 +208,11 @@ impl<'s> Schedule<'s> {
 
             match entry.strike(rule, run) {
                 0 => missed.push(rule.clone()),
-                count if !run.has_failed() => entry.passed += count,
+                _ if run.has_failed() => entry.has_failed = true,
+                count if entry.rounds == 0 => entry.passed += count,
                 _ => {}
             }
+            entry.renew(self.survey, self.is_update);
         }
         missed
     }
@@ -248,6 +286,13 @@ impl<'s> Schedule<'s> {
         *limit < before
     }
 
+    /// The fewest complete rounds of any calls that are sampled, and their case.
+    pub(super) fn least_sampled(&self) -> Option<(usize, &Case)> {
+        let sampled =
+            self.entries.iter().filter(|entry| entry.rounds > 0 && !self.set_aside.contains(&entry.case));
+        sampled.map(|entry| (entry.rounds + usize::from(entry.left.is_empty()), &entry.case)).min()
+    }
+
     /// Tries no further rule of this case.
     pub(super) fn set_aside(&mut self, case: Case) {
         self.set_aside.insert(case);
@@ -258,7 +303,7 @@ impl<'s> Schedule<'s> {
         let mut entries = self.entries.iter().filter(|entry| entry.case == *case).peekable();
         entries.peek().is_some()
             && !self.set_aside.contains(case)
-            && entries.all(|entry| entry.passed == entry.target.possible.len())
+            && entries.all(|entry| entry.left.is_empty() && !entry.has_failed)
     }
 
     /// The entries of the cases that never had a result.
@@ -273,7 +318,8 @@ impl<'s> Schedule<'s> {
         let mut cases: BTreeMap<&Case, Vec<&Entry>> = BTreeMap::new();
         let untested = self.untested().filter(|entry| entry.standing <= Standing::KnownByTests);
         // Any call of a known shape may belong to a new test.
-        let unfinished = self.waiting().filter(|entry| entry.standing == Standing::KnownByTests);
+        let unfinished =
+            self.waiting().filter(|entry| entry.standing == Standing::KnownByTests && entry.rounds == 0);
         for entry in untested.chain(unfinished) {
             cases.entry(&entry.case).or_default().push(entry);
         }
@@ -295,7 +341,10 @@ impl<'s> Schedule<'s> {
         gaps.untried = next.iter().map(|entry| entry.case.clone()).collect();
         // Known rules wait for all others.
         if next.iter().any(|entry| entry.standing == Standing::KnownByTests) {
-            next = self.waiting().filter(|entry| entry.standing <= Standing::KnownByTests).collect();
+            next = self
+                .waiting()
+                .filter(|entry| entry.standing <= Standing::KnownByTests && entry.rounds == 0)
+                .collect();
         }
         gaps.runs = self.runs_for(next);
         gaps
@@ -328,9 +377,10 @@ impl<'s> Schedule<'s> {
 
             let left =
                 if entry.misses < MISSES_MAX { &mut coverage.untried } else { &mut coverage.unreached };
-            *left += entry.left.len();
+            let pending = if entry.rounds == 0 { entry.left.len() } else { 0 };
+            *left += pending;
             coverage.passed += entry.passed;
-            coverage.set_aside += possible - entry.passed - entry.left.len();
+            coverage.set_aside += possible - entry.passed - pending;
         }
 
         let untested = self.untested().filter(|entry| entry.case.kind == kind.name);

@@ -5,24 +5,25 @@
 //! quota. It is no finding, and later runs have fewer retries. Any other cause is repeated, with a run without deviations in
 //! between, so that a flaky command is not blamed on it.
 
+mod flakiness;
+
 use std::collections::BTreeSet;
 
 use growler_results::internal::{FindingStatus, Tally};
 use growler_workloads::internal::{Applied, Effect, Rule, load};
 
+use self::flakiness::{add_controls, recheck_if_flaky};
 use super::batch::{RETRIES_TOLERATED, causes_retry};
 use super::gate::{Case, Gate, Standing};
 use super::runner::{Run, Stop};
-use super::schedule::Schedule;
+use super::schedule::{SAMPLING_ROUNDS, Schedule};
 
 /// The further runs that confirm one rule, and any other cause. A flaky command usually leads to the latter.
 const REPEATS: u32 = 2;
 const DOUBTFUL_REPEATS: u32 = 5;
 
-/// How often each twin deviates before their failure counts as an overload, if the order is fixed and if it is not. In
-/// random order, each round misses a faulty twin with a chance of at most 1/e.
+/// How often each twin deviates before their failure counts as an overload, if the order is fixed.
 const ORDERED_ROUNDS: usize = 2;
-const SHUFFLED_ROUNDS: usize = 4;
 
 /// The search ends after this many failures that did not repeat.
 const FLAKY_MAX: usize = 3;
@@ -106,6 +107,14 @@ impl<'s> Search<'s> {
     }
 
     pub(super) fn run(&mut self, oracle: Oracle<'_>) -> Result<(), Stop> {
+        let mut passes = 0;
+        self.try_batches(&mut |plan| oracle(plan).inspect(|run| passes += u32::from(!run.has_failed())))?;
+
+        add_controls(&mut self.findings, self.gate, passes, oracle)?;
+        recheck_if_flaky(&mut self.findings, self.gate, oracle)
+    }
+
+    fn try_batches(&mut self, oracle: Oracle<'_>) -> Result<(), Stop> {
         while !self.is_hopeless() {
             let batch = self.schedule.batch();
             let Some(first) = batch.first() else { break };
@@ -113,6 +122,7 @@ impl<'s> Search<'s> {
             let run = oracle(&batch)?;
             if self.is_surprise(&run) {
                 self.investigate(run, oracle)?;
+                recheck_if_flaky(&mut self.findings, self.gate, oracle)?;
                 continue;
             }
 
@@ -256,8 +266,11 @@ impl<'s> Search<'s> {
 
     /// Halves the twins of a rule until a few of them fail the command.
     fn thin_out(&mut self, whole: &Rule, failure: &mut Run, oracle: Oracle<'_>) -> Result<Cause, Stop> {
-        let rounds = if self.schedule.survey.is_ordered { ORDERED_ROUNDS } else { SHUFFLED_ROUNDS };
-        let mut twins = whole.numbers.clone();
+        let is_ordered = self.schedule.survey.is_ordered;
+        let rounds = if is_ordered { ORDERED_ROUNDS } else { SAMPLING_ROUNDS };
+        // In random order, the faulty call may be any twin next time.
+        let mut twins =
+            if is_ordered { whole.numbers.clone() } else { self.schedule.for_twins(whole).numbers };
         let mut rule = whole.clone();
 
         while is_heavy(failure) {

@@ -19,7 +19,12 @@ pub(super) fn conclude(file: &mut AppFile, stop: Option<Stop>, gaps: &Gaps, elap
     match stop {
         Some(Stop::Time(_)) if gaps.untried.is_empty() => {
             let untried: usize = file.coverage.iter().map(|kind| kind.untried).sum();
-            file.notes.push(format!("--time ended with {} not tried", counted(untried, "deviation")));
+            let left = if untried > 0 {
+                format!("{} not tried", counted(untried, "deviation"))
+            } else {
+                "only repeats left".to_owned()
+            };
+            file.notes.push(format!("--time ended with {left}"));
         }
         Some(Stop::Time(_)) => {
             let time = time_for(elapsed, file.runs, gaps.runs);

@@ -34,6 +34,8 @@ enum Keys {
     Counted,
     /// The same in both clean runs, and then others.
     Drifting,
+    /// All tests write one item.
+    Shared,
 }
 
 /// Tests of the same number of writes. The lines are numbered across the tests.
@@ -122,6 +124,7 @@ impl Suite {
             let outline = Arc::new(Outline::bare(&word(line % self.shapes), [name].into()));
             let key = match self.keys {
                 Keys::Fixed => word(line),
+                Keys::Shared => word(0),
                 Keys::Random => word(random.random()),
                 Keys::Counted => format!("user{}", calls.len()),
                 Keys::Drifting => format!("{} {}", word(line), run > 2),
@@ -130,7 +133,7 @@ impl Suite {
             let mut call = CallRecord {
                 outline,
                 table,
-                written: vec![line],
+                written: vec![if matches!(self.keys, Keys::Shared) { 0 } else { line }],
                 effects: EFFECTS.into(),
                 ..CallRecord::default()
             };
@@ -293,12 +296,42 @@ fn a_failure_that_needs_two_rules_names_both() {
 }
 
 #[test]
-fn a_flaky_program_is_rarely_blamed_on_a_deviation() {
-    let outcomes = Vec::from_iter((0..100).map(|seed| Suite { flakiness: 0.3, ..SUITE }.search(seed)));
+fn a_flaky_program_is_hardly_ever_blamed_on_a_deviation() {
+    for (tests, flakiness) in [(1, 0.3), (1, 0.5), (10, 0.1), (10, 0.3), (10, 0.5)] {
+        let suite = Suite { tests, flakiness, ..SUITE };
+        let outcomes = Vec::from_iter((0..300).map(|seed| suite.search(seed)));
 
-    let [blamed, flaky] = [FindingStatus::Confirmed, FindingStatus::Flaky]
-        .map(|status| outcomes.iter().filter(|outcome| outcome.has(status)).count());
-    assert!(blamed <= 4 && flaky >= 80, "{blamed} blamed, {flaky} flaky");
+        let [blamed, flaky] = [FindingStatus::Confirmed, FindingStatus::Flaky]
+            .map(|status| outcomes.iter().filter(|outcome| outcome.has(status)).count());
+        assert!(blamed <= 1 && flaky >= 100, "{suite:?}: {blamed} blamed, {flaky} flaky");
+    }
+}
+
+#[test]
+fn a_bug_stays_confirmed_if_the_command_later_proves_flaky() {
+    let suite = Suite { tests: 1, flakiness: 0.1, is_broken: |lines| lines.contains(&1), ..SUITE };
+    let outcomes = (0..40).map(|seed| suite.search(seed));
+    let findings =
+        outcomes.filter(|outcome| outcome.has(FindingStatus::Flaky)).flat_map(|outcome| outcome.findings);
+    let confirmed = Vec::from_iter(findings.filter(|finding| finding.status == FindingStatus::Confirmed));
+
+    assert!(!confirmed.is_empty());
+    assert!(confirmed.iter().all(|finding| finding.with.failed > 10 && !finding.tests.is_empty()));
+}
+
+#[test]
+fn a_faulty_call_does_not_slip_between_runs_in_random_order() {
+    let shuffled =
+        Suite { order: Order::Shuffled, calls: 2, shapes: 2, is_broken: |lines| lines.contains(&3), ..SUITE };
+    let many_twins = Suite { tests: 200, keys: Keys::Random, ..shuffled };
+    let one_item = Suite { tests: 8, keys: Keys::Shared, ..shuffled };
+
+    for (suite, seeds) in [(many_twins, 0..20), (one_item, 0..40)] {
+        for seed in seeds {
+            let outcome = suite.search_with(&Gate::default(), seed, 200);
+            assert!(!outcome.findings.is_empty(), "{suite:?}, seed {seed}");
+        }
+    }
 }
 
 #[test]
