@@ -84,6 +84,8 @@ impl Test {
         let typed = without_output(&crate::run::storable(&[&["test".to_owned()], arguments].concat()));
         let spec = TestSpec::linked_to(&options, Some(&self.linked))?;
         let finished = crate::run::run_test(TestSpec { typed_command: Some(typed), ..spec })?;
+        // The program goes on, and its own threads may share the allocator.
+        crate::memory::end_throttling();
         let report = Some(finished.folder.join("index.html")).filter(|page| page.is_file());
         Ok(Outcome { results: finished.results, directory: finished.folder, report })
     }

@@ -1,7 +1,8 @@
 //! The memory limit of `growler check`, `growler report` and the end of a run.
 //!
 //! Work runs in other threads while the main one watches the resident size, so it can report a verdict before the kernel
-//! kills the process. Under an rlimit the kernel refuses memory instead: then the [`allocator`] stops the thread that asked.
+//! kills the process. The [`allocator`] keeps the abandoned work from growing meanwhile. Under an rlimit the kernel refuses
+//! memory instead: then the allocator stops the thread that asked.
 
 mod allocator;
 mod available;
@@ -11,8 +12,9 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 pub use allocator::Allocator;
-pub(crate) use allocator::{never_stop_this_thread, suit_pages_to};
+pub(crate) use allocator::{end_throttling, never_stop_this_thread, suit_pages_to};
 pub(crate) use available::bytes as available;
+use growler_results::internal::WritePermit;
 use parking_lot::Mutex;
 
 use crate::platform::ResidentSize;
@@ -105,6 +107,7 @@ impl MemoryLimit {
     fn poll(&self) -> Option<&str> {
         let was_refused = allocator::was_refused();
         if was_refused || self.left() == 0 {
+            allocator::throttle();
             self.release();
             self.reason.get_or_init(|| {
                 if was_refused {
@@ -138,6 +141,7 @@ impl MemoryLimit {
     }
 
     /// Does work in another thread. If memory runs out first, returns the reason; that thread then ends with the process.
+    /// Once nobody waits for it, it can replace no file.
     pub(crate) async fn guard<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -147,7 +151,8 @@ impl MemoryLimit {
         }
         let (done, outcome) = tokio::sync::oneshot::channel();
         let work = move || drop(done.send(catch_unwind(AssertUnwindSafe(work))));
-        std::thread::Builder::new().spawn(work).map_err(|e| no_thread(&e))?;
+        let permit = WritePermit::default();
+        std::thread::Builder::new().spawn(permit.bind(work)).map_err(|e| no_thread(&e))?;
         tokio::select! {
             biased;
             Ok(outcome) = outcome => Ok(outcome),

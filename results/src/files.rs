@@ -14,3 +14,4 @@ pub mod run;
 pub(crate) mod run_file;
 pub mod schema;
 pub mod test_file;
+pub(crate) mod write_permit;

@@ -84,6 +84,7 @@ pub mod internal {
     pub use crate::files::node_log::capture_time;
     pub use crate::files::phase_kind::PhaseKind;
     pub use crate::files::recording::{Reading, Recording, RecordingError};
+    pub use crate::files::write_permit::WritePermit;
     pub use crate::formats::bounded::{Imported, Interpretation};
     pub use crate::formats::broadcast::broadcast_as_set;
     pub use crate::history::limits::Limits;

@@ -2,6 +2,9 @@
 //!
 //! Rust aborts the process then, and stable Rust has no hook for it. So while a thread watches, any other thread that is
 //! refused stops for good, and the watcher reports it.
+//!
+//! At growler's own limit, those threads are throttled to a megabyte a second instead. That leaves the watcher the memory for
+//! its verdict, and still lets a thread release a lock that the watcher needs, such as that of standard error.
 #![allow(unsafe_code)]
 
 use std::alloc::{GlobalAlloc, Layout};
@@ -12,11 +15,17 @@ use std::time::Duration;
 
 use mimalloc::MiMalloc;
 
+/// A throttled thread waits a millisecond for so many bytes.
+const BYTES_PER_MILLISECOND: usize = 1_000;
+
+static IS_THROTTLED: AtomicBool = AtomicBool::new(false);
 static IS_WATCHED: AtomicBool = AtomicBool::new(false);
 static WAS_REFUSED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     static IS_WATCHER: Cell<bool> = const { Cell::new(false) };
+    /// What this thread has allocated under throttling, and not yet waited for.
+    static OWED_BYTES: Cell<usize> = const { Cell::new(0) };
 }
 
 /// The global allocator of the `growler` binary.
@@ -27,18 +36,21 @@ pub struct Allocator;
 unsafe impl GlobalAlloc for Allocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        admit(layout.size());
         // SAFETY: the caller keeps the same contract.
         granted(unsafe { MiMalloc.alloc(layout) })
     }
 
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        admit(layout.size());
         // SAFETY: the caller keeps the same contract.
         granted(unsafe { MiMalloc.alloc_zeroed(layout) })
     }
 
     #[inline]
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        admit(size);
         // SAFETY: the caller keeps the same contract, and every block is mimalloc's.
         granted(unsafe { MiMalloc.realloc(block, layout, size) })
     }
@@ -48,6 +60,36 @@ unsafe impl GlobalAlloc for Allocator {
         // SAFETY: the caller keeps the same contract, and every block is mimalloc's.
         unsafe { MiMalloc.dealloc(block, layout) }
     }
+}
+
+#[inline]
+fn admit(bytes: usize) {
+    if IS_THROTTLED.load(Ordering::Relaxed) {
+        wait_for(bytes);
+    }
+}
+
+#[cold]
+fn wait_for(bytes: usize) {
+    if IS_WATCHER.get() {
+        return;
+    }
+
+    let mut owed = OWED_BYTES.get() + bytes;
+    while owed >= BYTES_PER_MILLISECOND && IS_THROTTLED.load(Ordering::Relaxed) {
+        std::thread::sleep(Duration::from_millis(1));
+        owed -= BYTES_PER_MILLISECOND;
+    }
+    OWED_BYTES.set(owed % BYTES_PER_MILLISECOND);
+}
+
+/// Throttles all threads but the watchers.
+pub(super) fn throttle() {
+    IS_THROTTLED.store(true, Ordering::Relaxed);
+}
+
+pub(crate) fn end_throttling() {
+    IS_THROTTLED.store(false, Ordering::Relaxed);
 }
 
 #[inline]

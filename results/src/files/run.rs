@@ -21,6 +21,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::files::schema::{SCHEMA, Versioned, too_new};
+use crate::files::write_permit::if_permitted;
 use crate::text::advice;
 use crate::text::escape::json_file;
 use crate::text::values::is_name_character;
@@ -367,12 +368,12 @@ pub(crate) fn folder_name(name: &str) -> Result<String, RunError> {
 
 /// Replaces a file atomically: writes a temporary file next to it, and renames that.
 pub(crate) fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), RunError> {
-    let (temporary, mut file) =
-        make_beside(path, |path| fs::File::create_new(path)).map_err(io_error("write", path))?;
+    let (temporary, mut file) = if_permitted(|| make_beside(path, |path| fs::File::create_new(path)))
+        .map_err(io_error("write", path))?;
     let written = (|| {
         file.write_all(bytes)?;
         file.sync_data()?;
-        fs::rename(&temporary, path)
+        if_permitted(|| fs::rename(&temporary, path))
     })();
     written.map_err(|source| {
         // The first error is the one to report. A leftover temporary file is harmless.
