@@ -63,9 +63,8 @@ pub mod internal {
     }
     /// Checks of histories that are not in memory.
     pub mod batches {
-        pub use crate::accounting::checks::is_per_key;
         pub use crate::evaluation::batches::{
-            Batch, Extent, Observer, Sample, Standing, Storage, evaluate_stored,
+            Batch, Divisibility, Extent, Observer, Sample, Standing, Storage, evaluate_stored,
         };
         pub use crate::history::binary::{decode, encode, footprint};
     }

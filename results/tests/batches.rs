@@ -7,8 +7,9 @@ use growler_checker::verdict::{Budget, Validity};
 use growler_checker::{Evaluation, Options, evaluate};
 use growler_results::history::Order;
 use growler_results::internal::{
-    Interpretation, Limits, Operations, Reading, Recording, RecordingError, VerdictInput,
+    Interpretation, Limits, Operations, Reading, Recording, RecordingError, VerdictInput, WritePermit,
 };
+use growler_results::run::RunFolder;
 use growler_results::verdict::{FailureReason, OpCounts, Results};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -30,7 +31,7 @@ fn read(
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("history");
     std::fs::write(&path, bytes).unwrap();
-    let limits = Limits { room_bytes, batch_bytes, short_events: 0, short_bytes: 1 };
+    let limits = Limits { room_bytes, batch_bytes, short_events: 0, short_bytes: 1, indivisible_bytes: 1 };
     let read =
         Interpretation { order, ..Default::default() }.read(&path, Reading { limits, ..Reading::default() });
     let recording = read?.recording;
@@ -331,4 +332,58 @@ fn many_chunks_keep_the_events_the_figures_and_the_errors() {
     events.push(Event { index: 1 << 40, time: 1 << 40, kind: EventType::Invoke, ..info.clone() });
     let error = read(&lines(&events), None, 1, AMPLE).unwrap_err().to_string();
     assert!(error.ends_with(&History::new(&events).unwrap_err().to_string()), "{error}");
+}
+
+/// A directory with a history of these events.
+fn stored(events: &[Event]) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("history.jsonl"), [b"\n".to_vec(), lines(events)].concat()).unwrap();
+    folder
+}
+
+fn two_operations() -> Vec<Event> {
+    HistoryBuilder::new().on("a").write(0, 1).read(0, 1).events()
+}
+
+#[test]
+fn an_indivisible_history_stays_in_memory_while_it_fits() {
+    let folder = stored(&two_operations());
+    for (promise, indivisible_bytes, is_long) in
+        [("linearizable", AMPLE, true), ("sequential", AMPLE, false), ("sequential", 1, true)]
+    {
+        let limits = Limits { short_events: 0, indivisible_bytes, ..Limits::within(AMPLE) };
+        let reading = Reading { limits, promise: Some(promise), ..Reading::default() };
+        let recording = Interpretation::default().read(folder.path(), reading).unwrap().recording;
+        assert_eq!((recording.long.is_some(), recording.events.len()), (is_long, 4), "{promise}");
+    }
+}
+
+#[test]
+fn a_streamed_event_has_a_line() {
+    let place = Interpretation::default().locate(stored(&two_operations()).path(), 2).unwrap();
+    assert!(place.ends_with("history.jsonl:4"), "{place}");
+}
+
+#[test]
+fn a_long_unpaired_history_gets_a_report() {
+    let folder = stored(&two_operations()[1..]);
+    let limits = Limits { short_events: 0, indivisible_bytes: 1, ..Limits::within(AMPLE) };
+    let page =
+        Reading { limits, ..Reading::default() }.build_report(&RunFolder::open(folder.path()).unwrap());
+    assert!(std::fs::read_to_string(page.unwrap()).unwrap().contains("because the history is invalid"));
+}
+
+#[test]
+fn abandoned_work_writes_no_report() {
+    let folder = stored(&two_operations());
+    let run = RunFolder::open(folder.path()).unwrap();
+    let permit = WritePermit::default();
+    let work = permit.bind(move || {
+        let error = Reading::default().build_report(&run).unwrap_err().to_string();
+        assert!(error.contains("abandoned"), "{error}");
+    });
+
+    drop(permit);
+    std::thread::spawn(work).join().unwrap();
+    assert_eq!(folder.path().read_dir().unwrap().count(), 1);
 }

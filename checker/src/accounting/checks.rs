@@ -41,8 +41,7 @@ pub(crate) enum OnPrefix {
 }
 
 /// Whether a check of this model treats keys independently.
-#[must_use]
-pub fn is_per_key(check: &dyn Check, model: &str) -> bool {
+pub(crate) fn is_per_key(check: &dyn Check, model: &str) -> bool {
     let model = descriptor_of(model);
     model.single_key.is_none() && !model.kind.is_api() && (find(check.name()).is_per_key)(check, model)
 }

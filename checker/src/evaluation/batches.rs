@@ -4,16 +4,20 @@
 //! history. If that or a single key does not fit, a prefix of it is checked, which can refute it and never prove it.
 
 mod across_keys;
+mod divisibility;
 mod merge;
 mod prefix;
 mod sample;
 mod stats;
+mod tally;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+pub use divisibility::Divisibility;
 use merge::Sum;
 pub use sample::Sample;
+use tally::Tally;
 
 use super::responses::Responses;
 use super::{Evaluation, Finished, Plan, Progress};
@@ -21,7 +25,7 @@ use crate::accounting::accesses::load_end_ns;
 use crate::accounting::checks::is_per_key;
 use crate::accounting::impossible_values;
 use crate::finding::{Note, NoteKind};
-use crate::history::{Event, History, INDEX_READ, Key};
+use crate::history::{Event, History, Key};
 use crate::model::descriptor_of;
 use crate::verdict::{Budget, Check, Report, Validity};
 
@@ -98,7 +102,10 @@ impl Standing {
     /// How far the most advanced of the unfinished checks is.
     #[must_use]
     pub fn progress(&self) -> String {
-        self.describe(self.unfinished.values().copied().max().unwrap_or(self.extent.operations))
+        match self.unfinished.values().max() {
+            Some(&checked) => self.describe(checked),
+            None => "combining the findings of all keys".to_owned(),
+        }
     }
 
     fn describe(&self, checked: u64) -> String {
@@ -136,16 +143,13 @@ pub fn evaluate_stored(
     plan.load_end_ns = Some(load_end_ns(descriptor_of(&plan.model).final_state, sample.operations()));
     let model = plan.model.clone();
     let per_key = |check: &dyn Check| is_per_key(check, &model);
-    let is_divisible = plan.checks.iter().all(|check| per_key(&**check));
-    let has_keys = sample.operations().iter().any(|operation| operation.key().is_some());
-    // An index read has no key, and counts as a read of every item in it.
-    let reads_indexes = sample.operations().iter().any(|operation| operation.f() == INDEX_READ);
-    let can_divide = has_keys && !reads_indexes && plan.checks.iter().any(|check| per_key(&**check));
+    let divisibility = Divisibility::of(&plan.checks, &model, Some(sample.events()));
+    let is_divisible = divisibility == Divisibility::Full;
 
     let start = Standing::new(&plan, extent);
     let ledger = Ledger { start, sample, observer, sums: BTreeMap::new(), current: BTreeMap::new() };
-    let mut run = Run { plan, storage, ledger };
-    if !can_divide || (!is_divisible && fits_easily(extent.bytes, extent)) {
+    let mut run = Run { plan, storage, ledger, tally: Tally::default() };
+    if divisibility == Divisibility::Indivisible || (!is_divisible && fits_easily(extent.bytes, extent)) {
         return run.check(None, &|_| true);
     }
 
@@ -182,6 +186,8 @@ struct Run<'a, 'h> {
     plan: Plan,
     storage: &'a dyn Storage,
     ledger: Ledger<'a, 'h>,
+    /// Of the whole batches so far, if they are of registers.
+    tally: Tally,
 }
 
 impl Run<'_, '_> {
@@ -209,6 +215,9 @@ impl Run<'_, '_> {
                 None => responses.clone_from(&self.plan.responses),
             }
             self.examine(&history, history.operations().len(), selected);
+            if batch.is_some() && matches!(self.plan.model.as_str(), "register" | "cas-register") {
+                self.tally.add(history.operations());
+            }
         }
 
         merge::add_all(&mut self.ledger.sums, std::mem::take(&mut self.ledger.current));

@@ -252,6 +252,8 @@ impl CheckCommand {
         let reading = Reading {
             limits: Limits::within(memory.room()),
             test,
+            model: self.model_command.as_ref().map(|_| model_command::NAME).or(self.model.as_deref()),
+            promise: self.promise.as_deref(),
             is_refusal,
             progress: &reading_progress(say),
         };
@@ -407,11 +409,13 @@ impl CheckCommand {
         result: Result<(), HistoryError>,
     ) -> Result<(), CommandError> {
         let Err(error) = result else { return Ok(()) };
-        let locate = |index| growler_results::locate::event(&self.history, self.format, self.order, index);
-        // Finding the line takes the whole history into memory.
-        let place = growler_checker::accounting::event_of(&error)
-            .filter(|_| loaded.long().is_none())
-            .and_then(locate);
+        let how = Interpretation { format: self.format, order: self.order, ..Interpretation::default() };
+        let place = growler_checker::accounting::event_of(&error).and_then(|index| {
+            // This takes the whole history into memory.
+            let in_any_format =
+                || growler_results::locate::event(&self.history, self.format, self.order, index);
+            how.locate(&self.history, index).or_else(|| loaded.long().is_none().then(in_any_format)?)
+        });
         let context = place
             .map_or_else(|| self.no_history(model), |place| format!("{place}: not a valid {model} history"));
         Err(error).context(context).usage()

@@ -14,7 +14,7 @@ use growler_checker::anomaly::{FRACTURED_READ, LOST_UPDATE, LOST_WRITE, STALE_RE
 use growler_checker::finding::Finding;
 use growler_checker::history::History;
 use growler_checker::internal::Plan;
-use growler_checker::internal::batches::{Storage, is_per_key};
+use growler_checker::internal::batches::{Divisibility, Storage};
 use growler_checker::sensitivity::{AMID_WRITES, Sensitivity, SensitivityPlan};
 use growler_checker::transactions::{self, Isolation, Level, Phenomenon, Within};
 use growler_checker::verdict::{Anomaly, Check};
@@ -50,7 +50,8 @@ pub(crate) fn measure_loaded(
     let Some(long) = loaded.long() else {
         return Ok(measure(&plan.checks, loaded.history, &found, seed, until));
     };
-    let is_divisible = plan.checks.iter().all(|check| is_per_key(&**check, &plan.model));
+    let is_divisible =
+        Divisibility::of(&plan.checks, &plan.model, Some(loaded.history.events())) == Divisibility::Full;
     let batches = if is_divisible { long.batches().unwrap_or_default() } else { &[] };
     let events = long.load(batches.iter().max_by_key(|batch| batch.bytes), u64::MAX)?;
     let history = History::new(&events).map_err(|error| error.to_string())?;

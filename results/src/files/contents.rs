@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 
 use growler_checker::anomaly::Anomaly;
 use growler_checker::finding::{Facts, Finding, Note};
-use growler_checker::history::{Event, History, Operation};
+use growler_checker::history::{Event, History, Operation, PairError};
 use serde::de::DeserializeOwned;
 
 use crate::compat::old_runs;
@@ -249,12 +249,14 @@ pub(crate) fn open_with<T>(
 ) -> Result<T, ReportError> {
     // What is wrong with these files becomes a note later.
     let test: Option<TestFile> = run.read_json(&run.test_json()).unwrap_or_default();
-    let recording = Recording::read(run.path(), Reading { test: test.as_ref(), ..reading }).map_err(
-        |error| match error {
-            RecordingError::Read(error) => error.into(),
-            RecordingError::Disk(why) => unreadable(run.path(), why),
-        },
-    )?;
+    let recording = match Recording::read(run.path(), Reading { test: test.as_ref(), ..reading }) {
+        Ok(recording) => recording,
+        Err(RecordingError::Unpaired(_, why)) => {
+            Recording { warnings: vec![unpaired_note(&why)], ..Recording::default() }
+        }
+        Err(RecordingError::Read(error)) => return Err(error.into()),
+        Err(RecordingError::Disk(why)) => return Err(unreadable(run.path(), why)),
+    };
     let results = recording.long.as_ref().and_then(|_| results_of(run).ok());
 
     with_shown(&recording, run.path(), results.as_ref(), |history, abridged, notes| {
@@ -282,12 +284,16 @@ pub(crate) fn with_shown<T>(
 
     let mut notes = recording.warnings.clone();
     let history = History::new(events).unwrap_or_else(|why| {
-        notes.push(format!("no operations are shown because the history is invalid: {why}"));
+        notes.push(unpaired_note(&why));
         History::default()
     });
     let shown = show(&history, excerpt.as_ref().map(|excerpt| (recording, excerpt)), notes)?;
     recording.verify().map_err(|why| unreadable(file, why))?;
     Ok(shown)
+}
+
+fn unpaired_note(why: &PairError) -> String {
+    format!("no operations are shown because the history is invalid: {why}")
 }
 
 fn unreadable(file: &Path, reason: String) -> ReportError {

@@ -3,8 +3,9 @@
 use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 
-use growler_checker::history::{Event, Operation};
-use growler_checker::internal::batches::Storage;
+use growler_checker::history::{Event, Operation, PairError};
+use growler_checker::internal::batches::{Divisibility, Storage};
+use growler_checker::{checks_for, default_promise, infer_model};
 use serde_json::Value;
 
 use super::phase_kind::PhaseKind;
@@ -14,6 +15,9 @@ use crate::history::long::{Excerpt, LongHistory, Operations, WriteError, Writer}
 use crate::history::requests::Clients;
 use crate::history::{ReadError, Source, read_blocks, skip_bom};
 use crate::verdict::{Outcomes, Results};
+
+/// So many events suffice to predict the checks of a history.
+const HEAD_EVENTS: usize = 20_000;
 
 /// A history that was read. The default stands for one that could not be.
 #[derive(Debug, Default)]
@@ -34,6 +38,9 @@ pub enum RecordingError {
     /// The history is missing or malformed.
     #[error(transparent)]
     Read(#[from] ReadError),
+    /// It is long, and its events do not form operations.
+    #[error("{}: not a valid history: {}", .0.display(), .1)]
+    Unpaired(PathBuf, PairError),
     /// Its temporary file failed.
     #[error("{0}")]
     Disk(String),
@@ -46,15 +53,40 @@ pub struct Reading<'a> {
     pub limits: Limits,
     /// Its run, if it has one.
     pub test: Option<&'a TestFile>,
+    /// The model to check it against, if not the run's or the inferred one.
+    pub model: Option<&'a str>,
+    /// The consistency model, if not the run's or the default.
+    pub promise: Option<&'a str>,
     /// As for [`crate::verdict::FailureReason::table`].
     pub is_refusal: fn(&str, &str) -> bool,
-    /// Gets the number of operations so far, once the history is long.
+    /// Gets the number of operations so far.
     pub progress: &'a dyn Fn(u64),
 }
 
 impl Default for Reading<'_> {
     fn default() -> Self {
-        Self { limits: Limits::within(u64::MAX), test: None, is_refusal: |_, _| false, progress: &|_| () }
+        Self {
+            limits: Limits::within(u64::MAX),
+            test: None,
+            model: None,
+            promise: None,
+            is_refusal: |_, _| false,
+            progress: &|_| (),
+        }
+    }
+}
+
+impl Reading<'_> {
+    /// Predicts whether some check needs all of a history that begins like this. It only decides where the history is kept.
+    fn is_indivisible(&self, events: &[Event]) -> bool {
+        let head = &events[..events.len().min(HEAD_EVENTS)];
+        let model = self.model.or(self.test.map(|test| test.model.as_str()));
+        let Some(model) = model.or_else(|| infer_model(head).ok()) else { return false };
+        let promise = self.promise.or(self.test.map(|test| test.promise.as_str()));
+
+        // A custom model has no built-in checks, and its objects are independent.
+        let checks = checks_for(model, promise.unwrap_or_else(|| default_promise(model))).unwrap_or_default();
+        Divisibility::of(&checks, model, Some(head)) != Divisibility::Full
     }
 }
 
@@ -71,6 +103,7 @@ impl Recording {
             if intake.writer.is_none() && intake.events.is_empty() {
                 intake.allowance.reserve(&mut intake.events, expected);
             }
+            intake.expected_events = expected;
             intake.take(block)
         })?;
         intake.finish(warnings, false)
@@ -123,6 +156,10 @@ pub(crate) struct Intake<'a> {
     file: PathBuf,
     reading: Reading<'a>,
     allowance: Allowance,
+    /// Replaces that once it is spent, if the history is indivisible.
+    extension: Option<Allowance>,
+    /// An estimate for the whole history, or 0.
+    pub(crate) expected_events: usize,
     events: Vec<Event>,
     writer: Option<Writer>,
     outcomes: Outcomes,
@@ -135,6 +172,8 @@ impl<'a> Intake<'a> {
             file: file.to_owned(),
             reading,
             allowance,
+            extension: Some(reading.limits.indivisible()),
+            expected_events: 0,
             events: Vec::new(),
             writer: None,
             outcomes: Outcomes::default(),
@@ -144,8 +183,8 @@ impl<'a> Intake<'a> {
     /// Drains the next events.
     pub(crate) fn take(&mut self, events: &mut Vec<Event>) -> Result<(), RecordingError> {
         self.outcomes.add(events, self.reading.is_refusal);
+        (self.reading.progress)(self.outcomes.counts().ops);
         if let Some(writer) = &mut self.writer {
-            (self.reading.progress)(self.outcomes.counts().ops);
             return events
                 .drain(..)
                 .try_for_each(|event| writer.push(event))
@@ -156,7 +195,26 @@ impl<'a> Intake<'a> {
             std::mem::swap(&mut self.events, events);
         }
         self.events.append(events);
-        if self.allowance.admits(&mut self.events) { Ok(()) } else { self.move_to_disk() }
+        if self.allowance.admits(&mut self.events) || self.extend_allowance() {
+            Ok(())
+        } else {
+            self.move_to_disk()
+        }
+    }
+
+    /// Returns whether the events may stay in memory. An indivisible history would only be loaded from the file again.
+    fn extend_allowance(&mut self) -> bool {
+        let Some(extension) = self.extension.take().filter(|_| self.reading.is_indivisible(&self.events))
+        else {
+            return false;
+        };
+        self.allowance = extension;
+
+        let fits = self.allowance.admits(&mut self.events);
+        if fits {
+            self.allowance.reserve(&mut self.events, self.expected_events);
+        }
+        fits
     }
 
     fn move_to_disk(&mut self) -> Result<(), RecordingError> {
@@ -181,10 +239,7 @@ impl<'a> Intake<'a> {
 
 fn failure(file: &Path, error: WriteError) -> RecordingError {
     match error {
-        WriteError::Pair(error) => {
-            ReadError { file: file.to_owned(), line: None, reason: format!("not a valid history: {error}") }
-                .into()
-        }
+        WriteError::Pair(error) => RecordingError::Unpaired(file.to_owned(), error),
         WriteError::Disk(why) => RecordingError::Disk(why),
     }
 }

@@ -13,6 +13,7 @@ use super::broadcast::broadcast_as_set;
 use super::collect::number_json_names;
 use super::{Format, Input, read_within};
 use crate::files::recording::{Intake, Reading, Recording, RecordingError};
+use crate::history::limits::Limits;
 use crate::history::{Contradiction, Order, ReadError, ReadHistory, Times, read_blocks, skip_bom};
 
 /// How the events of a file are to be understood.
@@ -65,6 +66,31 @@ impl Interpretation {
         }
         importer.finish_whole(history, allowance.is_spent())
     }
+
+    /// [`crate::locate::event`] in bounded memory. None unless the history is a file of JSON Lines in line order.
+    #[must_use]
+    pub fn locate(self, path: &Path, index: u64) -> Option<String> {
+        // Opening a pipe again would block.
+        path.metadata().ok().filter(|file| file.is_file() || file.is_dir())?;
+        let open = || {
+            let mut input = Input::open(path, self.format).ok()?;
+            skip_bom(&mut input.source.text);
+            let is_in_lines = matches!(input.format, Format::Jsonl | Format::JsonlZst);
+            (is_in_lines && self.order != Some(Order::Time)).then_some(input.source)
+        };
+
+        let mut position = 0;
+        read_blocks::<ReadError>(path, open()?.text, Limits::within(0), &mut |block, _| {
+            position += block.partition_point(|event| event.index < index);
+            Ok(())
+        })
+        .ok()?;
+
+        let source = open()?;
+        let lines = source.text.split(b'\n').map_while(Result::ok).zip(1_u64..);
+        let (_, number) = lines.filter(|(line, _)| !line.trim_ascii().is_empty()).nth(position)?;
+        Some(format!("{}:{number}", source.file.display()))
+    }
 }
 
 struct Importer<'a> {
@@ -98,6 +124,7 @@ impl Importer<'_> {
             }
             if held.is_empty() {
                 short.reserve(&mut held, expected);
+                self.intake.expected_events = expected;
             }
             if whole.is_spent() && self.how.order != Some(Order::Time) {
                 whole.skip(block.iter().map(|event| event.time).min());

@@ -12,14 +12,21 @@ pub struct Limits {
     pub short_events: usize,
     /// So is a larger one.
     pub short_bytes: u64,
+    /// Replaces both if some check needs the whole history in memory anyway.
+    pub indivisible_bytes: u64,
     /// The size of a batch, and of a report's excerpt.
     pub batch_bytes: u64,
 }
 
 impl Limits {
     /// No history is long.
-    pub const NONE: Self =
-        Self { short_events: usize::MAX, short_bytes: u64::MAX, room_bytes: u64::MAX, batch_bytes: u64::MAX };
+    pub const NONE: Self = Self {
+        short_events: usize::MAX,
+        short_bytes: u64::MAX,
+        indivisible_bytes: u64::MAX,
+        room_bytes: u64::MAX,
+        batch_bytes: u64::MAX,
+    };
 
     /// The limits for a process that may use this much more memory.
     #[must_use]
@@ -28,6 +35,7 @@ impl Limits {
             room_bytes,
             short_events: 600_000,
             short_bytes: (room_bytes / 3).min(512 << 20),
+            indivisible_bytes: room_bytes / 3,
             batch_bytes: (room_bytes / 6).min(48 << 20),
         }
     }
@@ -40,6 +48,11 @@ impl Limits {
     /// What a short history may take.
     pub(crate) fn short(self) -> Allowance {
         Allowance::new(self.short_bytes, self.short_events)
+    }
+
+    /// What a history may take that some check needs as a whole.
+    pub(crate) fn indivisible(self) -> Allowance {
+        Allowance::new(self.indivisible_bytes, usize::MAX)
     }
 
     /// What a history may take that can only be read as a whole.

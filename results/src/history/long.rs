@@ -92,16 +92,16 @@ impl LongHistory {
     }
 
     /// The wanted events within `bytes`, with those of the nemesis, and whether they are all.
-    fn gather(
+    fn gather<'t>(
         &self,
-        tapes: &[Tape],
+        tapes: impl IntoIterator<Item = &'t Tape>,
         bytes: u64,
         is_wanted: &mut dyn FnMut(&Record<'_>) -> bool,
     ) -> Result<(Vec<Event>, bool), String> {
         let mut encoded = Vec::new();
         let mut places = Vec::new();
         let mut taken = 0;
-        let cut = tapes.iter().find_map(|tape| {
+        let cut = tapes.into_iter().find_map(|tape| {
             each_record(tape, |record| {
                 if is_wanted(record) {
                     taken += record.footprint;
@@ -180,8 +180,13 @@ impl Storage for LongHistory {
 
     fn load_keys(&self, keys: &[Option<Key>], bytes: u64) -> Result<Option<Vec<Event>>, String> {
         let hashes: BTreeSet<u32> = keys.iter().map(|key| hash_of(key.as_ref())).collect();
-        let (events, are_all) =
-            self.gather(std::slice::from_ref(&self.log), bytes, &mut |record| hashes.contains(&record.hash))?;
+        let mut is_wanted = |record: &Record<'_>| hashes.contains(&record.hash);
+        let numbers: BTreeSet<_> = hashes.iter().map(|hash| (hash >> BUCKET_SHIFT) as usize).collect();
+        let tapes = match self.division.get() {
+            Some(Ok(division)) => numbers.into_iter().map(|number| &division.buckets[number]).collect(),
+            _ => vec![&self.log],
+        };
+        let (events, are_all) = self.gather(tapes, bytes, &mut is_wanted)?;
         Ok(are_all.then_some(events))
     }
 

@@ -7,16 +7,16 @@ use serde_json::Value;
 
 use super::merge::{Sum, add_new, kind_of};
 use super::sample::events_of;
+use super::tally::{OBSERVATIONS, Tally};
 use super::{Run, Storage};
 use crate::accounting::checks::lists_every_key;
 use crate::anomaly::{self, PHANTOM_VALUE};
 use crate::evaluation::Evaluation;
 use crate::finding::facts::register::{RegisterFacts, Source};
 use crate::finding::{Facts, Finding, Narrator, Op};
-use crate::history::{Event, EventType, Operation, Outcome, pair};
-use crate::linearizability::register::object::{Action, Entry, Object};
+use crate::history::{Event, EventType, pair};
 use crate::model::descriptor::ModelKind;
-use crate::verdict::{Facet, Report, Validity};
+use crate::verdict::{Report, Validity};
 
 /// The largest footprint of the keys with findings that are checked again together.
 const RECHECKED_BYTES: u64 = 64 << 20;
@@ -29,14 +29,24 @@ pub(super) fn revise(run: &mut Run<'_, '_>) -> Result<(), String> {
         // Only the check of registers has facets.
         let report = &mut sum.outcome.report;
         if report.valid == Validity::Invalid && report.facets.is_some() {
-            cite_other_keys(report, run.storage)?;
+            complete_tally(run)?;
+            cite_other_keys(report, &run.tally, run.storage)?;
             if !sum.has_gaps {
-                count_observations(run, report)?;
+                count_observations(&run.tally, report);
             }
         }
         run.ledger.sums.insert(check, sum);
     }
     Ok(())
+}
+
+/// Reads the history again if some batch is not in the tally.
+fn complete_tally(run: &mut Run<'_, '_>) -> Result<(), String> {
+    if run.tally.operations == run.storage.extent().operations {
+        return Ok(());
+    }
+    run.tally = Tally::default();
+    run.storage.scan(&mut |chunk| run.tally.add(chunk.operations()))
 }
 
 /// Which findings are listed, and which of two responses is blamed, depends on the other keys with findings. If those are
@@ -104,7 +114,7 @@ fn phantom(finding: &mut Finding) -> Option<(&Value, &mut Option<Op>)> {
 }
 
 /// Links each phantom to the history's only write of its value.
-fn cite_other_keys(report: &mut Report, storage: &dyn Storage) -> Result<(), String> {
+fn cite_other_keys(report: &mut Report, tally: &Tally, storage: &dyn Storage) -> Result<(), String> {
     let mut writers: FxHashMap<Value, Vec<Vec<Event>>> = FxHashMap::default();
     let mut cited = BTreeSet::new();
     for finding in &mut report.findings {
@@ -112,7 +122,7 @@ fn cite_other_keys(report: &mut Report, storage: &dyn Storage) -> Result<(), Str
         writers.insert(value.clone(), Vec::new());
         finding.each_cited(&mut |op| cited.extend(op.index()));
     }
-    if writers.is_empty() {
+    if !writers.keys().any(|value| tally.may_be_written(value)) {
         return Ok(());
     }
 
@@ -157,37 +167,17 @@ fn excluded(report: &Report, all: &str, left: &str) -> Option<u64> {
 }
 
 /// A batch of registers counts its observations only if it is invalid. This counts those of all.
-fn count_observations(run: &Run<'_, '_>, report: &mut Report) -> Result<(), String> {
-    const NAMES: [&str; 5] = ["reads", "writes", "conditions_held", "conditions_refused", "images"];
-    let kinds = |entry: &Entry| {
-        [
-            matches!(entry.action, Action::Read(_)),
-            entry.ret.is_some() && entry.action.wrote().is_some(),
-            entry.ret.is_some() && matches!(entry.action, Action::Cas { .. }),
-            matches!(entry.action, Action::Refused { .. }),
-            entry.says(Facet::Images),
-        ]
-    };
-    let mut counts = [0_u64; 5];
-    let mut entries = 0;
-    run.storage.scan(&mut |chunk| {
-        let is_used =
-            |operation: &&Operation<'_>| operation.outcome() != Outcome::Fail || operation.condition_failed();
-        let object =
-            Object::new("cas-register", None, chunk.operations().iter().filter(is_used).copied().collect());
-        for entry in object.iter().flat_map(|object| &object.entries) {
-            entries += 1;
-            counts.iter_mut().zip(kinds(entry)).for_each(|(count, is_one)| *count += u64::from(is_one));
-        }
-    })?;
+fn count_observations(tally: &Tally, report: &mut Report) {
+    let mut counts = tally.observations;
     // The check's other operations wrote initial values.
-    counts[1] += stat(report, "operations").unwrap_or(0).saturating_sub(entries);
+    counts[1] += stat(report, "operations").unwrap_or(0).saturating_sub(tally.entries);
 
     for ((all, left), count) in LEFT.into_iter().zip(counts) {
         report
             .stats
             .insert(left.to_owned(), count.saturating_sub(excluded(report, all, left).unwrap_or(0)).into());
     }
-    report.stats.extend(NAMES.into_iter().zip(counts).map(|(name, count)| (name.to_owned(), count.into())));
-    Ok(())
+    report
+        .stats
+        .extend(OBSERVATIONS.into_iter().zip(counts).map(|(name, count)| (name.to_owned(), count.into())));
 }

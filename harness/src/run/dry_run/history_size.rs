@@ -1,6 +1,6 @@
 //! Warns of a run whose history will not fit on the disk, or in memory when it is checked.
 
-use growler_checker::internal::batches::is_per_key;
+use growler_checker::internal::batches::Divisibility;
 use growler_checker::promise::checks_on_terms;
 use growler_workloads::internal::{Footprint, descriptor};
 use nix::sys::statvfs::statvfs;
@@ -48,7 +48,7 @@ pub(crate) fn size_warnings(spec: &TestSpec) -> Vec<String> {
 fn has_only_checks_per_key(spec: &TestSpec) -> bool {
     let model = spec.workload.model;
     let checks = checks_on_terms(model, &spec.promise, &terms(&spec.target, spec.options.bounds));
-    checks.iter().flatten().all(|check| is_per_key(&**check, model))
+    Divisibility::of(&checks.unwrap_or_default(), model, None) == Divisibility::Full
 }
 
 fn free_disk(spec: &TestSpec) -> Option<u64> {

@@ -58,7 +58,8 @@ impl Guard {
 
         let read = move || {
             let progress = reading_progress(|line| display.phase("check", line));
-            let reading = Reading { limits, test: Some(&test), is_refusal, progress: &progress };
+            let reading =
+                Reading { limits, test: Some(&test), is_refusal, progress: &progress, ..Reading::default() };
             let recording = match Recording::read(&file, reading) {
                 // The history may have filled the disk, and still fit in memory.
                 Err(RecordingError::Disk(why)) => {
@@ -74,7 +75,7 @@ impl Guard {
         let loaded =
             self.run(LOSS, read).await?.map_err(|why| (Verdict::Internal, format!("{LOSS}: {why}")))?;
         // Whoever insists on ending a slow search still wants the evidence, which is quick for a short history.
-        if loaded.long().is_none() {
+        if loaded.long().is_none() && loaded.history.events().len() <= limits.short_events {
             self.interrupt = Interrupt::default();
         }
         Ok(loaded)

@@ -13,7 +13,7 @@ use growler_checker::anomaly::{DOUBLE_APPLY, LOST_WRITE, RESURRECTED, admits};
 use growler_checker::finding::{Finding, Severity};
 use growler_checker::history::{Event, History};
 use growler_checker::internal::Report;
-use growler_checker::internal::batches::{footprint, is_per_key};
+use growler_checker::internal::batches::{Divisibility, footprint};
 use growler_checker::transactions::online::Monitor;
 use growler_checker::verdict::{Budget, Check};
 use tokio::sync::watch;
@@ -42,7 +42,7 @@ pub(crate) struct Recent {
 
 impl Recent {
     pub(super) fn new(checks: Vec<Box<dyn Check>>, model: &str) -> Self {
-        let keys = checks.iter().all(|check| is_per_key(&**check, model)).then(LiveKeys::default);
+        let keys = (Divisibility::of(&checks, model, None) == Divisibility::Full).then(LiveKeys::default);
         Self { checks, events: Vec::new(), bytes: 0, keys }
     }
 

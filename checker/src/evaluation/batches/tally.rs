@@ -1,0 +1,81 @@
+//! What findings on registers need to know of all keys. Noting it while each batch is in memory saves reading them again.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use serde_json::Value;
+
+use crate::history::{Operation, Outcome};
+use crate::linearizability::register::object::{Action, Entry, Object};
+use crate::verdict::Facet;
+
+/// The stats that count observations.
+pub(super) const OBSERVATIONS: [&str; 5] =
+    ["reads", "writes", "conditions_held", "conditions_refused", "images"];
+
+/// 8 MiB, which gives about 1 % of false positives after five million writes.
+const FILTER_WORDS: usize = 1 << 20;
+/// So many operations stay in the CPU's cache.
+const CHUNK_OPERATIONS: usize = 512;
+
+#[derive(Default)]
+pub(super) struct Tally {
+    pub(super) operations: u64,
+    /// The operations that the check of registers uses.
+    pub(super) entries: u64,
+    /// In the order of [`OBSERVATIONS`].
+    pub(super) observations: [u64; 5],
+    /// A Bloom filter of the written values.
+    written: Vec<u64>,
+}
+
+impl Tally {
+    pub(super) fn add(&mut self, operations: &[Operation<'_>]) {
+        self.operations += operations.len() as u64;
+        self.written.resize(FILTER_WORDS, 0);
+
+        for chunk in operations.chunks(CHUNK_OPERATIONS) {
+            self.count_observations(chunk);
+            for (word, bits) in chunk.iter().filter_map(Operation::written).map(filter_bits) {
+                self.written[word] |= bits;
+            }
+        }
+    }
+
+    /// False only if no operation wrote it.
+    pub(super) fn may_be_written(&self, value: &Value) -> bool {
+        let (word, bits) = filter_bits(value);
+        self.written.get(word).is_some_and(|set| set & bits == bits)
+    }
+
+    fn count_observations(&mut self, operations: &[Operation<'_>]) {
+        let is_used =
+            |operation: &&Operation<'_>| operation.outcome() != Outcome::Fail || operation.condition_failed();
+        let object = Object::new("cas-register", None, operations.iter().filter(is_used).copied().collect());
+        for entry in object.iter().flat_map(|object| &object.entries) {
+            self.entries += 1;
+            self.observations
+                .iter_mut()
+                .zip(kinds(entry))
+                .for_each(|(count, is_one)| *count += u64::from(is_one));
+        }
+    }
+}
+
+/// A word of the filter, and the value's bits in it.
+fn filter_bits(value: &Value) -> (usize, u64) {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    let hash = hasher.finish();
+    let bits = hash.to_le_bytes()[..4].iter().fold(0_u64, |bits, byte| bits | (1_u64 << (byte % 64)));
+    ((hash >> 32) as usize % FILTER_WORDS, bits)
+}
+
+fn kinds(entry: &Entry) -> [bool; 5] {
+    [
+        matches!(entry.action, Action::Read(_)),
+        entry.ret.is_some() && entry.action.wrote().is_some(),
+        entry.ret.is_some() && matches!(entry.action, Action::Cas { .. }),
+        matches!(entry.action, Action::Refused { .. }),
+        entry.says(Facet::Images),
+    ]
+}
