@@ -4,7 +4,7 @@
 //!
 //! | search | keeps | can conclude |
 //! |---|---|---|
-//! | `witness` | the most promising partial orders | linearizable |
+//! | `witness`, with either of two rankings | the most promising partial orders | linearizable |
 //! | `depth_first`, if steps are requests | the partial orders that it has tried | linearizable |
 //! | `sweep` | every partial order | either |
 //! | relaxed `sweep` | every partial order, as if indeterminate jobs could repeat | not linearizable |

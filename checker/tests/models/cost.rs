@@ -204,6 +204,48 @@ fn a_queue_with_three_values_is_not_shrunk_in_vain() {
 }
 
 #[test]
+fn a_queue_with_three_values_and_many_clients_is_ordered_in_few_steps() {
+    let mut queue = VecDeque::new();
+    let events = history(15, 1, |_, rng| {
+        if rng.random_bool(if queue.len() < 8 { 0.4 } else { 0.7 }) {
+            return ("dequeue", Value::Null, Some(json!(queue.pop_front())));
+        }
+        queue.push_back(rng.random_range(0..3));
+        write("enqueue", json!(queue.back()))
+    });
+
+    assert_cost(&check("queue", "linearizable", &events), Validity::Valid, "steps", 1_500_000);
+}
+
+#[test]
+fn a_stale_read_among_distinct_increments_with_timeouts_is_named_in_few_steps() {
+    for seed in 0..4 {
+        let mut sum = 0;
+        let mut reads = Vec::new();
+        let events = history(10, seed, |nth, rng| {
+            if nth == WRONG {
+                return ("read", Value::Null, Some(json!(reads[reads.len() - 40])));
+            }
+            if rng.random_bool(0.5) {
+                reads.push(sum);
+                return ("read", Value::Null, Some(json!(sum)));
+            }
+
+            let delta: u64 = rng.random_range(1..=1_000);
+            let is_acknowledged = rng.random_bool(0.98);
+            if is_acknowledged || rng.random_bool(0.5) {
+                sum += delta;
+            }
+            ("add", json!(delta), is_acknowledged.then_some(json!(delta)))
+        });
+
+        let result = check("counter", "linearizable", &events);
+        assert_cost(&result, Validity::Invalid, "steps", 250_000);
+        assert!(result.anomalies[0].kind == "stale-read" && result.unknown.is_empty(), "{result:?}");
+    }
+}
+
+#[test]
 fn timeouts_do_not_slow_a_bank_with_two_accounts() {
     let mut balance = 10_000;
     let events = history(5, 1, |nth, rng| {

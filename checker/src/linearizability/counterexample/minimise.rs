@@ -26,8 +26,9 @@ pub(crate) struct Minimiser<P> {
     prove: P,
     limits: Limits,
     steps: u64,
-    /// The results of the attempts with few members, which come up again and again.
-    known: BTreeMap<Vec<usize>, bool>,
+    /// The results of the attempts with few members, which come up again and again. An undecided one is not repeated
+    /// either, since it would get fewer steps.
+    known: BTreeMap<Vec<usize>, Option<bool>>,
 }
 
 /// A minimised proof.
@@ -70,11 +71,11 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
         let mut sorted = members.to_vec();
         sorted.sort_unstable();
         if let Some(&is_proof) = self.known.get(&sorted) {
-            return Some(is_proof);
+            return is_proof;
         }
-        let is_proof = self.search(members)?;
+        let is_proof = self.search(members);
         self.known.insert(sorted, is_proof);
-        Some(is_proof)
+        is_proof
     }
 
     fn search(&mut self, members: &[usize]) -> Option<bool> {
@@ -215,6 +216,14 @@ mod tests {
         };
         let core = Minimiser::new(PLENTY, hard).core(&[0, 1, 2, 3, 4, 5, 6, 7]);
         assert_eq!((core.members.len(), core.irreducible), (4, false));
+    }
+
+    #[test]
+    fn does_not_repeat_an_undecided_attempt() {
+        let why = crate::linearizability::general::Exhausted::Steps;
+        let unknown = Answer::Unknown { from: Moment::START, to: Moment::START, why };
+        let mut search = Minimiser::new(PLENTY, |_: &[usize], _: Limits| (unknown, 7));
+        assert_eq!((search.attempt(&[1, 2]), search.attempt(&[2, 1]), search.steps()), (None, None, 7));
     }
 
     #[test]

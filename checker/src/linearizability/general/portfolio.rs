@@ -1,11 +1,14 @@
-//! Divides the budget among the witness search and the sweeps.
+//! Divides the budget among the witness searches and the sweeps.
 //!
 //! The exact sweep starts alone, and continues while it is cheap, as it is with few concurrent writes. Then the witness
 //! search runs alone while it advances, which settles most linearizable histories. When it is stuck, the sweeps take
 //! turns with it, each in proportion to the steps that it has been stuck for.
+//!
+//! If it stays stuck, a second one joins, which ranks by timing. Only the one with fewer steps per return runs while it
+//! advances. The other gets as many steps as a sweep, so it costs little where it does not suit the model.
 
 use super::sweep::{Mode, Sweep};
-use super::witness::{Progress, Witness, depth_first};
+use super::witness::{Progress, Ranking, Witness, depth_first};
 use super::{Answer, Exhausted, Guide, Input, JobId, Limits, Moment, Outcome};
 use crate::specification::Model;
 
@@ -21,6 +24,12 @@ const GRACE_PER_JOB: u64 = 8;
 
 /// The exact sweep may take this many steps for each one of the other searches.
 const EXACT_SHARE: u64 = 2;
+
+/// A sweep that yields gets its turn divided by this.
+const YIELDING: u64 = 4;
+
+/// Timing says little about optional jobs. It ranks only problems with at least this many jobs for each of them.
+const JOBS_PER_OPTIONAL: usize = 4;
 
 pub(super) fn solve<M: Model>(
     input: &Input<'_, M>,
@@ -44,20 +53,29 @@ pub(super) fn solve<M: Model>(
     if !input.timeline.classes.is_empty() {
         sweeps.extend([Mode::Greedy, Mode::Relaxed].map(|mode| Sweep::new(mode, input, guide)));
     }
-    let witness = Some(Witness::new(input, guide));
-    let mut portfolio = Portfolio { witness, sweeps, limits, steps, from, to };
+    let witnesses = vec![Witness::new(input, guide, Ranking::JustInTime)];
+    let mut reserve = suits_timing(input).then_some(Ranking::Timing);
+    let mut portfolio = Portfolio { witnesses, sweeps, limits, steps, from, to };
     let mut turn = GRACE.min(GRACE_PER_JOB * input.jobs.len() as u64).min(limits.steps / 8).max(1);
     loop {
         if let Some(outcome) = portfolio.take_turns(turn) {
             return outcome;
         }
         turn = turn.saturating_add(turn.div_ceil(2));
+        if let Some(ranking) = reserve.take_if(|_| turn > GRACE) {
+            portfolio.witnesses.push(Witness::new(input, guide, ranking));
+        }
     }
+}
+
+fn suits_timing<M: Model>(input: &Input<'_, M>) -> bool {
+    input.jobs.iter().filter(|job| !job.must).count() <= input.jobs.len() / JOBS_PER_OPTIONAL
 }
 
 /// The searches that can still answer.
 struct Portfolio<'a, M: Model> {
-    witness: Option<Witness<'a, M>>,
+    /// The one with the best pace is first.
+    witnesses: Vec<Witness<'a, M>>,
     sweeps: Vec<Sweep<'a, M>>,
     limits: Limits,
     steps: u64,
@@ -69,7 +87,7 @@ struct Portfolio<'a, M: Model> {
 impl<M: Model> Portfolio<'_, M> {
     /// Lets each search run. Returns the outcome if there is an answer, or a limit is reached.
     fn take_turns(&mut self, turn: u64) -> Option<Outcome<M::State>> {
-        if let Some(order) = self.run_witness(turn) {
+        if let Some(order) = self.run_witnesses(turn) {
             return Some(Outcome {
                 answer: Answer::Linearizable,
                 steps: self.steps,
@@ -82,24 +100,42 @@ impl<M: Model> Portfolio<'_, M> {
         {
             return Some(outcome);
         }
-        let is_empty = self.witness.is_none() && self.sweeps.is_empty();
+        let is_empty = self.witnesses.is_empty() && self.sweeps.is_empty();
         let why = self.limits.exceeded_by(self.steps, 0).or(is_empty.then_some(Exhausted::Bytes))?;
         let answer = Answer::Unknown { from: self.from, to: self.to, why };
         Some(Outcome { answer, steps: self.steps, stuck: None, order: None })
     }
 
-    fn run_witness(&mut self, turn: u64) -> Option<Vec<JobId>> {
-        let (before, bytes) = self.witness.as_ref().map(|witness| (witness.steps, witness.bytes()))?;
+    /// Compares their paces every `GRACE` steps, until the better one is stuck.
+    fn run_witnesses(&mut self, turn: u64) -> Option<Vec<JobId>> {
+        if let Some(order) = self.run_witness(1, turn, turn) {
+            return Some(order);
+        }
+
+        loop {
+            self.witnesses.sort_by_key(Witness::pace);
+            let before = self.steps;
+            let most = self.witnesses.first()?.steps.saturating_add(GRACE);
+            let order = self.run_witness(0, turn, most);
+            if order.is_some() || self.steps - before <= GRACE || self.steps > self.limits.steps {
+                return order;
+            }
+        }
+    }
+
+    /// Runs a witness search until it has been stuck for `patience` steps, or has taken `most` in all.
+    fn run_witness(&mut self, at: usize, patience: u64, most: u64) -> Option<Vec<JobId>> {
+        let (before, bytes) = self.witnesses.get(at).map(|witness| (witness.steps, witness.bytes()))?;
         let limits = self.share(before, bytes);
-        let witness = self.witness.as_mut()?;
-        let progress = witness.run(turn, limits);
+        let witness = &mut self.witnesses[at];
+        let progress = witness.run(patience, Limits { steps: limits.steps.min(most), ..limits });
         self.steps += witness.steps - before;
         self.to = self.to.max(witness.furthest());
         match progress {
             Progress::Found(order) => return Some(order),
             Progress::Paused => {}
             Progress::OutOfMemory => self.free_memory(),
-            Progress::GaveUp => self.witness = None,
+            Progress::GaveUp => drop(self.witnesses.remove(at)),
         }
         None
     }
@@ -109,6 +145,8 @@ impl<M: Model> Portfolio<'_, M> {
         let before = self.sweeps[at].steps;
         let limits = self.share(before, self.sweeps[at].bytes());
         let turn = turn.saturating_mul(if mode == Mode::Exact { EXACT_SHARE } else { 1 });
+        let turn = if self.should_yield(&self.sweeps[at]) { turn / YIELDING } else { turn };
+
         let outcome = self.sweeps[at].run(Limits { steps: limits.steps.min(turn), ..limits });
         self.steps += outcome.steps - before;
         match (outcome.answer, mode) {
@@ -130,21 +168,32 @@ impl<M: Model> Portfolio<'_, M> {
         None
     }
 
-    /// Drops a search. The exact sweep goes last, unless it is much larger than the witness search.
+    /// Whether a sweep should pay for the second witness search: at its pace, the budget ends before it catches up.
+    fn should_yield(&self, sweep: &Sweep<'_, M>) -> bool {
+        self.witnesses.len() > 1 && sweep.projected_steps(self.to) > self.limits.steps
+    }
+
+    /// Drops a search. A second witness search goes first. The exact sweep goes last, unless it is much larger than the
+    /// witness search.
     fn free_memory(&mut self) {
+        if self.witnesses.len() > 1 {
+            self.witnesses.pop();
+            return;
+        }
+
         let exact = self.sweeps.first().filter(|sweep| sweep.mode == Mode::Exact).map(Sweep::bytes);
         let is_witness_next = |witness: &mut Witness<'_, M>| match exact {
             Some(bytes) => self.sweeps.len() == 1 && witness.bytes() > bytes / 8,
             None => self.sweeps.is_empty(),
         };
-        if self.witness.take_if(is_witness_next).is_none() {
+        if self.witnesses.pop_if(is_witness_next).is_none() {
             self.sweeps.pop();
         }
     }
 
     /// The limits of a search that has taken these `steps` and holds these `bytes`: its own, and what is left.
     fn share(&self, steps: u64, bytes: u64) -> Limits {
-        let held = self.sweeps.iter().map(Sweep::bytes).chain(self.witness.as_ref().map(Witness::bytes));
+        let held = self.sweeps.iter().map(Sweep::bytes).chain(self.witnesses.iter().map(Witness::bytes));
         Limits {
             steps: steps.saturating_add(self.limits.steps.saturating_sub(self.steps)),
             bytes: self.limits.bytes.saturating_sub(held.sum::<u64>() - bytes),

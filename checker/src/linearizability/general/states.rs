@@ -5,7 +5,7 @@
 
 use std::hash::BuildHasher;
 
-use rustc_hash::FxBuildHasher;
+use rustc_hash::{FxBuildHasher, FxHashSet};
 
 use super::hash::{Index, finish, mix};
 use super::{Input, JobId};
@@ -92,9 +92,10 @@ impl<'a, M: Model> States<'a, M> {
         };
         let all: Vec<M::State> = [first, second].into_iter().chain(reached).collect();
         let start = self.choices.len();
+        let mut distinct = FxHashSet::with_capacity_and_hasher(all.len(), FxBuildHasher);
         for state in all {
             let number = self.number(state);
-            if !self.choices[start..].contains(&number) {
+            if distinct.insert(number) {
                 self.choices.push(number);
             }
         }

@@ -168,6 +168,12 @@ impl<'a, M: Model> Sweep<'a, M> {
         self.at
     }
 
+    /// The steps that it would take in all to reach a moment, at its pace so far.
+    pub(super) fn projected_steps(&self, to: Moment) -> u64 {
+        let events = self.timeline.moments.partition_point(|&(moment, _)| moment <= to);
+        self.steps.saturating_mul(events as u64) / (self.at as u64 + 1)
+    }
+
     /// The memory in use.
     pub(super) fn bytes(&self) -> u64 {
         self.seen.bytes() + self.reached.bytes() + self.paths.bytes() + self.states.bytes()

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use rand::{Rng, RngExt, SeedableRng};
 
-use super::witness::{Progress, Witness, depth_first};
+use super::witness::{Progress, Ranking, Witness, depth_first};
 use super::*;
 use crate::collections::ids::Id;
 use crate::linearizability::register::problem::Problem;
@@ -183,8 +183,8 @@ fn random_job(random: &mut impl Rng, values: u32) -> Job<RegisterOp> {
 }
 
 /// The order that the witness search finds alone.
-fn witness<M: Model>(input: &Input<'_, M>, guide: &dyn Guide<M>) -> Option<Vec<JobId>> {
-    match Witness::new(input, guide).run(u64::MAX, PLENTY) {
+fn witness<M: Model>(input: &Input<'_, M>, guide: &dyn Guide<M>, ranking: Ranking) -> Option<Vec<JobId>> {
+    match Witness::new(input, guide, ranking).run(u64::MAX, PLENTY) {
         Progress::Found(order) => Some(order),
         Progress::Paused | Progress::OutOfMemory | Progress::GaveUp => None,
     }
@@ -216,10 +216,14 @@ fn compare_searches<M: Model<Op: std::fmt::Debug>>(
     let mut outcomes = (0..).map(|steps| interrupted.run(Limits { steps, ..PLENTY }));
     let resumed = outcomes.find(|outcome| !matches!(outcome.answer, Answer::Unknown { .. })).unwrap();
     assert_eq!((resumed.answer, &resumed.order), (whole.answer, &whole.order));
-    let found = witness(&input, guide);
+    let found = witness(&input, guide, Ranking::JustInTime);
+    let timed = witness(&input, guide, Ranking::Timing);
+    if jobs.iter().all(|job| job.must) {
+        assert_eq!(timed.is_some(), expected, "{jobs:?}");
+    }
     let greedy = Sweep::new(Mode::Greedy, &input, guide).run(PLENTY).order;
     let deep = compare_requests(model, jobs, expected);
-    for order in whole.order.iter().chain(&deep).chain(&found).chain(&greedy) {
+    for order in whole.order.iter().chain(&deep).chain(&found).chain(&timed).chain(&greedy) {
         assert!(replays(model, jobs, order), "{jobs:?}: {:?}, {found:?}", whole.order);
     }
     let is_refuted =
@@ -405,7 +409,9 @@ fn states_are_collected_while_candidates_refer_to_them() {
     }
     let initial = [ABSENT];
     let input = Input::new(&Register, &initial, &jobs);
-    assert!(replays(&Register, &jobs, &witness(&input, &Unguided).unwrap()));
+    for ranking in [Ranking::JustInTime, Ranking::Timing] {
+        assert!(replays(&Register, &jobs, &witness(&input, &Unguided, ranking).unwrap()));
+    }
 }
 
 #[test]

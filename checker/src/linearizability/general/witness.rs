@@ -2,7 +2,8 @@
 //!
 //! It follows the most promising *candidate* (a partial order) from one return to the next, and leaves the others at
 //! their *level*. When it is stuck, it repairs the recent past in rounds. Each round goes back further and extends more
-//! candidates per level. Once one of them gets further than before, the search is narrow again.
+//! candidates per level. Once one of them gets further than before, the search is narrow again. A [`Ranking`] says
+//! what is promising.
 //!
 //! Indeterminate jobs are tried only after some rounds have failed without them, since one that is used needlessly may be
 //! missing later. Candidates that differ only in which ones they used count as duplicates, so those choices do not
@@ -12,9 +13,11 @@ mod candidate;
 pub(super) mod depth_first;
 mod extension;
 mod levels;
+mod ranking;
 
 use extension::Candidates;
 use levels::Source;
+pub(super) use ranking::Ranking;
 
 use super::{Exhausted, Guide, Input, JobId, Limits, Moment};
 use crate::specification::Model;
@@ -55,6 +58,7 @@ struct Round {
 pub(super) struct Witness<'a, M: Model> {
     input: &'a Input<'a, M>,
     guide: &'a dyn Guide<M>,
+    ranking: Ranking,
     candidates: Candidates<'a, M>,
     round: Round,
     /// The number of restarts.
@@ -69,11 +73,12 @@ pub(super) struct Witness<'a, M: Model> {
 }
 
 impl<'a, M: Model> Witness<'a, M> {
-    pub(super) fn new(input: &'a Input<'a, M>, guide: &'a dyn Guide<M>) -> Self {
+    pub(super) fn new(input: &'a Input<'a, M>, guide: &'a dyn Guide<M>, ranking: Ranking) -> Self {
         Self {
             input,
             guide,
-            candidates: Candidates::new(input, guide, HORIZON),
+            ranking,
+            candidates: Candidates::new(input, guide, ranking, HORIZON),
             round: Round { number: 0, level: 0, taken: [0; 2] },
             attempt: 0,
             front: 0,
@@ -87,6 +92,11 @@ impl<'a, M: Model> Witness<'a, M> {
     /// The latest return that a candidate has reached.
     pub(super) fn furthest(&self) -> Moment {
         self.record.1
+    }
+
+    /// Its steps for each level that it has reached.
+    pub(super) fn pace(&self) -> u64 {
+        self.steps / (self.record.0 as u64 + 1)
     }
 
     pub(super) fn bytes(&self) -> u64 {
@@ -135,8 +145,10 @@ impl<'a, M: Model> Witness<'a, M> {
             for (source, round) in
                 [(Source::Open, Some(*number)), (Source::Indeterminate, number.checked_sub(thrift))]
             {
-                let is_due =
-                    |round| self.front - *level <= depth(round) && taken[source as usize] < width(round);
+                let is_due = |round| {
+                    self.front - *level <= self.ranking.depth(round)
+                        && taken[source as usize] < self.ranking.width(round)
+                };
                 if round.is_some_and(is_due) && self.candidates.extend(*level, source) {
                     taken[source as usize] += 1;
                     return true;
@@ -151,14 +163,15 @@ impl<'a, M: Model> Witness<'a, M> {
     fn next_round(&mut self) -> bool {
         let levels = &self.candidates.levels;
         let number = self.round.number + 1;
-        let level = self.front.saturating_sub(depth(number)).max(levels.kept().start);
+        let level = self.front.saturating_sub(self.ranking.depth(number)).max(levels.kept().start);
         let is_exhausted = level == levels.kept().start && !levels.has_tasks();
         let patience = (self.advanced - self.started).max(PATIENCE << (2 * self.attempt));
         // Another attempt would do the same if this one has used no indeterminate job and forgotten no level.
         let may_differ = self.candidates.has_spent || (level > 0 && level == levels.kept().start);
         if may_differ && self.attempt < RESTARTS && (is_exhausted || self.steps - self.advanced > patience) {
             self.attempt += 1;
-            self.candidates = Candidates::new(self.input, self.guide, HORIZON << (2 * self.attempt));
+            self.candidates =
+                Candidates::new(self.input, self.guide, self.ranking, HORIZON << (2 * self.attempt));
             (self.front, self.started, self.advanced) = (0, self.steps, self.steps);
             self.round = Round { number: 0, level: 0, taken: [0; 2] };
             return true;
@@ -167,14 +180,4 @@ impl<'a, M: Model> Witness<'a, M> {
         self.round = Round { number, level, taken: [0; 2] };
         !is_exhausted
     }
-}
-
-/// How many levels a round goes back.
-fn depth(round: u32) -> usize {
-    (1 << round.min(30)) - 1
-}
-
-/// How many tasks of each source a round takes from a level.
-fn width(round: u32) -> u64 {
-    2 << (round / 2).min(40)
 }

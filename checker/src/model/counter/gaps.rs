@@ -160,19 +160,22 @@ fn sums(certain: i128, kinds: &BTreeMap<i128, usize>, useful: Bounds) -> Option<
     let reach = usize::try_from(reach).ok().filter(|&reach| reach < REACH)?;
     let mut bits = vec![0_u64; reach / 64 + 1];
     bits[0] = 1;
+    let mut greatest = 0;
     for (&delta, &count) in kinds {
         let delta = usize::try_from(delta.abs() / unit).ok()?;
         // Split the count into 1 + 2 + 4 + … and a remainder, so that every smaller count is a sum of some parts.
         let (mut rest, mut part) = (count, 1);
         while rest > 0 {
             let times = part.min(rest);
-            add_shifted(&mut bits, delta * times);
+            greatest += delta * times;
+            add_shifted(&mut bits[..=greatest / 64], delta * times);
             rest -= times;
             part *= 2;
         }
     }
     let is_useful = |sum: &i128| (useful.low..=useful.high).contains(sum);
-    let ones = bits.iter().enumerate().flat_map(|(word, &bits)| {
+    let is_below = |word: usize| least + (64 * word + 63) as i128 * unit < useful.low;
+    let ones = bits.iter().enumerate().skip_while(|&(word, _)| is_below(word)).flat_map(|(word, &bits)| {
         (0..64).filter(move |bit| bits >> bit & 1 == 1).map(move |bit| word * 64 + bit)
     });
     Some(ones.map(|at| least + at as i128 * unit).filter(is_useful).collect())

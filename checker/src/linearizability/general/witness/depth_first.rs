@@ -12,7 +12,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::super::paths::{PathArena, START};
 use super::super::states::{Next, States};
-use super::super::{Input, JobId, Limits, Moment};
+use super::super::{Input, JobId, Limits};
 use super::candidate::Candidate;
 use super::levels::{Levels, OpenJob};
 use crate::collections::ids::Id;
@@ -116,11 +116,6 @@ pub(in super::super) fn find<M: Model>(input: &Input<'_, M>, limits: Limits) -> 
 pub(in super::super) fn suits<M: Model>(input: &Input<'_, M>) -> bool {
     let optional = input.jobs.iter().filter(|job| !job.must);
     input.prefetch.is_some() && optional.count() <= input.jobs.len().div_ceil(JOBS_PER_OPTIONAL)
-}
-
-/// Twice the middle of a job's interval: the likeliest moment of its effect.
-fn middle(job: &OpenJob) -> u64 {
-    u64::from(job.call.since(Moment::START)) + u64::from(job.ret.since(Moment::START))
 }
 
 impl<M: Model> DepthFirst<'_, M> {
@@ -266,6 +261,6 @@ impl<M: Model> DepthFirst<'_, M> {
 
         let first = self.tasks.len();
         self.tasks.extend(open.clone().map(|&open| Task { node, open }));
-        self.tasks[first..].sort_by_key(|task| Reverse((should_wait(task.open.job), middle(&task.open))));
+        self.tasks[first..].sort_by_key(|task| Reverse((should_wait(task.open.job), task.open.middle())));
     }
 }

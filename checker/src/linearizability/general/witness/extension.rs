@@ -1,18 +1,22 @@
 //! Extends the candidates of the witness search by one or two jobs, and ranks the results.
 
+mod timing;
+
 use super::super::paths::{PathArena, START};
 use super::super::states::{Next, States};
 use super::super::timeline::number;
 use super::super::{Guide, Input, JobId, Moment};
 use super::candidate::{Candidate, Overwrite, Position};
 use super::levels::{Levels, OpenJob, Reach, Source};
+use super::ranking::Ranking;
 use crate::collections::ids::Id;
 use crate::specification::Model;
 
 /// This many cached transitions of reads count as one step.
 const READS_PER_STEP: usize = 8;
 
-/// What makes a candidate less promising. These values only affect speed, and were tuned on `tools/peers/grid.py`.
+/// What makes a candidate less promising for [`Ranking::JustInTime`]. These values only affect speed, and were tuned on
+/// `tools/peers/grid.py`.
 mod penalty {
     /// A read that has taken effect before it returns is one constraint less.
     pub(super) const EARLY_READ: i64 = -2;
@@ -29,6 +33,7 @@ mod penalty {
 pub(super) struct Candidates<'a, M: Model> {
     input: &'a Input<'a, M>,
     guide: &'a dyn Guide<M>,
+    ranking: Ranking,
     states: States<'a, M>,
     paths: PathArena<(JobId, Position)>,
     pub(super) levels: Levels,
@@ -47,10 +52,16 @@ pub(super) struct Candidates<'a, M: Model> {
 type Move = (JobId, Option<u32>);
 
 impl<'a, M: Model> Candidates<'a, M> {
-    pub(super) fn new(input: &'a Input<'a, M>, guide: &'a dyn Guide<M>, horizon: usize) -> Self {
+    pub(super) fn new(
+        input: &'a Input<'a, M>,
+        guide: &'a dyn Guide<M>,
+        ranking: Ranking,
+        horizon: usize,
+    ) -> Self {
         let mut this = Self {
             input,
             guide,
+            ranking,
             states: States::new(input.model, input.jobs.len()),
             paths: PathArena::new(),
             levels: Levels::new(horizon),
@@ -89,8 +100,13 @@ impl<'a, M: Model> Candidates<'a, M> {
     pub(super) fn extend(&mut self, level: usize, source: Source) -> bool {
         let Some((index, reach)) = self.levels.take(level, source) else { return false };
         let Some(target) = self.levels.get(level).target else { return false };
-        let from = self.levels.get(level).candidates[index as usize].clone();
         self.steps += 1;
+        if self.ranking == Ranking::Timing {
+            self.extend_by_timing(level, source, index, target);
+            return true;
+        }
+
+        let from = self.levels.get(level).candidates[index as usize].clone();
         if reach == Reach::Direct {
             self.levels.schedule(level, source, (from.penalty + penalty::DETOUR, index, Reach::Any));
             let is_optional = !self.input.jobs[target.job.index()].must;
@@ -142,8 +158,11 @@ impl<'a, M: Model> Candidates<'a, M> {
             self.steps += 1;
             let Some(&job) = members.get(used).filter(|job| jobs[job.index()].call <= now) else { continue };
             spender.spent = from.spent.and(&counts, number(class));
-            let cost =
-                if self.guide.is_blind(job) { penalty::BLIND_INDETERMINATE } else { penalty::INDETERMINATE };
+            let cost = match self.ranking {
+                Ranking::Timing => self.age_penalty(level, members),
+                Ranking::JustInTime if self.guide.is_blind(job) => penalty::BLIND_INDETERMINATE,
+                Ranking::JustInTime => penalty::INDETERMINATE,
+            };
             spender.penalty = from.penalty + cost;
             self.has_spent = true;
             self.try_job(level, &spender, (job, None), reach);
@@ -154,6 +173,11 @@ impl<'a, M: Model> Candidates<'a, M> {
     /// follow it.
     fn try_job(&mut self, level: usize, from: &Candidate, (job, slot): Move, reach: Reach) {
         let Some(target) = self.levels.get(level).target else { return };
+        if self.ranking == Ranking::Timing {
+            self.append(level, from, (job, slot), target);
+            return;
+        }
+
         let was_called = |job: JobId, at| self.input.jobs[job.index()].call <= at;
         let hiding = from.overwrite.filter(|overwrite| {
             was_called(job, overwrite.at) && (reach == Reach::Any || was_called(target.job, overwrite.at))
@@ -256,11 +280,18 @@ impl<'a, M: Model> Candidates<'a, M> {
     /// The penalty for having applied a job that is still open.
     fn penalty(&self, job: JobId) -> i64 {
         if self.input.model.is_read(&self.input.jobs[job.index()].op) {
-            penalty::EARLY_READ
-        } else if self.is_obligation(job) {
+            self.early_read()
+        } else if self.ranking == Ranking::Timing || self.is_obligation(job) {
             0
         } else {
             penalty::EARLY_WRITE
+        }
+    }
+
+    fn early_read(&self) -> i64 {
+        match self.ranking {
+            Ranking::JustInTime => penalty::EARLY_READ,
+            Ranking::Timing => timing::EARLY_READ,
         }
     }
 
@@ -279,7 +310,7 @@ impl<'a, M: Model> Candidates<'a, M> {
             let (op, name) = (&self.input.jobs[job.index()].op, self.input.timeline.op_of[job]);
             if !candidate.has(slot) && self.states.stays(state, op, name) {
                 candidate.toggle(slot);
-                candidate.penalty += penalty::EARLY_READ;
+                candidate.penalty += self.early_read();
                 candidate.path = self.paths.extend(candidate.path, (job, position));
             }
         }
@@ -299,6 +330,11 @@ impl<'a, M: Model> Candidates<'a, M> {
             candidate.penalty -= self.penalty(target.job);
             level = self.enter_next(level, &mut candidate);
         }
+        self.keep(level, candidate);
+    }
+
+    /// Schedules a candidate at a level, unless it is a duplicate.
+    fn keep(&mut self, level: usize, candidate: Candidate) {
         let penalty = candidate.penalty;
         if let Some(index) = self.levels.insert(level, candidate) {
             self.levels.schedule(level, Source::Open, (penalty, index, Reach::Direct));

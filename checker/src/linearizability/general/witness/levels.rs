@@ -20,6 +20,18 @@ pub(super) struct OpenJob {
     pub(super) ret: Moment,
 }
 
+impl OpenJob {
+    /// Twice the middle of its interval: the likeliest moment of its effect.
+    pub(super) fn middle(&self) -> i64 {
+        i64::from(self.call.since(Moment::START)) + i64::from(self.ret.since(Moment::START))
+    }
+
+    /// The number of moments in its interval.
+    pub(super) fn length(&self) -> i64 {
+        i64::from(self.ret.since(self.call)) + 1
+    }
+}
+
 /// The jobs with which a candidate is extended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Source {

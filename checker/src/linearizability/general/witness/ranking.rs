@@ -1,0 +1,30 @@
+//! The two rankings of the witness search, and how each widens its repairs. They only affect speed.
+
+/// Which candidates are the most promising.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in super::super) enum Ranking {
+    /// Those that place the fewest writes before they return. It suits writes that hide earlier ones, as in a register.
+    JustInTime,
+    /// Those closest to the order of the intervals' middles. It suits writes whose effects last, as in a queue or a counter.
+    Timing,
+}
+
+impl Ranking {
+    /// How many levels a round goes back.
+    pub(super) fn depth(self, round: u32) -> usize {
+        let doubling = (1 << round.min(30)) - 1;
+        match self {
+            Self::JustInTime => doubling,
+            // Its mistakes are mostly recent, so the first ten rounds grow in width rather than depth.
+            Self::Timing => 3 * round as usize + doubling / 32,
+        }
+    }
+
+    /// How many tasks of each source a round takes from a level.
+    pub(super) fn width(self, round: u32) -> u64 {
+        match self {
+            Self::JustInTime => 2 << (round / 2).min(40),
+            Self::Timing => 4 << round.min(40),
+        }
+    }
+}
