@@ -409,9 +409,13 @@ fn states_are_collected_while_candidates_refer_to_them() {
     }
     let initial = [ABSENT];
     let input = Input::new(&Register, &initial, &jobs);
-    for ranking in [Ranking::JustInTime, Ranking::Timing] {
-        assert!(replays(&Register, &jobs, &witness(&input, &Unguided, ranking).unwrap()));
-    }
+    assert!(replays(&Register, &jobs, &witness(&input, &Unguided, Ranking::JustInTime).unwrap()));
+
+    // Timing keeps more candidates at each level.
+    let limits = Limits { bytes: 8 << 20, ..PLENTY };
+    let progress = Witness::new(&input, &Unguided, Ranking::Timing).run(u64::MAX, limits);
+    let Progress::Found(order) = progress else { panic!("{progress:?}") };
+    assert!(replays(&Register, &jobs, &order));
 }
 
 #[test]
