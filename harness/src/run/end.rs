@@ -22,7 +22,7 @@ use self::guard::{Gap, Guard};
 use super::driver::Criteria;
 use super::{Run, fail_fast};
 use crate::judge::{Checks, Loaded, Pace, baseline, sensitivity};
-use crate::spec::{TestSpec, needs};
+use crate::spec::{ClusterFile, TestSpec, needs};
 
 /// What a run came to.
 pub(crate) struct Finished {
@@ -348,7 +348,7 @@ fn untested(spec: &TestSpec) -> Vec<String> {
     if let Some(remedy) = spec.faults.kinds.iter().find_map(|kind| lacks_peer_links(spec, kind)) {
         notes.push(format!("network faults affected only client links: {remedy}"));
     }
-    if !spec.faults.kinds.is_empty() && spec.target.cluster().is_some_and(|file| file.has_gateways()) {
+    if !spec.faults.kinds.is_empty() && spec.target.cluster().is_some_and(ClusterFile::has_gateways) {
         notes.push(
             "growler assumed that each gateway leads to the process on its node's `listen-port`".to_owned(),
         );

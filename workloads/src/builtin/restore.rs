@@ -63,7 +63,7 @@ pub(crate) static RESTORE: Descriptor = Descriptor {
     cost: |load| Cost::new(spending(1.0, 4.5, 0.0, 0.0), load.pool(12.0), spending(0.0, 0.0, 0.0, 0.5)),
     contribution: Contribution { ok: 0.9, contended: 0.0 },
     // As measured for `index`.
-    footprint: Footprint { disk_bytes: 380, memory_bytes: 2_100, has_checks_across_keys: false },
+    footprint: Footprint { disk_bytes: 310, memory_bytes: 2_100, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 20,
         statement: "a restored table and its indexes hold each item as it was around the requested time",

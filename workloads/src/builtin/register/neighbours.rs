@@ -51,7 +51,7 @@ pub(crate) static NOISY_NEIGHBOUR: Descriptor = Descriptor {
     cost: register_cost,
     contribution: Contribution { ok: 1.0, contended: 0.3 },
     // As measured for `register`.
-    footprint: Footprint { disk_bytes: 280, memory_bytes: 700, has_checks_across_keys: false },
+    footprint: Footprint { disk_bytes: 320, memory_bytes: 700, has_checks_across_keys: false },
     audit: None,
     external: None,
 };

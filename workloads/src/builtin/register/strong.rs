@@ -47,7 +47,7 @@ pub(crate) static GLOBAL_TABLE_STRONG: Descriptor = Descriptor {
     cost: conditional_cost,
     contribution: Contribution { ok: 0.33, contended: 0.14 },
     // As measured for `cas-register`.
-    footprint: Footprint { disk_bytes: 310, memory_bytes: 800, has_checks_across_keys: false },
+    footprint: Footprint { disk_bytes: 330, memory_bytes: 800, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 19,
         statement: "with multi-region strong consistency, an item is linearizable across regions",
