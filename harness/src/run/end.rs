@@ -295,7 +295,7 @@ fn take_notes(run: &mut Run) -> Vec<Note> {
     let mut notes = std::mem::take(&mut run.notes.typed);
     notes.extend(run.notes.warnings.drain(..).map(Note::remark));
     notes.extend(run.notes.plan.as_ref().and_then(super::power_losses::note));
-    if run.spec.target.cluster().is_some_and(crate::spec::ClusterFile::has_agents) {
+    if run.spec.target.cluster().is_some_and(ClusterFile::has_agents) {
         let text = "agents watch only for `alarms`, and for the death of a node that growler has started";
         notes.push(Note::new(NoteKind::NodesNotWatched, text));
     } else if !run.spec.target.runs_nodes() {

@@ -78,7 +78,7 @@ impl Default for Reading<'_> {
 
 impl Reading<'_> {
     /// Predicts whether some check needs all of a history that begins like this. It only decides where the history is kept.
-    fn is_indivisible(&self, events: &[Event]) -> bool {
+    fn needs_whole_history(&self, events: &[Event]) -> bool {
         let head = &events[..events.len().min(HEAD_EVENTS)];
         let model = self.model.or(self.test.map(|test| test.model.as_str()));
         let Some(model) = model.or_else(|| infer_model(head).ok()) else { return false };
@@ -204,7 +204,8 @@ impl<'a> Intake<'a> {
 
     /// Returns whether the events may stay in memory. An indivisible history would only be loaded from the file again.
     fn extend_allowance(&mut self) -> bool {
-        let Some(extension) = self.extension.take().filter(|_| self.reading.is_indivisible(&self.events))
+        let Some(extension) =
+            self.extension.take().filter(|_| self.reading.needs_whole_history(&self.events))
         else {
             return false;
         };

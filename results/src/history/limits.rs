@@ -35,9 +35,16 @@ impl Limits {
             room_bytes,
             short_events: 600_000,
             short_bytes: (room_bytes / 3).min(512 << 20),
-            indivisible_bytes: room_bytes / 3,
+            // Beyond this, a prefix is checked first, in case the memory runs out.
+            indivisible_bytes: room_bytes / 4,
             batch_bytes: (room_bytes / 6).min(48 << 20),
         }
+    }
+
+    /// Whether these events are few and small enough for any history to stay in memory.
+    #[must_use]
+    pub fn is_short(self, events: &[Event]) -> bool {
+        events.len() <= self.short_events && events.iter().map(footprint).sum::<u64>() <= self.short_bytes
     }
 
     /// Whether the tens of megabytes that parsing on all CPUs takes cannot be spared.

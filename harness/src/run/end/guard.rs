@@ -75,7 +75,7 @@ impl Guard {
         let loaded =
             self.run(LOSS, read).await?.map_err(|why| (Verdict::Internal, format!("{LOSS}: {why}")))?;
         // Whoever insists on ending a slow search still wants the evidence, which is quick for a short history.
-        if loaded.long().is_none() && loaded.history.events().len() <= limits.short_events {
+        if loaded.long().is_none() && limits.is_short(loaded.history.events()) {
             self.interrupt = Interrupt::default();
         }
         Ok(loaded)
