@@ -52,4 +52,5 @@ pub use support::Support;
 pub use table::Table;
 pub use validation::Invalid;
 pub use value::{AttributeValue, Binary, Item, Text, Type};
+pub use wire::result_summary;
 pub use write::{Transition, transition};

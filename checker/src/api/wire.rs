@@ -8,6 +8,8 @@ mod partiql;
 mod placeholders;
 mod summary;
 
+pub use summary::result_summary;
+
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use serde_json::{Map, Value, json};

@@ -1,5 +1,6 @@
-//! Writes a request for people, in one line, with names and values in place of placeholders.
+//! Writes a request or a result for people, in one line, with names and values in place of placeholders.
 
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::expression::{AND, Language, is_plain};
@@ -110,6 +111,27 @@ fn words<const N: usize>(parts: [Option<String>; N]) -> String {
     parts.into_iter().flatten().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
+/// A part of a response in the notation of [`Request::summary`]: `{n: 1, pk: "a"}` for an item.
+#[must_use]
+pub fn result_summary(result: &Value) -> String {
+    match result {
+        Value::Null => "none".to_owned(),
+        Value::Array(elements) => {
+            let elements: Vec<_> = elements.iter().map(result_summary).collect();
+            format!("[{}]", elements.join(", "))
+        }
+        Value::Object(members) => match Item::deserialize(result) {
+            Ok(item) => Prose.item(&item),
+            Err(_) => {
+                let members =
+                    members.iter().map(|(name, value)| format!("{name}: {}", result_summary(value)));
+                format!("{{{}}}", members.collect::<Vec<_>>().join(", "))
+            }
+        },
+        scalar => word(scalar),
+    }
+}
+
 impl Request {
     /// Such as `UpdateItem {pk: "a"} REMOVE l[0] if n > 1`. It omits table names and spelling.
     #[must_use]
@@ -128,5 +150,19 @@ impl Request {
         let token = self.token.map(|token| format!("with token {token}"));
 
         words([Some(self.operation().to_owned()), Some(details), legacy, token])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn results_are_written_like_requests() {
+        let item = json!({"n": {"N": "1"}, "pk": {"S": "1"}, "S": {"SS": ["a"]}});
+        assert_eq!(result_summary(&json!([item])), r#"[{S: <<"a">>, n: 1, pk: "1"}]"#);
+
+        let record = json!({"Keys": {"pk": {"S": "a"}}, "OldImage": null, "eventName": "INSERT"});
+        assert_eq!(result_summary(&record), r#"{Keys: {pk: "a"}, OldImage: none, eventName: INSERT}"#);
     }
 }

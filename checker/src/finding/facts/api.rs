@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use crate::anomaly::Anomaly;
 use crate::api::{
     Aspect, Difference, ExpectedRecord, Feature, Features, Irregularity, Kind, Request, Schema, Source,
+    result_summary,
 };
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, facts};
@@ -46,6 +46,12 @@ impl Counterexample {
         self.irregular.iter().find(|(position, _)| *position == at).map(|(_, irregularity)| *irregularity)
     }
 
+    /// Each request in one line.
+    #[must_use]
+    pub fn request_summaries(&self) -> Vec<String> {
+        (0..self.requests.len()).map(|at| self.summary(at)).collect()
+    }
+
     fn summary(&self, at: usize) -> String {
         let remark = match self.irregularity(at) {
             None => "",
@@ -58,9 +64,9 @@ impl Counterexample {
 }
 
 impl Source {
-    fn sentence(&self) -> String {
+    fn sentence(&self) -> Option<String> {
         let failing = match &self.cases[..] {
-            [] => return String::new(),
+            [] => return None,
             [only] => format!("The case {only} fails"),
             [first, others @ ..] if !self.traits.is_empty() => format!(
                 "The case {first} and {} more fail (typical of them: {})",
@@ -70,10 +76,10 @@ impl Source {
             [first, others @ ..] => format!("The case {first} and {} more fail", others.len()),
         };
 
-        match &self.neighbour {
-            Some(neighbour) => format!(" {failing}, while {neighbour} passes."),
-            None => format!(" {failing}."),
-        }
+        Some(match &self.neighbour {
+            Some(neighbour) => format!("{failing}, while {neighbour} passes."),
+            None => format!("{failing}."),
+        })
     }
 }
 
@@ -83,24 +89,32 @@ impl Cites for Counterexample {}
 
 impl ApiFacts {
     pub(super) fn explain(&self, _: &Narrator<'_, '_>, _: &Anomaly) -> String {
-        let Self::Mismatch { kind, features, reproduced, counterexample } = self;
-        let Counterexample { requests, difference, source, .. } = counterexample;
-        let source = source.as_ref().map(Source::sentence).unwrap_or_default();
-        let requests: Vec<_> = (0..requests.len()).map(|at| counterexample.summary(at)).collect();
-        let repeat = match reproduced {
-            true => "",
-            false if *kind == Kind::ValidRequestRejected => "",
-            false if *kind == Kind::ServerCrash => {
-                " No other request was in flight, and the server then stopped responding."
-            }
-            false => " This was not reproduced, so it may depend on a fault, on timing or on other requests.",
-        };
+        let Self::Mismatch { kind, features, counterexample, .. } = self;
         format!(
-            "{}. Requests: {}. {}.{source}{repeat}",
+            "{}. Requests: {}. {}.{}",
             headline(*kind, *features),
-            requests.join("; "),
-            compare(difference)
+            counterexample.request_summaries().join("; "),
+            compare(&counterexample.difference),
+            self.remarks().iter().map(|remark| format!(" {remark}")).collect::<String>()
         )
+    }
+
+    /// Sentences about the failing cases, and about how certain the counterexample is.
+    #[must_use]
+    pub fn remarks(&self) -> Vec<String> {
+        let Self::Mismatch { kind, reproduced, counterexample, .. } = self;
+        let cases = counterexample.source.as_ref().and_then(Source::sentence);
+        let certainty = match kind {
+            _ if *reproduced => None,
+            Kind::ValidRequestRejected => None,
+            Kind::ServerCrash => {
+                Some("No other request was in flight, and the server then stopped responding.")
+            }
+            _ => {
+                Some("This was not reproduced, so it may depend on a fault, on timing or on other requests.")
+            }
+        };
+        cases.into_iter().chain(certainty.map(str::to_owned)).collect()
     }
 }
 
@@ -114,7 +128,7 @@ pub fn headline(kind: Kind, features: Features) -> String {
         }
         Kind::WrongConditionResult => format!("A condition was decided wrongly in {features}"),
         Kind::WrongWriteResult | Kind::WrongReadResult => format!("The response to {features} is wrong"),
-        Kind::WrongIndexEntry => "A global index does not match its table".to_owned(),
+        Kind::WrongIndexEntry => "A global index does not match the writes to its table".to_owned(),
         Kind::WrongStreamContent if features == vec![Feature::GetRecords].into() => {
             "A stream has a record that no write explains".to_owned()
         }
@@ -152,17 +166,12 @@ pub(crate) fn compare(difference: &Difference) -> String {
         Aspect::Cursor => "presence of a LastEvaluatedKey at Limit",
     };
     let member = difference.member.map(|at| format!(" for member {}", at + 1)).unwrap_or_default();
-    let quote = |value: &Value| match value {
-        Value::Null => "none".to_owned(),
-        Value::String(text) => clip(text.clone()),
-        other => clip(other.to_string()),
-    };
-    let expected: Vec<_> = difference.expected.iter().map(quote).collect();
+    let expected: Vec<_> = difference.expected.iter().map(result_summary).map(clip).collect();
     let bound = if difference.aspect == Aspect::PageSize { "at most " } else { "" };
     format!(
         "Expected the {subject}{member} to be {bound}{}, but got {}",
         expected.join(" or "),
-        quote(&difference.actual)
+        clip(result_summary(&difference.actual))
     )
 }
 
